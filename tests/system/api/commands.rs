@@ -1,4 +1,4 @@
-//! Commands as people type them: SQL, JQL and Mongo shell text, with what they answer and what they leave behind.
+//! The results and side effects of SQL, JQL and MongoDB shell commands.
 
 use crate::common::{Answer, LIMIT, Node, SECOND, eventually};
 use crate::table::table;
@@ -29,7 +29,7 @@ async fn run(node: &Node, command: &str) -> Answer {
     node.post("/api/command?db=t", json!({ "command": command })).await
 }
 
-/// The answer without the revision, which is another one each time.
+/// Returns the response body without `rev`, which varies between runs.
 fn without_rev(answer: &Answer) -> String {
     if !answer.body.starts_with('{') {
         return answer.body.clone();
@@ -44,7 +44,7 @@ fn without_rev(answer: &Answer) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_typed_is_answered_as_written_here() {
     let node = shop().await;
-    // One after the other: each finds what those before have left.
+    // The rows run in order, and each sees the writes of the earlier ones.
     for (command, want) in table(
         r#"
         FIND IN users WHERE address.city = "New York"
@@ -118,7 +118,7 @@ async fn what_is_typed_is_answered_as_written_here() {
     let left = node.get("/api/index?db=t&col=users").await.ok();
     assert_eq!((left[0]["name"].as_str(), left.as_array().unwrap().len()), (Some("age"), 1), "{left}");
 
-    // A plan, whichever way it is asked for.
+    // Both forms of EXPLAIN return the plan.
     for command in ["EXPLAIN SELECT * FROM users WHERE age = 30", "db.users.find({age: 30}).explain()"] {
         let told = run(&node, command).await.ok();
         assert_eq!(
@@ -232,7 +232,7 @@ async fn errors_name_what_is_wrong_with_its_line_and_column() {
     ] {
         assert_rejected_at(&node, command, line, column, told).await;
     }
-    // Wrong only once the documents are looked at: nothing is written.
+    // These commands fail only during execution, and must still write nothing.
     for (command, told) in [
         ("UPDATE users SET age = age * 2 WHERE TRUE", "takes numbers"),
         ("db.users.updateMany({}, {$inc: {age: 1}})", "age"),
@@ -266,7 +266,7 @@ async fn a_repeat_of_what_was_done_gets_the_same_answer_and_does_nothing() {
     };
     node.post("/api/docs?db=t&col=n", r#"[{"_id":"a","n":1},{"_id":"b","n":1},{"_id":"c","n":5}]"#).await.ok();
     for (key, command, left) in [
-        // What is found the second time is not what was found the first time.
+        // Running these commands a second time would match different documents.
         ("inc", "db.n.updateMany({n: 1}, {$inc: {n: 1}})", "2 2 5"),
         ("more", "db.n.updateMany({n: {$lt: 5}}, {$inc: {n: 1}})", "3 3 5"),
         ("none", "db.n.updateMany({n: 4}, {$set: {n: 0}})", "3 3 5"),
@@ -285,7 +285,7 @@ async fn a_repeat_of_what_was_done_gets_the_same_answer_and_does_nothing() {
         let first = once(key, command).await;
         first.ok();
         assert_eq!(numbers().await, left, "{command}");
-        // What would be found by now may be anything.
+        // A retry returns the original response, even if another document has started to match.
         let between = (key == "none").then_some("db.n.insertOne({_id: 'later', n: 4})");
         if let Some(between) = between {
             run(&node, between).await.ok();
@@ -303,14 +303,14 @@ async fn a_repeat_of_what_was_done_gets_the_same_answer_and_does_nothing() {
     first.ok();
     assert_eq!(once("index", "db.n.dropIndex({n: 1})").await.body, first.body, "it is not found any more");
     run(&node, "db.n.dropIndex({n: 1})").await.error("not_found");
-    // A sum that cannot be worked out any more was right when it was done.
+    // A retry succeeds although executing the multiplication again would overflow.
     node.put("/api/doc?db=t&col=n&id=big", r#"{"big":1}"#).await.ok();
     let grow = "UPDATE n SET big = big * 99999999999999999999 WHERE big > 0";
     let first = once("grow", grow).await;
     first.ok();
     assert_eq!(once("grow", grow).await.body, first.body);
     once("again", grow).await.error("bad_request");
-    // The key is one request's.
+    // An idempotency key cannot be reused for a different request.
     once("inc", "DELETE FROM n WHERE TRUE").await.error("conflict");
     assert_eq!(run(&node, "db.n.countDocuments()").await.ok()["count"], 3);
 }
@@ -339,7 +339,7 @@ async fn concurrent_updates_of_the_same_documents_lose_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_update_includes_documents_that_start_to_match_concurrently() {
     let node = Node::standalone(json!({})).await;
-    // Of many who put in what is missing, one does.
+    // Only one of the concurrent upserts inserts the document.
     let one = "db.users.updateOne({email: 'ann@example.org'}, {$inc: {n: 1}}, {upsert: true})";
     for answer in join_all((0..20).map(|_| run(&node, one))).await {
         answer.ok();
@@ -347,7 +347,7 @@ async fn an_update_includes_documents_that_start_to_match_concurrently() {
     let ann = run(&node, "SELECT n FROM users").await.ok();
     assert_eq!(ann, json!([{ "n": 20 }]), "one document, and each of them counts");
 
-    // Two groups: whoever moves all of one to the other leaves nobody behind, as if one came after the other.
+    // Two opposite updates are serializable, so everyone ends up in the same team.
     let people: Vec<Value> = (0..100).map(|n| json!({ "_id": n.to_string(), "team": n % 2 })).collect();
     node.post("/api/docs?db=t&col=people", Value::from(people)).await.ok();
     let to = |from: u8, to: u8| format!("UPDATE people SET team = {to} WHERE team = {from}");
@@ -397,7 +397,7 @@ async fn what_is_too_much_for_one_write_is_refused_whole() {
     assert_eq!(run(&node, "DELETE FROM many WHERE _id < '1'").await.ok()["count"], 6_000);
     assert_eq!(run(&node, "db.many.countDocuments({n: {$gte: 0}})").await.ok()["count"], 6_000);
 
-    // A join of everything with everything ends when its time is over.
+    // Every document has the same `k`, so the join is a cross product and exceeds its timeout.
     run(&node, "UPDATE many SET k = 1 WHERE TRUE").await.ok();
     let command = json!({ "command": "SELECT COUNT(*) AS n FROM many a JOIN many b ON a.k = b.k WHERE a.n + b.n < 0" });
     let began = std::time::Instant::now();

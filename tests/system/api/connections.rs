@@ -1,4 +1,4 @@
-//! Clients that hold connections: slow ones, silent ones, many of them.
+//! Slow clients, idle clients and large numbers of connections.
 
 use std::collections::VecDeque;
 use std::io::{Read as _, Write as _};
@@ -13,7 +13,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use serde_json::json;
 use socket2::{Domain, Socket, Type};
 
-/// A connection whose kernel holds next to nothing of what was not read.
+/// Connects with a 4 KiB receive buffer, so that unread data soon blocks the node's writes.
 fn narrow(node: &Node) -> TcpStream {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.set_recv_buffer_size(4096).unwrap();
@@ -21,13 +21,13 @@ fn narrow(node: &Node) -> TcpStream {
     socket.into()
 }
 
-/// Asks for `path`, the last time on this connection.
+/// Sends a GET request for `path` with `Connection: close`.
 fn ask(connection: &mut TcpStream, path: &str) {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
     connection.write_all(request.as_bytes()).unwrap();
 }
 
-/// What comes until the connection ends, well or not.
+/// Reads until the connection is closed or reset.
 fn rest(connection: &mut TcpStream) -> Vec<u8> {
     connection.set_read_timeout(Some(60 * SECOND)).unwrap();
     let mut all = Vec::new();
@@ -37,7 +37,7 @@ fn rest(connection: &mut TcpStream) -> Vec<u8> {
     }
 }
 
-/// Some documents that make `bytes` together.
+/// Inserts documents with a total size of about `bytes`.
 async fn fill(node: &Node, bytes: usize) {
     let line = json!({ "text": "y".repeat(1980) }).to_string() + "\n";
     node.post("/api/docs?db=t&col=c", line.repeat(bytes / 2000)).await.ok();
@@ -52,7 +52,7 @@ async fn an_unread_result_is_aborted_and_never_looks_complete() {
 
     let mut connection = narrow(&node);
     ask(&mut connection, "/api/query?db=t&col=c&limit=0");
-    // What is tried is a client that takes nothing for twice as long as the node waits for it.
+    // Read nothing for longer than the node's send timeout.
     tokio::time::sleep(Duration::from_millis(3000)).await;
     let taken = tokio::task::spawn_blocking(move || rest(&mut connection)).await.unwrap();
     assert!(taken.starts_with(b"HTTP/1.1 200 OK"), "{}", String::from_utf8_lossy(&taken[..taken.len().min(300)]));
@@ -69,7 +69,7 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
     let small = json!({ "_id": "small", "text": "z".repeat(200_000) }).to_string();
     node.post("/api/doc?db=t&col=c", &small).await.ok();
 
-    // One reads for longer than the limit, a little at a time.
+    // This client reads in small chunks, and takes longer in total than the send timeout.
     let mut slow = narrow(&node);
     ask(&mut slow, "/api/doc?db=t&col=c&id=small");
     let slow = tokio::task::spawn_blocking(move || {
@@ -103,7 +103,6 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
     assert!(slow.ends_with(b"z\"}"), "the slow reader got {} bytes", slow.len());
 }
 
-/// Memory that the node's process has.
 async fn resident_bytes(node: &Node) -> u64 {
     let metrics = node.get("/metrics").await;
     assert_eq!(metrics.status, 200, "{}", metrics.shown());
@@ -111,22 +110,22 @@ async fn resident_bytes(node: &Node) -> u64 {
     line.unwrap().rsplit(' ').next().unwrap().parse::<f64>().unwrap() as u64
 }
 
-/// How HTTP/2 begins (RFC 9113, 3.4).
+/// The HTTP/2 connection preface (RFC 9113, 3.4).
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// A frame of HTTP/2 (RFC 9113, 4.1).
+/// Encodes an HTTP/2 frame (RFC 9113, 4.1).
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
     [&length[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
 }
 
-/// HEADERS of a request for `path` at localhost, which has no body (RFC 7541).
+/// Encodes the HEADERS frame of a GET request for `path` at localhost (HPACK, RFC 7541).
 fn get_frame(stream: u32, path: &str) -> Vec<u8> {
     let length = u8::try_from(path.len()).unwrap();
     frame(1, 5, stream, &[b"\x82\x86\x04", &[length][..], path.as_bytes(), b"\x01\x09localhost"].concat())
 }
 
-/// The kinds of the frames that are whole in these bytes.
+/// Returns the type of each complete frame in `bytes`.
 fn kinds(mut bytes: &[u8]) -> Vec<u8> {
     let mut kinds = Vec::new();
     while let [a, b, c, kind, ..] = *bytes {
@@ -141,7 +140,7 @@ fn kinds(mut bytes: &[u8]) -> Vec<u8> {
 #[tokio::test(flavor = "multi_thread")]
 async fn bodies_that_come_in_crumbs_keep_nobody_else_from_writing() {
     let node = Node::standalone(json!({ "MaxInFlightBytes": 16 << 20 })).await;
-    // Each announces a login, and sends nearly all of it, a byte at a time.
+    // Each connection sends a login body in one-byte chunks and never finishes it.
     let strangers: Vec<TcpStream> = (0..4)
         .map(|_| {
             let mut connection = TcpStream::connect(("127.0.0.1", node.port)).unwrap();
@@ -153,7 +152,7 @@ async fn bodies_that_come_in_crumbs_keep_nobody_else_from_writing() {
     for _ in 0..20 {
         node.post("/api/doc?db=t&col=c", r#"{"_id":"a"}"#).await.ok();
     }
-    // Nor do documents of one's own in short pieces take more than they are.
+    // Small chunks of a legitimate upload count against the memory budget only with their actual size.
     let mut own = TcpStream::connect(("127.0.0.1", node.port)).unwrap();
     let head = "POST /api/docs?db=t&col=c HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
     let line = "a\r\n{\"n\":123}\n\r\n".repeat(10_000);
@@ -167,7 +166,7 @@ async fn bodies_that_come_in_crumbs_keep_nobody_else_from_writing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_of_http_2_has_its_bounds() {
     let node = Node::standalone(json!({ "SendTimeoutMs": 1000 })).await;
-    // More requests at once than are answered, of which none is taken.
+    // Open more streams than the node allows, with a flow-control window of zero.
     let mut greedy = silent(&node).unwrap();
     greedy.write_all(PREFACE).unwrap();
     greedy.write_all(&frame(4, 0, 0, &[0, 4, 0, 0, 0, 0])).unwrap();
@@ -180,7 +179,7 @@ async fn a_connection_of_http_2_has_its_bounds() {
     assert!(refused >= 100, "{refused} of 200 were refused");
     assert!(taken.len() < 100_000, "{} bytes", taken.len());
 
-    // Requests that are taken back at once, without end.
+    // Rapid reset: each stream is cancelled as soon as it is opened.
     let mut rapid = silent(&node).unwrap();
     rapid.write_all(PREFACE).unwrap();
     rapid.write_all(&frame(4, 0, 0, &[])).unwrap();
@@ -225,13 +224,13 @@ async fn a_stream_that_nobody_takes_ends_its_connection() {
     assert!(taken.len() < 10_000, "the answer came: {} bytes", taken.len());
 }
 
-/// This test process may open as many files as the system allows.
+/// Raises the test process's open-file limit to the hard limit.
 fn raise_own_limit() {
     let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
     setrlimit(Resource::RLIMIT_NOFILE, hard, hard).unwrap();
 }
 
-/// A program that is the node's after `ulimit` with these arguments.
+/// Writes a wrapper script that runs `ulimit <arguments>` and then executes the server.
 fn limited(dir: &Path, arguments: &str) -> PathBuf {
     let script = dir.join("limited");
     let text =
@@ -258,7 +257,7 @@ async fn silent_clients_neither_end_a_node_nor_keep_others_out() {
 
         let held: Vec<TcpStream> = (0..1100).filter_map(|_| silent(&node).ok()).collect();
         assert!(held.len() > 1000, "{limit}: {} connections", held.len());
-        // Enough for new files of the log, and a durable point of the store.
+        // Write enough to force new log segments and a checkpoint, both of which open files.
         for _ in 0..3 {
             fill(&node, 14_000_000).await;
         }
@@ -301,7 +300,7 @@ async fn strangers_who_take_every_connection_keep_neither_members_nor_administra
     });
     let follower = cluster.followers().await[0];
     for number in 0..20 {
-        // A fresh connection each time, as curl makes one. Until it has said something it is a stranger's, and may be cut.
+        // curl opens a new connection each time. The node may evict it before its first request, hence the retry.
         let url = format!("{}/api/doc?db=t&col=c", cluster.nodes[follower].url());
         let saved = curl(&[
             "--retry",

@@ -1,4 +1,4 @@
-//! Documents, databases and collections: what is written comes back, exactly.
+//! Documents, databases and collections: reads return exactly the data that was written.
 
 use crate::common::{Cluster, Node};
 use serde_json::{Value, json};
@@ -143,7 +143,7 @@ async fn documents_are_replaced_patched_and_deleted() {
     let first = node.put(&ana, r#"{"_id":"ana","age":30,"city":{"name":"Lima","zip":1}}"#).await.ok();
     assert_eq!(first["status"], "ok");
 
-    // RFC 7396: null removes, objects merge, all else replaces.
+    // JSON Merge Patch (RFC 7396): null removes a field, objects are merged, and other values are replaced.
     let patched = node.patch(&ana, r#"{"age":null,"city":{"zip":2},"tags":["x"]}"#).await.ok();
     assert!(patched["rev"].as_u64() > first["rev"].as_u64());
     let expected = json!({ "_id": "ana", "city": { "name": "Lima", "zip": 2 }, "tags": ["x"] });
@@ -193,7 +193,7 @@ async fn names_are_of_any_script() {
         node.delete(&format!("/api/dbs?name={}", encoded(name))).await.ok();
     }
     assert_eq!(cluster.nodes[0].get("/api/dbs").await.ok().as_array().unwrap().len(), 1, "_system only");
-    // What was changed is told by the names, however long they are.
+    // The change feed reports even the longest names in full.
     let client = jettra_client::JettraClient::builder().url(cluster.nodes[2].url()).build().unwrap();
     let from = jettra_client::WatchOptions::new().after(jettra_client::wire::Position::after(0));
     let first = client.watch_with(&longest, &from).await.unwrap().next().await.unwrap();

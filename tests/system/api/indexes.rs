@@ -1,4 +1,4 @@
-//! Indexes of a cluster: what they promise holds while clients race, nodes die, and indexes are made and dropped.
+//! Index guarantees in a cluster, under concurrent writes, node crashes, and index builds and drops.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,13 +12,13 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
-/// What one node says of an index; null where there is none.
+/// Returns the index's description from the node's local state, or null if the index does not exist.
 async fn index(node: &Node, col: &str, name: &str) -> Result<Value, String> {
     let listed = node.try_get(&format!("/api/index?db=proof&col={col}&consistency=local")).await?.success()?;
     Ok(listed.as_array().unwrap().iter().find(|index| index["name"] == name).cloned().unwrap_or_default())
 }
 
-/// Fails unless every running node answers each query alike, by indexes and by looking at all documents.
+/// Asserts that each query has the same result on every running node, with indexes and with a full scan.
 async fn all_answer_alike(cluster: &Cluster, col: &str, queries: &str) {
     let leader = &cluster.nodes[cluster.leader().await];
     let newest = leader.put("/api/doc?db=proof&col=marks&id=now", "{}").await.number("x-jettra-index").to_string();
@@ -53,15 +53,15 @@ async fn all_answer_alike(cluster: &Cluster, col: &str, queries: &str) {
 const CLIENTS: usize = 64;
 const VALUES: usize = 12;
 
-/// What a client got for a value: its document, or the one that was there before.
+/// The outcome of claiming a value: `Ok` with the id of the inserted document, or `Err` with that of the conflicting one.
 type Got = (usize, Result<String, String>);
 
-/// A client that wants every value for itself, and asks one node after the other until it is told yes or no.
+/// Tries to claim every unique value, retrying on the next node until each insert succeeds or conflicts.
 async fn want_all(urls: Vec<String>, client: usize, done: Arc<AtomicU64>) -> Vec<Got> {
     let http = Http::new(2 * SECOND);
     let (mut got, mut next) = (Vec::new(), client);
     for n in 0..VALUES {
-        // All of them want the same one at the same time.
+        // All clients claim the values in the same order, which maximizes contention.
         let id = format!("v{n:02}-c{client:02}");
         let body = json!({ "_id": id, "email": format!("v{n:02}@example"), "n": n % 7, "c": client }).to_string();
         loop {
@@ -87,7 +87,7 @@ async fn want_all(urls: Vec<String>, client: usize, done: Arc<AtomicU64>) -> Vec
     got
 }
 
-/// Gives whose each value is.
+/// Asserts that exactly one claim of each value succeeded, and returns the owning document ids by value.
 fn each_has_one_owner(got: &[Got]) -> BTreeMap<usize, &String> {
     let mut owners: BTreeMap<usize, &String> = BTreeMap::new();
     for (value, id) in got.iter().filter_map(|(value, got)| Some((*value, got.as_ref().ok()?))) {
@@ -158,7 +158,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
         r#"{"status":"created"}"#
     );
 
-    // All want the same values, and the leader dies in the middle.
+    // The clients compete for the same values, and the leader is killed during the race.
     let began = std::time::Instant::now();
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let done = Arc::new(AtomicU64::new(0));
@@ -177,7 +177,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
 
     let owners = each_has_one_owner(&got);
 
-    // While the killed node is away, there are more indexes, and the log no longer reaches back to what it has.
+    // While the killed node is down, create more indexes and let the log be purged past its position.
     let leader = cluster.leader_other_than(killed).await;
     let node = &cluster.nodes[leader];
     let known: u64 = node.figure("jettra_raft_last_index").await.unwrap();
@@ -223,7 +223,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
     cluster.digests_agree().await;
     println!("all were alike after {:?}", began.elapsed());
 
-    // All nodes die at once; what was promised is promised still.
+    // The indexes survive a simultaneous crash of all nodes.
     cluster.nodes.iter_mut().for_each(Node::kill);
     for node in &mut cluster.nodes {
         node.start().await;
@@ -246,7 +246,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
     println!("all in all {:?}", began.elapsed());
 }
 
-/// Waits until some of an index is built; false where all of it is.
+/// Waits until the index build has made progress. Returns false if the build has already finished.
 async fn is_building(node: &Node, name: &str) -> bool {
     eventually(LIMIT, "an index is being built", async || {
         let found = index(node, "writes", name).await?;
@@ -259,7 +259,7 @@ async fn is_building(node: &Node, name: &str) -> bool {
     .await
 }
 
-/// Asks a node for an index on what the writers write; the answer comes when it is ready.
+/// Creates an index on the writers' collection in a background task, which ends when the index is ready.
 ///
 /// The node can show the index before the leader has replied to it. If the leader dies then, only an idempotency key
 /// lets the node repeat the command instead of reporting an unknown outcome.
@@ -292,7 +292,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
     let writers = Writers::start(&cluster, 4, "w");
     writers.go_on(20).await;
 
-    // The leader dies in the middle.
+    // Kill the leader during an index build.
     let leader = cluster.leader().await;
     let asked = (leader + 1) % 3;
     let drop_index = async |name: &str| {
@@ -321,7 +321,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
     cluster.settled().await;
     writers.go_on(20).await;
 
-    // One is dropped in the middle.
+    // Drop an index during its build.
     let node = &cluster.nodes[asked];
     let drop_index = async |name: &str| {
         let path = format!("/api/index?db=proof&col=writes&name={name}");
@@ -331,7 +331,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
         let made = make(node, json!({ "field": "text,number", "name": "gone" }));
         is_building(node, "gone").await;
         drop_index("gone").await;
-        // It may have been quicker.
+        // Try again if the build finished before the drop.
         match made.await.unwrap().unwrap() {
             answer if answer.status == 200 => {}
             answer => break answer.error("conflict"),
@@ -339,7 +339,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
     };
     assert!(error["message"].as_str().unwrap().contains("dropped while"), "{error}");
 
-    // A value that is there twice: before the build begins, and while it goes on.
+    // A duplicate fails a unique build, whether it was written before or during the build.
     let save = async |id: &str, body: Value| node.put(&format!("/api/doc?db=proof&col=writes&id={id}"), body).await;
     save("old-00001", json!({ "number": 1, "once": "x" })).await.ok();
     save("old-08999", json!({ "number": 8_999, "once": "x" })).await.ok();
@@ -358,7 +358,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
         is_building(node, "once").await;
         let saved = save("zzz", json!({ "number": 4, "once": "x" })).await;
         match made.await.unwrap().unwrap() {
-            // It was quicker: then it holds.
+            // The build finished first, so the index must have rejected the duplicate.
             answer if answer.status == 200 => drop(saved.error("conflict")),
             answer => {
                 saved.ok();
@@ -388,7 +388,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
     println!("all in all {:?}", began.elapsed());
 }
 
-/// Documents whose time is over go from all nodes, and whoever watches is told why.
+/// Checks that a TTL index deletes expired documents on all nodes, and that the change feed gives the reason.
 async fn documents_end_by_themselves(cluster: &Cluster) {
     let body = json!({ "database": "proof", "collection": "sessions", "field": "until", "expireAfterSeconds": 1 });
     cluster.nodes[1].post("/api/index", body).await.ok();

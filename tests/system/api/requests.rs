@@ -1,4 +1,4 @@
-//! What holds for requests of every kind: repeats, consistency, forwarding, headers.
+//! Behaviour common to all requests: idempotent retries, consistency, forwarding and headers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -42,7 +42,7 @@ async fn an_idempotent_retry_gets_the_first_response_on_any_node() {
     }
     save(&cluster.nodes[1], key, r#"{"n":2}"#).await.error("conflict");
 
-    // Across a change of leader too.
+    // The idempotency key also survives a failover.
     let old = cluster.leader().await;
     cluster.nodes[old].kill();
     let new = cluster.leader_other_than(old).await;
@@ -70,7 +70,7 @@ async fn one_search_finds_a_request_on_every_node_that_it_reached() {
     let line = log.lines().find(|line| line.contains("maintenance-7")).unwrap_or_else(|| panic!("{log}"));
     assert!(line.contains("cluster call") && line.contains("admin"), "{line}");
 
-    // Where the client names none, or one that would not stand in a line, it gets a fresh one.
+    // The node generates a request id if the client's is empty or unsuitable for a log line.
     let node = &cluster.nodes[leader];
     let mut seen = std::collections::BTreeSet::new();
     for odd in ["", "a b", &"x".repeat(65)] {
@@ -126,7 +126,7 @@ async fn a_response_reflects_the_log_index_that_it_reports() {
     let node = &cluster.nodes[0];
     let read = "/api/doc?db=db1&col=things&id=blinks&consistency=local";
     let is_over = AtomicBool::new(false);
-    // Now it is there, now it is not; with something large beside it, which keeps the node busy.
+    // Create and delete a document repeatedly. Large writes in between keep the node busy.
     let write = async {
         let ballast = format!(r#"{{"text":"{}"}}"#, "x".repeat(100_000));
         let mut changes = Vec::new();
@@ -158,7 +158,7 @@ async fn a_response_reflects_the_log_index_that_it_reports() {
     assert!(seen.iter().any(|(rev, ..)| rev.is_some()) && seen.iter().any(|(rev, ..)| rev.is_none()));
     for (rev, index, ended) in seen {
         let Some(rev) = rev else {
-            // Who watches on from the index is told when it comes: so it was not there at that index, or is deleted again.
+            // A watch from this index must not miss the document, so it was absent at the index or its delete had begun.
             let at = changes.partition_point(|(change, _)| *change <= index);
             let was_there = at > 0 && changes[at - 1].1.is_none();
             let is_deleted = changes.get(at).is_some_and(|(_, begun)| begun.is_some_and(|begun| begun < ended));
@@ -271,7 +271,7 @@ async fn without_a_majority_the_reason_is_said_once() {
         .body("{\"maxVersions\":5}")
         .header("Idempotency-Key", "k");
     let settings = node.send(settings).await;
-    // `send` has looked at each message.
+    // `send` has already checked the wording of each error message.
     for answer in [read, write, settings] {
         assert!(matches!(answer.error_code().as_str(), "no_leader" | "timeout"), "{}", answer.shown());
     }

@@ -1,11 +1,11 @@
-//! Rules that a database keeps of its documents, whichever way they are written.
+//! Validation and reference rules, which apply to every kind of write.
 
 use crate::common::{Cluster, Node};
 use serde_json::{Value, json};
 
 const PERSONS: &str = "/api/doc?db=db1&col=person";
 
-/// The rules as old clients write them.
+/// Rules in the format of JettraDBVM clients.
 fn old_rules() -> Value {
     json!({
         "_id": "r1",
@@ -64,7 +64,7 @@ async fn rules_apply_to_every_kind_of_write() {
         assert_eq!(node.get("/api/count?db=db1&col=person").await.ok()["count"], 2);
     }
 
-    // What is referred to stays, until nothing does.
+    // A document cannot be deleted while another references it.
     let country = "/api/doc?db=db1&col=country&id=sv";
     let refused = node.delete(country).await.error("conflict");
     let wanted =
@@ -74,14 +74,14 @@ async fn rules_apply_to_every_kind_of_write() {
     node.delete("/api/cols?database=db1&collection=country").await.error("conflict");
     node.delete(&format!("{PERSONS}&id=p1")).await.ok();
     assert_eq!(message(&node.delete(country).await.error("conflict")), wanted, "also as an object's member");
-    // Both at once are fine: what counts is how it is in the end.
+    // One batch may delete both, because rules are checked against its final state.
     let operations = json!({ "operations": [
         { "op": "delete", "db": "db1", "col": "country", "id": "sv" },
         { "op": "delete", "db": "db1", "col": "person", "id": "p0" },
     ] });
     node.post("/api/batch", operations).await.ok();
 
-    // After a restart they are the same rules; without them everything goes.
+    // The rules survive a restart, and stop applying once they are deleted.
     let mut cluster = cluster;
     cluster.nodes[1].restart().await;
     let node = &cluster.nodes[1];
@@ -100,13 +100,13 @@ async fn a_new_rule_can_first_be_tried_on_what_is_there() {
     assert_eq!((ids, &told["more"]), (vec![json!("a"), json!("a"), json!("b")], &json!(false)), "{told}");
     node.post(PERSONS, r#"{"_id":"c"}"#).await.ok();
 
-    // What is there stays; who writes it again has to mend it.
+    // A new rule leaves existing violations in place, but the next write to such a document must fix them.
     node.post("/api/doc?db=db1&col=_rules", old_rules()).await.ok();
     assert_eq!(node.post("/api/rules/check?db=db1", "").await.ok()["violations"].as_array().unwrap().len(), 4);
     node.patch(&format!("{PERSONS}&id=a"), r#"{"x":1}"#).await.error("validation_failed");
     node.patch(&format!("{PERSONS}&id=a"), r#"{"age":33,"country":null}"#).await.ok();
 
-    // A rule that nobody understands is none that is kept.
+    // Malformed rules are rejected.
     for rules in [
         json!({ "person": [{ "age": { "type": "min_valu", "value": 18 } }] }),
         json!({ "person": { "age": { "type": "min_value", "value": 18 } } }),
@@ -182,7 +182,7 @@ async fn combined_rules_and_their_references_are_enforced() {
     node.post("/api/docs?db=s&col=orders", json!([{ "_id": "o1", "product": null }, { "_id": "o2", "product": "a" }]))
         .await
         .ok();
-    // A reference and a unique field on one path, whichever came first.
+    // One path can be both a reference target and unique, in either order of definition.
     let referenced =
         json!([{ "product": { "type": "referenced", "collectionreferenced": "products", "externalfield": "code" } }]);
     node.post("/api/doc?db=s&col=_rules", json!({ "_id": "r1", "orders": referenced })).await.ok();
@@ -190,13 +190,13 @@ async fn combined_rules_and_their_references_are_enforced() {
     node.post("/api/doc?db=s&col=_rules", unique).await.ok();
     node.post("/api/doc?db=s&col=products", r#"{"code":"a"}"#).await.error("conflict");
 
-    // Null refers to nothing; what others refer to stays, under whatever name they are.
+    // A null reference protects no document. Renaming the referencing collection cannot bypass the rule.
     node.delete("/api/doc?db=s&col=products&id=p1").await.ok();
     node.delete("/api/doc?db=s&col=products&id=p2").await.error("conflict");
     let away = json!({ "database": "s", "oldName": "orders", "newName": "elsewhere" });
     node.post("/api/cols/rename", away).await.error("conflict");
 
-    // Nor do rules for a name let go of documents that get another one.
+    // A collection that has validation rules cannot be renamed either.
     node.post("/api/doc?db=s&col=_rules", r#"{"_id":"r0","people":[{"age":{"type":"notnull"}}]}"#).await.ok();
     node.post("/api/doc?db=s&col=people", r#"{"_id":"ann","age":5}"#).await.ok();
     let away = json!({ "database": "s", "oldName": "people", "newName": "persons" });
@@ -204,14 +204,14 @@ async fn combined_rules_and_their_references_are_enforced() {
     node.delete("/api/doc?db=s&col=_rules&id=r0").await.ok();
     node.post("/api/cols/rename", away).await.ok();
 
-    // What counts is how documents are in the end.
+    // References are checked against the final state of a batch.
     let later = |last: Value| json!({ "operations": [{ "op": "save", "db": "s", "col": "orders", "doc": { "_id": "o3", "product": "none" } }, last] });
     let patch = json!({ "op": "patch", "db": "s", "col": "orders", "id": "o3", "doc": { "product": "a" } });
     node.post("/api/batch", later(patch)).await.ok();
     let other = json!({ "op": "delete", "db": "s", "col": "orders", "id": "o1" });
     node.post("/api/batch", later(other)).await.error("validation_failed");
 
-    // Each line has to have one; and a rule that can hold for nothing is refused by a patch, too.
+    // `notnull` applies to every array element. An invalid rule is also rejected when it arrives in a patch.
     node.post("/api/doc?db=s&col=_rules", r#"{"_id":"r3","bills":[{"lines.sku":{"type":"notnull"}}]}"#).await.ok();
     node.post("/api/doc?db=s&col=bills", r#"{"lines":[{"sku":"a"},{"qty":2}]}"#).await.error("validation_failed");
     node.post("/api/doc?db=s&col=bills", r#"{"lines":[{"sku":"a"},{"sku":"b"}]}"#).await.ok();
@@ -222,12 +222,12 @@ async fn combined_rules_and_their_references_are_enforced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
     let mut node = Node::standalone(json!({ "Host": "127.0.0.1", "RequestTimeoutMs": 35_000 })).await;
-    // A reference that is longer than any key of the store.
+    // The referenced id exceeds the store's maximum key length.
     node.post("/api/doc?db=db1&col=_rules", old_rules()).await.ok();
     node.post("/api/doc?db=db1&col=country", r#"{"_id":"z"}"#).await.ok();
     assert_eq!(node.post(PERSONS, json!({ "name": "Ann", "country": "a".repeat(70_000) })).await.status, 422);
 
-    // A chain of references that is gone through at each level of a document.
+    // Validation follows this chain of 1,200 `$ref`s at every nesting level of the document.
     let link = |n: usize| json!({ "type": "object", "$ref": format!("#/$defs/d{n}") });
     let mut defs: serde_json::Map<String, Value> = (0..1_200).map(|n| (format!("d{n}"), link(n + 1))).collect();
     defs.insert("d1200".into(), json!({ "properties": { "a": link(0) } }));
@@ -241,7 +241,7 @@ async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
     let padded = json!({ "c": [{ "n": { "type": "min_value", "value": "1e1 " } }] });
     assert_eq!(node.post("/api/doc?db=db1&col=_rules", padded).await.status, 400);
 
-    // Two operators that are stored under one name, and what the answer advises.
+    // `$ne` and `$not` are stored under the same key, so the error suggests `$and`.
     let index = |filter: Value| json!({ "database": "db1", "collection": "c", "field": "a", "filter": filter });
     let refused = node.post("/api/index", index(json!({ "a": { "$ne": 1, "$not": { "$eq": 2 } } }))).await;
     assert!(refused.status == 400 && refused.body.contains("$and"), "{}", refused.shown());
@@ -268,7 +268,7 @@ async fn what_would_take_all_memory_or_all_stack_is_refused() {
     });
     node.post("/api/doc?db=db1&col=_rules", rules).await.ok();
 
-    // JSON in a string in JSON in a string, which one library takes for thousands of levels.
+    // serde_json would parse the string under its private `RawValue` key as JSON, nesting thousands of levels deep.
     let hidden = |times| {
         (0..times).fold("0".to_owned(), |inner, _| {
             let inner = inner.replace('\\', "\\u005c").replace('"', "\\u0022");

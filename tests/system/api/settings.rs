@@ -1,4 +1,4 @@
-//! The replicated settings: one call on any node changes what every node goes by, for good.
+//! Replicated settings: a change made through any node is durable and applies to all nodes.
 
 use crate::common::{Cluster, Node};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Several documents changed as one: batches, and transactions as old clients use them, on whichever node.
+//! Atomic multi-document writes through any node: batches, and the transaction API of legacy clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -72,7 +72,7 @@ async fn uncommitted_writes_are_invisible_to_others_on_every_node() {
     let tx = &begin(one).await;
     let url = |path: &str| format!("{path}&tx={tx}");
 
-    // Begun here, used there.
+    // Other nodes can continue the transaction.
     let saved = two.post(&url("/api/doc?db=bank&col=accounts"), r#"{"_id":"cat","n":1}"#).await;
     assert_eq!(saved.ok(), json!({ "id": "cat", "rev": 0 }));
     three.patch(&url("/api/doc?db=bank&col=accounts&id=ann"), r#"{"n":4}"#).await.ok();
@@ -104,7 +104,7 @@ async fn uncommitted_writes_are_invisible_to_others_on_every_node() {
     let late = two.post(&format!("/api/tx/rollback?txID={tx}"), "").await.error("conflict");
     assert_eq!(late["rev"], committed["rev"], "what was committed does not look undone: {late}");
 
-    // A write that is asked for again with its key is done once; and what has only read is committed as often as one likes.
+    // A retry with the same idempotency key is applied once, and a read-only transaction can be committed repeatedly.
     let tx = begin(one).await;
     let add = || {
         one.request("POST", &format!("/api/doc?db=bank&col=keyed&tx={tx}")).header("idempotency-key", "k").body("{}")
@@ -116,7 +116,7 @@ async fn uncommitted_writes_are_invisible_to_others_on_every_node() {
     one.get(&format!("/api/count?db=bank&col=accounts&tx={tx}")).await.ok();
     assert_eq!(commit(two, &tx).await.ok(), commit(one, &tx).await.ok());
 
-    // What is rolled back has never been.
+    // A rollback discards the transaction's writes.
     let tx = begin(three).await;
     one.post(&format!("/api/doc?db=bank&col=accounts&tx={tx}"), r#"{"_id":"never"}"#).await.ok();
     assert_eq!(two.post(&format!("/api/tx/rollback?txID={tx}"), "").await.ok()["status"], "rolledback");
@@ -148,7 +148,7 @@ async fn who_comes_second_is_told_what_was_first() {
         assert_eq!(on["count"], 2);
         node.patch(&format!("/api/doc?db=t&col=doctors&id={id}&tx={tx}"), r#"{"on":false}"#).await.ok();
     };
-    // Each sees the other one on call, and each writes another document.
+    // Write skew: each transaction sees the other doctor on call, and they write different documents.
     let (first, second) = (begin(&node).await, begin(&node).await);
     leave(&first, "a").await;
     leave(&second, "b").await;
@@ -157,24 +157,24 @@ async fn who_comes_second_is_told_what_was_first() {
     assert_eq!(lost["lost_to"]["rev"], rev, "{lost}");
     assert_eq!(commit(&node, &second).await.error("conflict"), lost, "and that stays so");
 
-    // A transaction that only reads stands where it began, whatever others have written.
+    // A read-only transaction keeps its snapshot and commits despite concurrent writes.
     let reading = begin(&node).await;
     node.put("/api/doc?db=t&col=doctors&id=a", r#"{"on":true}"#).await.ok();
     let seen = node.get(&format!("/api/doc?db=t&col=doctors&id=a&tx={reading}")).await.ok();
     assert_eq!(seen["on"], false);
     commit(&node, &reading).await.ok();
 
-    // Unique indexes hold for it, too.
+    // Unique indexes are enforced at commit.
     node.post("/api/index", r#"{"database":"t","collection":"mail","field":"at","unique":true}"#).await.ok();
     let tx = begin(&node).await;
     node.post(&format!("/api/doc?db=t&col=mail&tx={tx}"), r#"{"at":"x"}"#).await.ok();
     let m1 = node.post("/api/doc?db=t&col=mail", r#"{"_id":"m1","at":"x"}"#).await.ok();
     assert_eq!(commit(&node, &tx).await.error("conflict")["id"], "m1");
 
-    // A client's own key does not make a commit.
+    // A write cannot specify `at`.
     let tx = begin(&node).await;
     node.post(&format!("/api/doc?db=t&col=mail&tx={tx}&at=3"), "{}").await.error("bad_request");
-    // Another revision is as it was for everybody; of its own a transaction sees what it has written.
+    // A transaction sees its own writes, except when it reads an explicit revision with `at`.
     node.post(&format!("/api/doc?db=t&col=mail&tx={tx}"), r#"{"_id":"m2"}"#).await.ok();
     let seen = async |more: &str| node.get(&format!("/api/query?db=t&col=mail&fields=_id&tx={tx}{more}")).await.body;
     assert_eq!(seen("").await, r#"[{"_id":"m1"},{"_id":"m2"}]"#);
@@ -204,7 +204,7 @@ async fn a_client_repeats_what_has_lost_until_it_is_done() {
     assert_eq!(cluster.nodes[2].get("/api/count?db=t&col=log").await.ok()["count"], 45);
 }
 
-/// Money goes round among accounts while leaders die: none comes, none goes, and every reader sees all of it.
+/// The total balance stays constant, in every transaction's view, while leaders are killed.
 #[tokio::test(flavor = "multi_thread")]
 async fn transfers_preserve_the_total_balance_across_failovers() {
     const ACCOUNTS: u64 = 6;
@@ -252,7 +252,7 @@ async fn transfers_preserve_the_total_balance_across_failovers() {
     }
 }
 
-/// Moves one from an account to another, and looks at all of them meanwhile. Nothing where it was not committed.
+/// Transfers 1 between two accounts in a transaction that also reads all balances. Returns `None` if a request fails.
 async fn transfer(client: &reqwest::Client, url: &str, from: u64, to: u64) -> Option<()> {
     let ask = async |method: &str, path: String, body: String| {
         let method = reqwest::Method::from_bytes(method.as_bytes()).unwrap();

@@ -1,4 +1,4 @@
-//! Wrong input gets the contract's error as JSON, and the node serves on.
+//! Invalid input gets the documented JSON error and leaves the node working.
 
 use crate::common::{Node, curl};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ async fn node() -> Node {
     Node::standalone(json!({})).await
 }
 
-/// The proof that a node is none the worse.
+/// Asserts that the node still serves writes and reads.
 async fn serves_on(node: &Node) {
     let saved = node.post(THINGS, r#"{"_id":"proof","ok":true}"#).await;
     saved.ok();
@@ -100,7 +100,7 @@ async fn parameters_that_are_missing_or_wrong_are_named() {
         let error = node.get(path).await.error("bad_request");
         assert!(message(&error).contains(name), "{path} said: {error}");
     }
-    // Huge, and yet a number: it means all.
+    // A huge limit is valid and returns all documents.
     let all = node.get("/api/query?db=db1&col=things&limit=9000000000000000000").await.ok();
     assert_eq!(all.as_array().unwrap().len(), 1);
 }
@@ -122,10 +122,10 @@ async fn unknown_parameters_are_rejected_with_a_suggestion() {
         assert!(message(&error).contains(nearest), "{path} said: {error}");
         assert!(message(&error).len() < 400, "{error}");
     }
-    // Nothing is done before they are looked at.
+    // Parameters are validated before the request has any effect.
     node.delete("/api/dbs?name=db1&dryrun=true").await.error("bad_request");
     node.post(&format!("{THINGS}&if_rev=7"), r#"{"_id":"proof","ok":false}"#).await.error("bad_request");
-    // Files and probes leave alone what browsers and load balancers add.
+    // Static files and probes ignore the parameters that browsers and load balancers add.
     for path in ["/livez?verbose", "/readyz?_=17", "/?v=2"] {
         assert_eq!(node.get(path).await.status, 200, "{path}");
     }
@@ -181,10 +181,10 @@ async fn encodings_and_preconditions_are_fully_parsed_or_rejected() {
     }
     serves_on(&node).await;
     send("POST", THINGS, &[("Content-Encoding", "identity")], br#"{"_id":"plain"}"#).await.ok();
-    // A cache may ask whether what it has is the newest; the whole answer is right.
+    // A full response is a valid reply to a conditional GET.
     assert_eq!(send("GET", &doc, &[("If-None-Match", "\"1\"")], b"").await.ok()["ok"], true);
 
-    // The mark of UTF-8 that some programs put before a text.
+    // A UTF-8 byte order mark is ignored.
     for (path, body) in [
         (THINGS, "\u{feff}{\"_id\":\"marked\"}"),
         ("/api/docs?db=db1&col=things", "\u{feff}{\"_id\":\"m1\"}\r\n{\"_id\":\"m2\"}"),
@@ -193,7 +193,7 @@ async fn encodings_and_preconditions_are_fully_parsed_or_rejected() {
         node.post(path, body).await.ok();
     }
     assert_eq!(node.get(&format!("{THINGS}&id=marked")).await.body, r#"{"_id":"marked"}"#);
-    // The replacement character is a character like others, in capitals or not.
+    // U+FFFD is valid in an id, in either case of hex digits, but invalid UTF-8 is not.
     node.post(THINGS, "{\"_id\":\"a\u{fffd}b\"}").await.ok();
     for id in ["a%ef%bf%bdb", "a%EF%BF%BDb", "a%Ef%bF%Bdb"] {
         node.get(&format!("{THINGS}&id={id}")).await.ok();
@@ -271,7 +271,7 @@ async fn bodies_beyond_the_limit() {
     let body: Value = serde_json::from_str(&answer).unwrap_or_else(|_| panic!("not JSON: {answer:.300}"));
     assert_eq!(body["error"]["code"], "too_large", "{answer:.300}");
 
-    // Without a length beforehand, and just beyond the limit.
+    // A chunked body has no `Content-Length`. This one is just over the limit.
     let chunked = ["-X", "POST", &url, "-H", "Transfer-Encoding: chunked", "-o", "/dev/null", "-w", "%{http_code}"];
     let just_beyond = node.dir().join("beyond");
     std::fs::write(&just_beyond, format!(r#"{{"a":"{}"}}"#, "x".repeat(16 << 20))).unwrap();
@@ -320,7 +320,7 @@ async fn requests_from_elsewhere_in_protected_mode() {
     for (header, value) in [("Origin", &*own), ("Host", authority), ("Host", "127.0.0.1"), ("Host", "[::1]:8080")] {
         with(header, value).await.ok();
     }
-    // Who the caller is comes from credentials, never from such headers.
+    // Identity comes only from credentials, never from these headers.
     let answer = node.send(node.request("GET", "/api/dbs").header("X-Jettra-User", "admin").header("Via", "x")).await;
     answer.error("forbidden");
 }
@@ -349,7 +349,7 @@ async fn bytes_that_are_no_http() {
     let node = node().await;
     for bytes in [&b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"[..], b"GET\r\n\r\n", b"\0\0\0\0", &[b'a'; 100_000]] {
         let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", node.port)).await.unwrap();
-        // The node may close before it has read all; either way it must not mind.
+        // The node may close the connection early, so I/O errors are expected.
         stream.write_all(bytes).await.ok();
         stream.shutdown().await.ok();
         let mut answer = Vec::new();
@@ -391,6 +391,6 @@ async fn a_standalone_node_has_no_cluster() {
     for call in ["register", "deregister", "pause", "promote", "transfer"] {
         node.post(&format!("/api/cluster/{call}"), &body).await.error("conflict");
     }
-    // It can be stopped through the API, and is the only one that it knows.
+    // A standalone node supports `stop`, but only for itself.
     node.post("/api/cluster/stop", &body).await.error("not_found");
 }

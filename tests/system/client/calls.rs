@@ -1,4 +1,4 @@
-//! The typed client against real nodes: every call of its contract, and a leader that dies under it.
+//! Tests the typed client's API against real nodes, including during a leader crash.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,13 +23,12 @@ fn user(id: &str, born: u16) -> User {
     User { id: id.to_owned(), born, tags: Vec::new() }
 }
 
-/// A client that asks only this node.
+/// A client that is pinned to `node`.
 fn only(node: &Node) -> JettraClient {
     JettraClient::builder().url(node.url()).discover(false).build().unwrap()
 }
 
-/// A client that asks only this node, and does not go to the leader when it hears of it: so each call
-/// is one that the node passes on.
+/// One pinned client per node. They never switch to the leader, so the followers must forward their calls.
 fn clients(cluster: &Cluster) -> [JettraClient; 3] {
     [0, 1, 2].map(|place| only(&cluster.nodes[place]))
 }
@@ -50,7 +49,7 @@ async fn values_are_saved_read_and_queried_through_any_node() {
     for (client, user) in [&a, &b, &c].into_iter().zip(&users) {
         let saved = client.save("shop", "users", user).await.unwrap();
         assert_eq!(saved.id, user.id);
-        // What one node acknowledged, every other one shows at once.
+        // An acknowledged write is immediately visible through every node.
         for other in [&a, &b, &c] {
             assert_eq!(other.get::<User>("shop", "users", &user.id).await.unwrap().as_ref(), Some(user));
             let document = other.get_document("shop", "users", &user.id).await.unwrap().unwrap();
@@ -76,7 +75,7 @@ async fn values_are_saved_read_and_queried_through_any_node() {
         assert_eq!(client.count("shop", "nothing").await.unwrap(), 0);
     }
 
-    // Reading one's own write on another node, without a round to the leader.
+    // `min_index` gives read-your-writes on another node without a round trip to the leader.
     let saved = a.save("shop", "users", &user("ada", 1816)).await.unwrap();
     let own = ReadOptions::new().consistency(Consistency::Local).min_index(saved.rev);
     let read = c.get_document_with("shop", "users", "ada", &own).await.unwrap().unwrap();
@@ -113,7 +112,7 @@ async fn conditional_writes_let_one_of_many_win() {
     let first = clients[1].update_with("shop", "stock", "pen", r#"{"left":9}"#, &create).await.unwrap();
     refused(clients[2].update_with("shop", "stock", "pen", "{}", &create).await, ErrorCode::Conflict);
 
-    // Many clients count down by compare and swap, through all nodes: no step is lost or done twice.
+    // Concurrent compare-and-swap decrements through all nodes are each applied exactly once.
     let tasks = (0..9).map(|number| {
         let client = clients[number % 3].clone();
         tokio::spawn(async move {
@@ -198,7 +197,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
     for node in &mut cluster.nodes {
         node.start().await;
     }
-    // As the product's page makes it; until there is a password, any will do on this machine.
+    // This is the constructor of the product documentation. In protected mode, a local client may use any password.
     let client = JettraClient::new("localhost", cluster.nodes[0].port, "admin", "password");
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let waits = only(&cluster.nodes[1]);
@@ -217,7 +216,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
         assert_eq!((answer.status.as_str(), node.id.as_str(), node.voter), ("registered", "node2", true), "{round}");
         assert_eq!((node.url.as_str(), node.description.as_deref()), (urls[1].as_str(), Some("the second")));
     }
-    // Through a follower, which passes it on.
+    // A follower forwards the registration to the leader.
     assert_eq!(only(&cluster.nodes[1]).register(&urls[2]).await.unwrap().status, "registered");
     cluster.settled().await;
 
@@ -245,7 +244,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
     assert_eq!(client.transfer(&urls[1]).await.unwrap().leader_id, "node2", "it leads already");
     refused(client.transfer("node9").await, ErrorCode::NotFound);
 
-    // Stopping changes a member's status and ends its process.
+    // `stop` terminates the member's process, and the member becomes INACTIVE.
     assert_eq!(client.stop("node3").await.unwrap().status, "stop_sent");
     assert_eq!(cluster.nodes[2].ended(20 * SECOND).await.code(), Some(0));
     eventually(20 * SECOND, "node3 is INACTIVE", async || {
@@ -296,7 +295,7 @@ async fn asking_what_a_change_would_do_changes_nothing() {
     client.save("shop", "users", &user("ada", 1815)).await.unwrap();
 }
 
-/// What became of one write of a document that has no `_id` of its own: sent twice, it would be two.
+/// The outcome of inserting a document without an `_id`. A retry that is not deduplicated would create a second one.
 enum Outcome {
     Acknowledged { id: String, rev: u64 },
     Unknown,
@@ -328,7 +327,7 @@ async fn kill_9_of_the_leader_under_clients_that_know_one_url() {
         let stop = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();
         for number in 0..8 {
-            // One URL each, the leader's too; the others it learns by itself.
+            // Each client is given one URL, in some cases the leader's, and discovers the others.
             let client = JettraClient::builder().url(cluster.nodes[number % 3].url()).build().unwrap();
             eventually(10 * SECOND, "the client knows the members", async || {
                 client.list_databases().await.map_err(|error| error.to_string())?;
@@ -382,7 +381,7 @@ async fn kill_9_of_the_leader_under_clients_that_know_one_url() {
         }
         assert!(by_write.is_empty(), "on {} are writes of nobody: {by_write:?}", node.id);
     }
-    // As acknowledged: at that revision, and never written over.
+    // A sample of the documents must still have the acknowledged revision.
     let client = only(&cluster.nodes[0]);
     for (write, outcome) in all.iter().step_by(7) {
         let Outcome::Acknowledged { id, rev } = outcome else { continue };

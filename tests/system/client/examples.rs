@@ -3,7 +3,7 @@
 use crate::common::{Node, SECOND};
 use serde_json::json;
 
-/// Runs an example, which cargo builds with the tests, and gives what it prints.
+/// Runs one of the client's examples and returns its output. Cargo builds the examples with the tests.
 async fn run(node: &Node, name: &str, home: &std::path::Path) -> String {
     let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name);
     assert!(program.exists(), "{} is missing: cargo build -p jettra-client --examples", program.display());

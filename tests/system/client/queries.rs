@@ -22,7 +22,7 @@ fn client(node: &Node) -> JettraClient {
     JettraClient::builder().url(node.url()).discover(false).build().unwrap()
 }
 
-/// 1 000 users, 10 of each year.
+/// Inserts 1,000 users, 10 for each year of birth.
 async fn filled(client: &JettraClient) -> Collection<User> {
     let users = client.collection("shop", "users");
     let city = |n: u16| ["London", "Panamá", "Paris"][usize::from(n % 3)].to_owned();
@@ -58,7 +58,7 @@ async fn all_pages_of_a_snapshot_are_of_one_state() {
     let users = filled(&client(&node)).await;
     let mut found = users.find(json!({})).sort("born").page(100).snapshot().stream();
     let mut seen = vec![found.next().await.unwrap().unwrap().id];
-    // All move to the front of the order, or away.
+    // Move some documents before the cursor and delete others. The snapshot must be unaffected.
     users.update_many(json!({"born": {"$gte": 1950}}), json!({"$set": {"born": 1800}})).await.unwrap();
     users.delete_many(json!({"city": "Paris"})).await.unwrap();
     while let Some(user) = found.next().await.unwrap() {
@@ -162,7 +162,7 @@ async fn many_documents_are_changed_as_one() {
     assert_eq!(users.get("other").await.unwrap(), None, "all or none");
     assert_eq!(users.delete_many(json!({"city": "Rome"})).await.unwrap().count, Some(101));
     assert_eq!(users.count(json!({})).await.unwrap(), 900);
-    // A name that is no word.
+    // The collection name need not be a plain identifier.
     let odd = client(&cluster.nodes[2]).collection::<Value>("shop", "odd-name.x");
     odd.save(&json!({"_id": "a"})).await.unwrap();
     assert_eq!(odd.delete_many(json!({"_id": "a"})).await.unwrap().count, Some(1));

@@ -1,20 +1,20 @@
-//! Nodes die, hang and are stopped under load: what was acknowledged stays, and is there once.
+//! Acknowledged writes are applied exactly once, although nodes are killed, paused or stopped under load.
 //!
-//! The times are printed, and asserted only against generous bounds: a busy machine is slow.
+//! Timings are printed, but checked only against generous limits, because the machine may be busy.
 
 use std::time::{Duration, Instant};
 
 use crate::common::{Acknowledged, Cluster, Node, SECOND, Writers, eventually};
 
-/// How many clients write at once.
+/// The number of concurrent writers.
 const CLIENTS: usize = 8;
 /// The writes to wait for before and after a fault.
 const WRITES: u64 = 80;
 
-/// No fail-over may take longer, however busy the machine.
+/// The maximum duration of a failover, even on a busy machine.
 const BOUND: Duration = Duration::from_secs(10);
 
-/// Waits until documents are written at a steady pace, so that a fault hits a cluster at work.
+/// Waits until `at_least` documents exist, so that the fault hits a cluster under load. Returns the count.
 async fn under_load(node: &Node, at_least: u64) -> u64 {
     eventually(30 * SECOND, "the writers are at work", async || {
         let count = node.try_get("/api/count?db=proof&col=writes").await?.success()?["count"].as_u64().unwrap();
@@ -23,7 +23,8 @@ async fn under_load(node: &Node, at_least: u64) -> u64 {
     .await
 }
 
-/// How long nothing was acknowledged after the fault. Answers that were on their way may still come.
+/// The longest gap between acknowledgements that starts at most 0.5 s after `fault`. The margin allows for responses
+/// that were already in flight.
 fn outage(all: &[Acknowledged], fault: Instant) -> Duration {
     let last_before = all.partition_point(|acknowledged| acknowledged.at < fault).saturating_sub(1);
     let gaps = all[last_before..].windows(2).take_while(|pair| pair[0].at < fault + SECOND / 2);
@@ -103,7 +104,7 @@ async fn all_killed(times: usize, engine: &str) {
         cluster.nodes.iter_mut().for_each(Node::kill);
         let acknowledged = writers.stop().await;
 
-        // Any order will do; none of them can serve before a second one is there.
+        // Launch all nodes without waiting, since none can serve before a majority is up.
         cluster.nodes.iter_mut().for_each(Node::launch);
         cluster.leader().await;
         cluster.settled().await;
@@ -146,7 +147,7 @@ async fn sigterm_of_the_leader_hands_over() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_signal_ends_a_node_at_once() {
     let mut cluster = Cluster::start(3).await;
-    // Without a majority there is something to wait for: a write that cannot be finished.
+    // Without a majority the write cannot commit, so a graceful shutdown has to wait for it.
     let leader = cluster.leader().await;
     for place in cluster.followers().await {
         cluster.nodes[place].pause();
@@ -174,7 +175,7 @@ async fn a_write_that_the_next_leader_discards_is_answered_in_plain_words() {
         value.ok_or_else(|| format!("no {name}: {text}"))
     };
     old.post("/api/doc?db=proof&col=writes", "{}").await.ok();
-    // Killed: frozen, they would still find the write when they go on.
+    // Kill the followers. If they were only paused, they would receive the entry when they resume.
     for node in &mut cluster.nodes {
         node.kill();
     }
@@ -197,7 +198,7 @@ async fn a_write_that_the_next_leader_discards_is_answered_in_plain_words() {
     })
     .await;
     old.resume();
-    // Whatever is in it, it is for people: `send` sees to that.
+    // `send` also checks that the message contains no `Debug` output.
     let answer = write.await.unwrap().unwrap();
     let message = answer.error("timeout")["message"].as_str().unwrap().to_owned();
     assert!(message.contains("another node was elected") && message.contains("may or may not"), "{message}");

@@ -3,7 +3,7 @@
 use crate::common::{Cluster, LIMIT, Node, eventually};
 use serde_json::{Value, json};
 
-/// What a node's own journal says, oldest first.
+/// Returns the node's cluster event log, oldest first.
 async fn journal(node: &Node) -> Vec<Value> {
     node.get("/api/cluster/events?limit=0").await.ok().as_array().unwrap().clone()
 }
@@ -15,7 +15,7 @@ async fn digests_are_compared_after_a_start_and_are_the_same() {
         cluster.nodes[n % 3].post("/api/doc?db=shop&col=users", json!({ "_id": format!("u{n}"), "n": n })).await.ok();
     }
     let restarted = cluster.followers().await[0];
-    // What was compared until now may be from before the writes.
+    // Only a digest check after this index covers the writes.
     let written =
         cluster.nodes[cluster.leader().await].get("/api/cluster").await.ok()["appliedIndex"].as_u64().unwrap();
     cluster.nodes[restarted].restart().await;
@@ -32,7 +32,7 @@ async fn digests_are_compared_after_a_start_and_are_the_same() {
     assert!(!text.contains(r#"result="different""#), "{text}");
     assert!(!journal(&cluster.nodes[leader]).await.iter().any(|event| event["kind"] == "alarm"));
 
-    // And every so often, as the settings say.
+    // The check also runs periodically, every `digestCheckMs`.
     cluster.nodes[0].put("/api/cluster/settings", json!({ "digestCheckMs": 1000 })).await.ok();
     let then: f64 = cluster.nodes[leader].figure("jettra_digest_check_index").await.unwrap();
     for beyond in 1..=2 {

@@ -1,9 +1,9 @@
-//! The product's page on clustering, block by block, with files and commands as it prints them.
+//! Follows the product's clustering guide step by step, with its exact configuration files and commands.
 
 use crate::common::{Cluster, Node, SECOND, curl, eventually};
 use serde_json::{Value, json};
 
-/// Three nodes from the page's configuration files; only the ports differ. None is started.
+/// Creates three stopped nodes from the guide's configuration files. Only the ports differ.
 async fn as_on_the_page() -> Cluster {
     Cluster::unregistered(|number| match number {
         1 => Some(json!({
@@ -17,7 +17,7 @@ async fn as_on_the_page() -> Cluster {
     .await
 }
 
-/// The page's example from start to end: three started nodes, two of them registered by curl.
+/// Runs the guide's example: starts three nodes and registers two of them with curl.
 async fn the_pages_cluster() -> Cluster {
     let mut cluster = as_on_the_page().await;
     for node in &mut cluster.nodes {
@@ -31,23 +31,23 @@ async fn the_pages_cluster() -> Cluster {
     cluster
 }
 
-/// `curl -X POST http://…/api/cluster/<call> -d '{"url": "…"}'`, without header or password.
+/// Runs `curl -X POST http://…/api/cluster/<call> -d '{"url": "…"}'` without headers or credentials.
 async fn curl_post(to: &Node, call: &str, about: &Node) -> Value {
     let body = format!(r#"{{"url": "{}"}}"#, about.url());
     let answer = curl(&["-X", "POST", &format!("{}/api/cluster/{call}", to.url()), "-d", &body]).await;
-    // Old clients look for fields where they have always stood.
+    // Legacy clients depend on the order of these fields.
     assert!(answer.starts_with(r#"{"status":"#), "{answer}");
     assert!(call != "register" || answer.contains(&format!(r#""url":"{}","status":"#, about.url())), "{answer}");
     serde_json::from_str(&answer).unwrap_or_else(|_| panic!("not JSON: {answer}"))
 }
 
-/// `_system._clusternodes` as a node shows it, without leave to ask the others.
+/// Reads `_system._clusternodes` from the node's local state.
 async fn clusternodes(node: &Node) -> Result<Vec<Value>, String> {
     let answer = node.try_get("/api/query?db=_system&col=_clusternodes&consistency=local").await?.success()?;
     Ok(answer.as_array().expect("an array").clone())
 }
 
-/// Waits until each of `nodes` shows exactly these members, by id: `(id, status)`.
+/// Waits until each of `nodes` lists exactly the `expected` `(id, status)` pairs.
 async fn members_become(nodes: &[&Node], expected: &[(&str, &str)]) {
     for node in nodes {
         eventually(15 * SECOND, &format!("{} shows {expected:?}", node.id), async || {
@@ -72,7 +72,7 @@ async fn setting_up_a_three_node_cluster() {
     let first = &clusternodes(&cluster.nodes[0]).await.unwrap()[0];
     assert_eq!((&first["role"], &first["url"]), (&json!("LEADER"), &json!(cluster.nodes[0].url())));
 
-    // Node 2 waits until it is registered, and says so.
+    // Until it is registered, node 2 rejects requests with a message that explains why.
     cluster.nodes[1].start().await;
     let error = cluster.nodes[1].get("/api/query?db=shop&col=orders").await.error("unavailable");
     assert!(error["message"].as_str().unwrap().contains("regist"), "{error}");
@@ -120,7 +120,7 @@ async fn configuration_in_the_data_directory_is_found() {
 async fn peers_are_for_initial_discovery() {
     let mut cluster = as_on_the_page().await;
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
-    // Configuration files alone, the same list in each, started in an order that makes nodes wait.
+    // `Peers` alone forms the cluster. The bootstrap node starts last, so the others have to wait for it.
     for place in [2, 1, 0] {
         cluster.nodes[place].configure("Peers", urls.clone());
         cluster.nodes[place].start().await;
@@ -190,7 +190,7 @@ async fn a_node_is_stopped_by_id_and_by_url_and_comes_back() {
         members_become(&left, &[("node1", "ACTIVE"), ("node2", "ACTIVE"), ("node3", "INACTIVE")]).await;
         assert_eq!(curl(&["-X", "POST", &url, "-d", &body]).await, r#"{"status":"stopped_already"}"#);
 
-        // Stopping another one would cost the majority.
+        // Stopping a second node would lose the quorum.
         let error =
             cluster.nodes[0].post("/api/cluster/stop", json!({ "node": "node2" })).await.error("quorum_at_risk");
         assert!(error["message"].as_str().unwrap().contains("force"), "{error}");

@@ -1,4 +1,4 @@
-//! The majority of a cluster is lost for good: what is left of it goes on as a new cluster.
+//! After a permanent loss of quorum, `jettra-server recover` creates a new cluster from a surviving data directory.
 
 use std::path::PathBuf;
 
@@ -9,14 +9,14 @@ fn data(node: &Node) -> PathBuf {
     node.dir().join("data")
 }
 
-/// Runs `jettra-server recover` with these arguments; gives its exit code and what it printed.
+/// Runs `jettra-server recover` and returns its exit code and combined output.
 async fn recover(node: &Node, arguments: &[&str]) -> (i32, String) {
     let output = run_to_end(node.dir(), &[&["recover"], arguments].concat()).await;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     (output.status.code().unwrap(), printed)
 }
 
-/// Three nodes under load, all killed at once; what was acknowledged.
+/// Kills all three nodes of a cluster under load, and returns the cluster and the acknowledged writes.
 async fn killed_under_load() -> (Cluster, Vec<Acknowledged>) {
     let mut cluster = Cluster::start(3).await;
     let writers = Writers::start(&cluster, 8, "before");
@@ -29,7 +29,7 @@ async fn killed_under_load() -> (Cluster, Vec<Acknowledged>) {
     (cluster, writers.stop().await)
 }
 
-/// Every document of the writers with its revision, read at the node's own state.
+/// Returns the `ETag` that `node` reports for each acknowledged document.
 async fn revisions(node: &Node, acknowledged: &[Acknowledged]) -> Vec<Option<String>> {
     let mut all = Vec::new();
     for one in acknowledged {
@@ -44,7 +44,7 @@ async fn a_cluster_goes_on_from_the_best_of_what_is_left() {
     let dirs: Vec<String> = cluster.nodes.iter().map(|node| data(node).display().to_string()).collect();
     let dirs: Vec<&str> = dirs.iter().map(String::as_str).collect();
 
-    // The plan names the directory whose log ends last, and says what is in doubt; it may be asked again.
+    // The plan selects the directory with the most recent log. Planning again gives the same output.
     let (code, printed) = recover(&cluster.nodes[0], &dirs).await;
     assert_eq!(code, 0, "{printed}");
     assert_eq!(recover(&cluster.nodes[0], &[&["--plan"], &dirs[..]].concat()).await, (0, printed.clone()));
@@ -52,7 +52,7 @@ async fn a_cluster_goes_on_from_the_best_of_what_is_left() {
     let best = dirs.iter().position(|dir| command.starts_with(&format!("--apply {dir} "))).expect(&printed);
     assert!(printed.contains(&format!("the best candidate is {}", dirs[best])), "{printed}");
 
-    // The best one has all that was acknowledged by anybody. Two directories are lost.
+    // The best directory contains every acknowledged write. Simulate the loss of the other two.
     let lost: Vec<PathBuf> = (0..3).filter(|n| *n != best).map(|n| cluster.nodes[n].dir().join("gone")).collect();
     let others: Vec<usize> = (0..3).filter(|n| *n != best).collect();
     for (other, gone) in others.iter().zip(&lost) {
@@ -74,7 +74,7 @@ async fn a_cluster_goes_on_from_the_best_of_what_is_left() {
     let expected: Vec<Option<String>> = acknowledged.iter().map(|one| Some(format!("\"{}\"", one.rev))).collect();
     assert_eq!(revisions(kept, &acknowledged).await, expected, "every acknowledged write is there");
 
-    // What is written now has revisions that no node of the old cluster can have given.
+    // New revisions jump far beyond any that the old cluster can have assigned.
     let saved = kept.post("/api/doc?db=proof&col=writes", json!({"_id": "after"})).await;
     let rev = saved.ok()["rev"].as_u64().unwrap();
     assert!(rev > highest + (1 << 39), "{rev} after {highest}");
@@ -90,7 +90,7 @@ async fn a_cluster_goes_on_from_the_best_of_what_is_left() {
         .await;
     assert_eq!(repeated.ok()["rev"], acknowledged[0].rev, "a repeated request gets its old answer");
 
-    // The others come back with empty directories and get everything.
+    // The other nodes rejoin with empty directories and receive all data.
     for other in &others {
         cluster.nodes[*other].configure("Bootstrap", false);
         cluster.nodes[*other].start().await;
@@ -105,7 +105,7 @@ async fn a_cluster_goes_on_from_the_best_of_what_is_left() {
         assert_eq!(revisions(&cluster.nodes[*other], &acknowledged).await, expected);
     }
 
-    // An old directory that comes back after all belongs to another cluster: it finds no majority and changes nothing.
+    // An old directory that reappears belongs to the previous cluster, so it finds no quorum and changes nothing.
     let foreign = others[0];
     cluster.nodes[foreign].kill();
     let fresh = cluster.nodes[foreign].dir().join("fresh");
@@ -139,7 +139,7 @@ async fn what_cannot_be_recovered_is_refused_and_left_as_it_is() {
         assert!(code == 2 && printed.contains(why) && printed.lines().count() == 1, "{arguments:?}: {code} {printed}");
     }
 
-    // One node is behind: it is not the best, and taking it needs a clear word.
+    // A lagging node is not the best candidate, and choosing it requires an explicit flag.
     cluster.nodes[2].kill();
     cluster.nodes[0].post("/api/doc?db=proof&col=writes", json!({"_id": "late"})).await.ok();
     cluster.nodes.iter_mut().for_each(Node::kill);
@@ -158,7 +158,7 @@ async fn what_cannot_be_recovered_is_refused_and_left_as_it_is() {
     let (code, printed) = recover(&node, &[&dirs[0], &data(&other).display().to_string()].map(String::as_str)).await;
     assert!(code == 2 && printed.contains("one cluster") && printed.lines().count() == 1, "{printed}");
 
-    // A damaged log: shown, never the best, and refused unless the loss is accepted.
+    // A corrupt log is reported, is never the best candidate, and is rejected unless the loss is accepted.
     let chunks = std::fs::read_dir(data(&cluster.nodes[0]).join("log")).unwrap();
     let chunk = chunks.map(|entry| entry.unwrap().path()).find(|path| path.extension().is_some()).unwrap();
     let mut bytes = std::fs::read(&chunk).unwrap();
@@ -189,7 +189,7 @@ async fn a_recovery_that_was_cut_off_is_finished_by_the_same_command() {
     let (code, printed) = recover(&node, &["--apply", "data"]).await;
     assert_eq!(code, 0, "{printed}");
 
-    // As it is between two steps of the switch: some names moved, the note still there.
+    // Simulate a crash during the switch: some entries are moved, and `recovery.json` still exists.
     for moved in [0, 1, 3, 5] {
         let (new, aside) = (dir.join("recovering"), dir.join("before-recovery-9"));
         std::fs::create_dir_all(&new).unwrap();
@@ -202,7 +202,7 @@ async fn a_recovery_that_was_cut_off_is_finished_by_the_same_command() {
                 }
             } else if old.exists() {
                 std::fs::rename(dir.join(name), new.join(name)).unwrap();
-                // At this name the step was half done: the old is out, the new is not in.
+                // Entry number `moved` is half switched: the old one is set aside, but the new one is not in place.
                 copy(&old, &if n == moved { aside.join(name) } else { dir.join(name) });
             }
         }
@@ -221,7 +221,7 @@ async fn a_recovery_that_was_cut_off_is_finished_by_the_same_command() {
     }
 }
 
-/// The note as the program writes it: sealed JSON.
+/// The contents of `recovery.json` as the server writes them: JSON with a checksum.
 fn note(aside: &str) -> Vec<u8> {
     jettra_server::sealed::json(&json!({ "aside": aside })).unwrap()
 }

@@ -1,4 +1,4 @@
-//! What a node shows of its cluster is true, whoever is asked and however much of it is gone: every way to ask is asked.
+//! Every status endpoint reports the cluster accurately, on any node and however many members are down.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -6,25 +6,25 @@ use crate::common::{Cluster, LIMIT, Node, SECOND, eventually};
 use futures_util::StreamExt as _;
 use serde_json::{Value, json};
 
-/// After `InactiveAfterMs` (3 s) what is silent is shown so; more on a busy machine.
+/// The timeout for a dead member to appear as INACTIVE: `InactiveAfterMs` (3 s) and a margin for a busy machine.
 const SHOWN: Duration = Duration::from_secs(15);
 
 fn now_ms() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap()
 }
 
-/// `_clusternodes` as a node has it.
+/// Reads `_clusternodes` from the node's local state.
 async fn documents(node: &Node) -> Result<Value, String> {
     node.try_get("/api/query?db=_system&col=_clusternodes&consistency=local").await?.success()
 }
 
-/// The members that are `key`: `value` in a list of them, by id.
+/// Returns the ids of the members whose field `key` equals `value`.
 fn who(members: &Value, key: &str, value: &str) -> Vec<String> {
     let members = members.as_array().unwrap().iter().filter(|member| member[key] == value);
     members.map(|member| member["_id"].as_str().or(member["id"].as_str()).unwrap().to_owned()).collect()
 }
 
-/// The first picture that the live stream gives.
+/// Returns the first `cluster` event of `/api/cluster/stream`.
 async fn streamed(node: &Node) -> Result<Value, String> {
     let answer = node.request("GET", "/api/cluster/stream").send().await.map_err(|error| error.to_string())?;
     let mut pieces = answer.bytes_stream();
@@ -41,8 +41,8 @@ async fn streamed(node: &Node) -> Result<Value, String> {
     Err(text)
 }
 
-/// Everything that a node left without a majority is asked: nobody leads, and `dead` are silent, whom it has heard before
-/// or has not.
+/// Asserts that every status endpoint of a node without a quorum reports no leader, and `dead` as INACTIVE.
+/// `has_heard` says whether the node has had contact with those members since it started.
 async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
     let ids: Vec<String> = dead.iter().map(|node| node.id.clone()).collect();
     let voters = dead.len() + 1;
@@ -53,7 +53,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
     })
     .await;
 
-    // The picture, asked and streamed.
+    // Check the cluster view, both polled and streamed.
     let asked = node.get("/api/cluster").await;
     assert_eq!(asked.header("x-jettra-leader"), None);
     assert_ne!(asked.header("x-jettra-role").as_deref(), Some("LEADER"));
@@ -67,7 +67,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
         assert_eq!(who(&view["nodes"], "role", "LEADER"), [""; 0], "{view}");
     }
 
-    // What old clients read; a script looks for the text.
+    // Check the legacy endpoints. A script searches their responses for this exact text.
     for path in ["/api/federated", "/federated/status"] {
         let answer = node.get(path).await;
         for dead in dead {
@@ -94,7 +94,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
         node.get(path).await.error("not_found");
     }
 
-    // The members' documents, in each way that reads them.
+    // Check the member documents through each endpoint that returns them.
     let stored = documents(node).await.unwrap();
     for docs in [&stored, &node.get("/raft/rpc/status").await.ok()] {
         assert_eq!(who(docs, "status", "INACTIVE"), ids, "{docs}");
@@ -107,7 +107,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
         assert!(node.get("/api/cluster").await.body.contains(&text));
     }
 
-    // Nobody is sent to a dead leader.
+    // The node does not redirect clients to a dead leader.
     let refused = node.post("/api/doc?db=shop&col=users&forward=false&timeout=1", "{}").await;
     assert!(["no_leader", "timeout"].contains(&refused.error_code().as_str()), "{}", refused.shown());
 
@@ -123,7 +123,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
     assert!(metrics.contains("jettra_raft_state{state=\"leader\"} 0\n"), "{metrics}");
 }
 
-/// Everything shows one leader, and everybody ACTIVE.
+/// Waits until every node reports one leader and all members as ACTIVE.
 async fn shows_all_well(cluster: &Cluster) {
     cluster.settled().await;
     for node in &cluster.nodes {
@@ -147,7 +147,7 @@ async fn shows_all_well(cluster: &Cluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_of_three_die_and_the_one_that_is_left_says_so() {
     let mut cluster = Cluster::start(3).await;
-    // Once a follower is left, once the leader, which nobody deposes.
+    // The survivor is first a follower, and then the leader, which no other node is left to depose.
     for leader_dies in [true, false] {
         let leader = cluster.leader().await;
         let survivor = if leader_dies { cluster.followers().await[0] } else { leader };
@@ -156,7 +156,7 @@ async fn two_of_three_die_and_the_one_that_is_left_says_so() {
         let gone: Vec<&Node> = dead.iter().map(|place| &cluster.nodes[*place]).collect();
         shows_no_leader(&cluster.nodes[survivor], &gone, true).await;
 
-        // Only one comes back: that makes a majority, and the third stays silent.
+        // Restarting one node restores the quorum. The third stays INACTIVE.
         cluster.nodes[dead[0]].start().await;
         let third = cluster.nodes[dead[1]].id.clone();
         for place in [survivor, dead[0]] {
@@ -193,7 +193,7 @@ async fn two_of_three_hang_and_answer_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_that_comes_back_alone_has_heard_nobody() {
     let mut cluster = Cluster::start(3).await;
-    // Once as it led, once as it followed.
+    // Restart the former leader in the first round, and a former follower in the second.
     for led in [true, false] {
         let leader = cluster.leader().await;
         let back = if led { leader } else { cluster.followers().await[0] };
@@ -216,7 +216,7 @@ async fn one_of_two_is_killed_and_an_old_script_finds_it_inactive() {
         let victim = if kills_leader { leader } else { 1 - leader };
         let url = cluster.nodes[victim].url();
         cluster.nodes[victim].kill();
-        // As the script does it: a look each second.
+        // Poll for the exact text that the legacy script searches for.
         let expected = format!(r#""url":"{url}","status":"INACTIVE""#);
         eventually(SHOWN, "the script finds the node INACTIVE", async || {
             let told = cluster.nodes[1 - victim].try_get("/api/federated").await?;
@@ -266,7 +266,7 @@ async fn the_paths_and_figures_of_old_are_there() {
             assert!((percent * 10.0 - (percent * 10.0).round()).abs() < 1e-6, "{key}: {percent}");
         }
     }
-    // On any node, with the bodies of register, deregister and stop.
+    // The legacy routes work on any node, and accept the bodies of register, deregister and stop.
     let answer = cluster.nodes[1].post("/federated/addPeer", json!({ "url": url })).await.ok();
     assert_eq!(answer["status"], "registered", "{answer}");
     let answer = cluster.nodes[1].post("/federated/removePeer", json!({ "url": url })).await.ok();
@@ -282,7 +282,7 @@ async fn the_paths_and_figures_of_old_are_there() {
     assert_eq!(answer, json!({ "status": "stop_sent" }));
     assert_eq!(cluster.nodes[follower].ended(10 * SECOND).await.code(), Some(0));
 
-    // A password and then none.
+    // Once a password is set, the legacy routes require credentials.
     let mut alone = Node::standalone(json!({ "AdminPassword": "an-old-secret" })).await;
     let body = json!({ "username": "admin", "password": "an-old-secret" });
     let token = eventually(LIMIT, "the password is in force", async || {
@@ -291,11 +291,11 @@ async fn the_paths_and_figures_of_old_are_there() {
     .await;
     alone.get("/federated/status").await.error("unauthorized");
     alone.post("/federated/stop", json!({ "node": "alone" })).await.error("unauthorized");
-    // A page of another site reaches none of them.
+    // Cross-origin requests are rejected.
     let foreign = alone.request("POST", "/federated/login").header("Origin", "http://evil.example");
     alone.send(foreign.body(body.to_string())).await.error("forbidden");
 
-    // A standalone node is stopped by its id, URL or host:port, and by no other.
+    // A standalone node accepts `stop` only for its own id, URL or host:port.
     alone.authorize(token["token"].as_str().unwrap());
     alone.get("/federated/status").await.ok();
     let named = format!("localhost:{}", alone.port);

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 pub const PASSWORD: &str = "a password of the fixture";
 
-/// What is asked of the node that made the fixture and of every later one.
-/// Later ones come last: earlier fixtures have no answer to them.
+/// The requests whose responses a fixture records. Append new ones at the end, because older fixtures have responses
+/// only for a prefix of this list.
 const QUESTIONS: [&str; 10] = [
     "/api/dbs",
     "/api/dbs/shop/cols",
@@ -39,7 +39,7 @@ pub(super) fn node(root: &Path) -> Node {
     node
 }
 
-/// Body and `ETag` of each answer.
+/// Returns the body and `ETag` of the response to each request.
 async fn answers(node: &Node, questions: &[&str]) -> Vec<Value> {
     let mut all = Vec::new();
     for path in questions {
@@ -50,7 +50,7 @@ async fn answers(node: &Node, questions: &[&str]) -> Vec<Value> {
     all
 }
 
-/// Makes a fixture the data of a node; gives what was noted.
+/// Extracts a fixture into the node's data directory, and returns the recorded responses.
 pub(super) fn unpack(fixture: &Path, node: &Node) -> Vec<Value> {
     let mut noted = Vec::new();
     for line in std::fs::read_to_string(fixture).unwrap().lines() {
@@ -76,7 +76,7 @@ async fn a_cluster_of_the_first_level_has_no_read_replicas_before_it_is_raised()
     other.start().await;
     let level = async || first.get("/api/cluster").await.ok()["featureLevel"].clone();
     assert_eq!(level().await, 1);
-    // Nothing is left of a registration that older versions could not read.
+    // Older versions cannot read a replica's registration, so it is rejected and leaves no trace.
     let body = json!({ "url": other.url(), "voter": false });
     let error = first.post("/api/cluster/register", &body).await.error("conflict");
     assert!(error["message"].as_str().unwrap().contains("/api/cluster/upgrade"), "{error}");
@@ -95,7 +95,7 @@ async fn every_kept_data_directory_opens_as_it_was_left() {
         node.start().await;
         for (now, then) in answers(&node, &QUESTIONS[..noted.len()]).await.iter().zip(&noted) {
             if then["ask"] == "/api/cluster/settings" {
-                // Later versions may have more of them.
+                // Later versions may add settings.
                 let body = |answer: &Value| serde_json::from_str::<Value>(answer["body"].as_str().unwrap()).unwrap();
                 let (now, then) = (body(now), body(then));
                 assert!(then.as_object().unwrap().iter().all(|(name, value)| now[name] == *value), "{then} {now}");
@@ -132,7 +132,7 @@ async fn a_standalone_node_of_the_first_level_can_be_raised() {
     node.post("/api/cluster/pause", json!({ "node": "node1" })).await.error("conflict");
 }
 
-/// Every file below `dir`, relative to it.
+/// Lists the files in `dir` recursively, as relative paths.
 pub(super) fn files(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![dir.to_owned()];

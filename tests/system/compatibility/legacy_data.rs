@@ -1,4 +1,4 @@
-//! Moving over from the old product: its data directory, in both forms of its files, and its backups.
+//! Migration from JettraDBVM: its data directories, in both file formats, and its backups.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::common::{LIMIT, Node, run_to_end};
 use serde_json::{Value, json};
 
-/// A value as the old product's basic store wrote it.
+/// Encodes a value as CBOR, as JettraDBVM's basic store does.
 fn cbor(value: &Value, out: &mut Vec<u8>) {
     let head = |major: u8, length: usize, out: &mut Vec<u8>| {
         out.push(major << 5 | 25);
@@ -43,7 +43,7 @@ fn cbor(value: &Value, out: &mut Vec<u8>) {
     }
 }
 
-/// The same as its other store wrote it.
+/// Encodes a value in the binary format of JettraDBVM's other store.
 fn engine(value: &Value, out: &mut Vec<u8>) {
     let length = |length: usize, out: &mut Vec<u8>| {
         assert!(length < 128);
@@ -134,7 +134,7 @@ async fn an_old_data_directory_comes_over_whole_and_what_does_not_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let old = dir.path().join("old");
     write(&old);
-    // The old product did not look at what was there before a rule.
+    // JettraDBVM did not validate existing documents against a new rule.
     let rules = json!({ "users": [{ "name": { "type": "notnull" } }, { "x": { "type": "min_value", "value": 2 } }] });
     std::fs::write(old.join("shop/_rules/r.jdb"), basic(rules)).unwrap();
     std::fs::create_dir_all(old.join("shop/empty/_versions/gone")).unwrap();
@@ -202,7 +202,7 @@ async fn an_old_data_directory_becomes_that_of_a_new_node() {
     assert_eq!(node.get("/api/count?db=shop&col=users").await.ok()["count"], 3);
 }
 
-/// A backup of the database `shop` among these files.
+/// Builds a JettraDBVM backup from the files under `shop/`.
 fn zipped(files: Vec<(&str, Vec<u8>)>) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     for (name, bytes) in files {

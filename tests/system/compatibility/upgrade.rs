@@ -1,4 +1,4 @@
-//! Two versions of the program: a rolling upgrade under load, and no way back once the level is raised.
+//! A rolling upgrade under load. A downgrade works until the feature level is raised, and is rejected afterwards.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,14 +9,14 @@ use crate::common::{Cluster, LIMIT, SECOND, eventually, supported_level};
 use jettra_client::JettraClient;
 use serde_json::{Value, json};
 
-/// The program as a version would be that supports one feature level more. Cargo builds it with the tests.
+/// The path of a server build that supports one more feature level. Cargo builds it with the tests.
 fn next_version() -> PathBuf {
     let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/next_level");
     assert!(program.exists(), "{} is missing: cargo build -p jettra-server --examples", program.display());
     program
 }
 
-/// Writes documents one after the other until told to stop; every call must succeed, and the revisions grow.
+/// Writes sequentially until `stop` is set, and asserts that every write succeeds with a higher revision.
 async fn write_without_an_error(client: JettraClient, name: String, stop: Arc<AtomicBool>) -> u64 {
     let (mut number, mut last) = (0, 0);
     while !stop.load(Ordering::Relaxed) {
@@ -28,7 +28,7 @@ async fn write_without_an_error(client: JettraClient, name: String, stop: Arc<At
     number
 }
 
-/// Path and content of every file below `dir` but the log of the test and the lock.
+/// Reads all files below `dir`, except the lock file.
 fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut all = BTreeMap::new();
     for entry in std::fs::read_dir(dir).unwrap() {
@@ -63,7 +63,7 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
         })
         .collect();
 
-    // The followers first, the leader last. Before all are done the level cannot be raised.
+    // Upgrade the followers first and the leader last. The level cannot be raised until all are upgraded.
     for turn in 0..3 {
         let leader = cluster.leader().await;
         let old = |node: &Value| node["featureLevel"] == level;
@@ -81,7 +81,7 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
         node.start().await;
         cluster.settled().await;
     }
-    // Until the level is raised, going back is nothing special.
+    // A node can be downgraded as long as the level has not been raised.
     cluster.nodes[0].stop_gracefully().await;
     cluster.nodes[0].run_program(None);
     cluster.nodes[0].start().await;
@@ -116,7 +116,7 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
     let count = cluster.nodes[2].get("/api/count?db=proof&col=writes").await.ok();
     assert_eq!(count["count"], written);
 
-    // The old version refuses this data directory and leaves every byte of it alone.
+    // The old version rejects this data directory without modifying it.
     let dir = data_dir(&cluster.nodes[2].get("/api/config").await.ok());
     let node = &mut cluster.nodes[2];
     let dir = node.dir().join(dir);
@@ -146,7 +146,7 @@ async fn an_old_version_is_not_let_into_a_raised_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let config = json!({ "Host": "127.0.0.1", "distributed": true, "NodeID": "old" });
     let mut old = crate::common::Node::new(dir.path(), "old", config);
-    // It is another program, which is not given the secret.
+    // Registration does not hand the secret to a different executable, so it must be configured.
     old.configure("ClusterSecret", cluster.nodes[0].secret());
     old.start().await;
     let refused = cluster.nodes[0].post("/api/cluster/register", json!({ "url": old.url() })).await;

@@ -1,4 +1,4 @@
-//! How a node starts, refuses to start, and stops; and the demo.
+//! Startup, startup errors, shutdown and the `demo` command.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Output, Stdio};
@@ -18,7 +18,7 @@ fn folder(config: &str) -> TempDir {
     dir
 }
 
-/// The one line on standard error of a start that was refused with exit code 2.
+/// Asserts that the server exited with code 2 and one line on stderr, and returns that line.
 #[track_caller]
 fn refusal(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -40,7 +40,7 @@ async fn data_of_the_old_product_are_recognised_and_left_alone() {
     let left: Vec<_> = std::fs::read_dir(dir.path().join("old")).unwrap().map(|e| e.unwrap().file_name()).collect();
     assert_eq!(left, ["shop"], "nothing was touched");
 
-    // As said, an empty database beside it, once nobody else can enter; the next start needs no word.
+    // As the error advises, `--new` creates an empty database once the directory is private. Later starts need no flag.
     std::fs::set_permissions(dir.path().join("old"), std::fs::Permissions::from_mode(0o700)).unwrap();
     let mut node = Node::new(dir.path(), "node", json!({ "DataDir": "../old" }));
     node.arguments(&["--new"]);
@@ -164,7 +164,7 @@ async fn a_data_directory_belongs_to_one_process() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_data_directory_that_cannot_be_written_is_named() {
-    // Below a file nobody can make a directory, not even root.
+    // Not even root can create a directory below a regular file.
     let dir = folder(r#"{"DataDir": "config.json/data", "LogLevel": "off"}"#);
     let port = free_ports(1).to_string();
     let line = refusal(&run_to_end(dir.path(), &["--port", &port]).await);
@@ -190,7 +190,7 @@ async fn the_first_request_of_a_new_cluster_may_be_any() {
     let root = tempfile::tempdir().unwrap();
     let mut node = Node::new(root.path(), "new", json!({}));
     node.launch();
-    // Asked all the time, from before it listens.
+    // The clients start polling before the node listens.
     let command = json!({ "command": "db.users.updateOne({email: 'ann'}, {$inc: {n: 1}}, {upsert: true})" });
     let first = (0..20).map(async |client| {
         tokio::time::sleep(SECOND / 1000 * client).await;
@@ -219,11 +219,11 @@ async fn a_node_id_is_made_once_and_kept() {
     assert_eq!(id(&node).await, first);
 }
 
-/// A running demo and what it prints.
+/// A running `jettra-server demo` and its output.
 struct Demo {
     process: Child,
     output: Lines<BufReader<ChildStdout>>,
-    /// Where it may make its temporary folder; also the parent of its files.
+    /// The parent of the demo's temporary directory and of its other files.
     folder: TempDir,
     port: u16,
 }
@@ -240,7 +240,7 @@ impl Demo {
         Demo { process, output, folder, port }
     }
 
-    /// Everything it prints until it is ready.
+    /// Reads the demo's output until it reports that it is ready.
     async fn welcome(&mut self) -> String {
         let mut text = String::new();
         let reading = async {
@@ -269,7 +269,7 @@ impl Demo {
         (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned(), self.folder)
     }
 
-    /// The process of a node of this demo, found by its configuration file.
+    /// Finds the pid of one of the demo's nodes by the configuration path on its command line.
     fn pid_of(&self, id: &str) -> u32 {
         let wanted = format!("{id}/config.json");
         let root = self.folder.path().to_str().unwrap();
@@ -341,7 +341,7 @@ async fn the_demo_reports_a_node_that_dies_and_keeps_what_dir_holds() {
     Demo::nobody_listens(port).await;
     assert!(folder.path().join("kept/node2/data").is_dir());
 
-    // Taken up again, with what it had.
+    // Restarting the demo in the same directory keeps its data.
     let mut again = Command::new(crate::common::program());
     again.args(["demo", "--dir", "kept", "--port", &port.to_string()]).current_dir(folder.path()).kill_on_drop(true);
     let again = again.stdout(Stdio::null()).spawn().unwrap();

@@ -1,4 +1,4 @@
-//! Who is not a node: relays, guessers, floods, other users of the machine, and members that were removed.
+//! The peer protocol against impostors: relays, wrong secrets, floods, other local users and removed members.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -12,7 +12,7 @@ use serde_json::json;
 
 const SECRET: &str = "known to the three of them";
 
-/// Something between two nodes: passes all bytes on, after `delay`, and keeps what it saw.
+/// A TCP proxy between two nodes that delays and records the traffic.
 struct Relay {
     port: u16,
     seen: Arc<Mutex<Vec<u8>>>,
@@ -92,7 +92,7 @@ async fn a_relay_becomes_nobodys_address_and_sees_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn through_a_relay_that_is_trusted_nothing_can_be_read() {
-    // Its URL is the one that the node was told to have: as where somebody else got the node's address.
+    // The node advertises the relay's URL, which simulates an attacker who has taken over its address.
     let mut cluster = Cluster::unregistered(|number| {
         let mut config = member_config(&format!("node{number}"), number == 1);
         config["ClusterSecret"] = SECRET.into();
@@ -128,7 +128,7 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
     let (node, other) = (&cluster.nodes[follower], &cluster.nodes[(follower + 1) % 3]);
     let ((_, own), (_, from)) = (membership(node), membership(other));
 
-    // Who proves the secret is let in only as a member that it can be, at a URL of this node, for this cluster.
+    // Even with the correct secret, the handshake must name this cluster, this node, its URL and a valid sender.
     let right = || proof(node, SECRET, from);
     for (reason, change) in [
         ("target", json!({ "to": 987_654 })),
@@ -172,7 +172,7 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
     let told = || node.log().lines().filter(|line| line.contains("a different cluster secret")).count();
     assert!((1..=2).contains(&told()), "{}", node.log_tail(20));
 
-    // A member that was removed is nobody any more, whatever it knows.
+    // A removed member is rejected although it knows the secret.
     let removed = (0..3).find(|place| *place != follower && *place != 0).unwrap_or(0);
     let (_, gone) = membership(&cluster.nodes[removed]);
     let session = Session::open(node, SECRET, gone).await.map_err(|answer| answer.shown()).unwrap();
@@ -193,7 +193,7 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
     cluster.nodes[removed].kill();
 }
 
-/// Asks who the node is, over one connection, as fast as it answers.
+/// Sends `identity` RPCs over one connection as fast as the node responds, until `stop` is set.
 fn flood(port: u16, stop: &Arc<AtomicBool>) -> std::thread::JoinHandle<usize> {
     let stop = stop.clone();
     std::thread::spawn(move || {
@@ -230,7 +230,7 @@ async fn strangers_keep_no_node_apart_from_the_others() {
         (number <= 3).then_some(config)
     })
     .await;
-    // A network with 20 ms there and back stands before the node that leads.
+    // The relay adds a round-trip time of 20 ms in front of the future leader.
     let relay = Relay::to(cluster.nodes[2].port, Duration::from_millis(10));
     cluster.nodes[2].configure("AdvertiseUrl", relay.url());
     for node in &mut cluster.nodes {
@@ -312,7 +312,7 @@ async fn the_secret_is_changed_on_one_node_after_the_other() {
 async fn what_nodes_refuse_each_other_is_never_the_clients_error() {
     let mut cluster = Cluster::start_with(3, json!({ "ClusterSecret": SECRET })).await;
     cluster.nodes[0].post("/api/doc?db=shop&col=users", r#"{"n":0}"#).await.ok();
-    // All change places, and are written to before they have found each other.
+    // Rotate the ports among the nodes, and write before the nodes have found each other again.
     let ports: Vec<u16> = cluster.nodes.iter().map(|node| node.port).collect();
     cluster.nodes.iter_mut().for_each(Node::kill);
     for (place, node) in cluster.nodes.iter_mut().enumerate() {
@@ -334,7 +334,7 @@ async fn what_nodes_refuse_each_other_is_never_the_clients_error() {
     futures_util::future::join_all(writes).await;
     cluster.settled().await;
 
-    // A node whose secret differs says that it has no leader, and no more.
+    // A node with the wrong secret reports only that it has no leader.
     let follower = cluster.followers().await[0];
     let node = &mut cluster.nodes[follower];
     node.kill();
@@ -352,8 +352,8 @@ async fn what_nodes_refuse_each_other_is_never_the_clients_error() {
     }
 }
 
-/// Says that it is a node without a secret, once; then leaves its place and keeps the connection. What comes over that is
-/// printed. Run by another user, where the test may choose one.
+/// A script that poses once as a node without a secret, and then stops listening but keeps the connection open. It
+/// prints the data that arrives on that connection.
 const SQUATTER: &str = r#"
 import socket,json,threading,time,sys
 P2=int(sys.argv[1]); l=socket.socket(); l.setsockopt(socket.SOL_SOCKET,socket.SO_REUSEADDR,1); l.bind(("127.0.0.1",P2)); l.listen(5)
@@ -384,7 +384,7 @@ async fn the_secret_goes_to_no_process_of_another_user() {
     use std::os::unix::process::CommandExt as _;
     crate::common::require_root();
     let cluster = Cluster::start(1).await;
-    // Root's own processes pass bytes on for others: so for a node that root runs, they must be nodes too.
+    // Root's processes may be port forwarders, so even a node that runs as root trusts only other nodes.
     for user in [65534, 0] {
         let port = crate::common::free_ports(1);
         let mut squatter = std::process::Command::new("python3");

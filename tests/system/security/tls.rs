@@ -1,4 +1,4 @@
-//! Clusters that speak TLS: who gets in and who does not, and certificates that change, end or are wrong.
+//! TLS clusters: access control, certificate rotation, and expired or invalid certificates.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -10,7 +10,7 @@ use rcgen::{CertificateParams, Issuer, KeyPair};
 use reqwest::Method;
 use serde_json::json;
 
-/// The folder of the certificate for `localhost`, of an authority of its own in `dir`.
+/// Generates a CA and a `localhost` certificate in `dir`, and returns the certificate's directory.
 async fn certificates(dir: &Path) -> PathBuf {
     let made = run_to_end(dir.parent().unwrap(), &["certs", "--dir", dir.to_str().unwrap(), "localhost"]).await;
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
@@ -22,7 +22,7 @@ fn speaking(folder: &Path) -> serde_json::Value {
     json!({ "TlsCert": folder.join("cert.pem") })
 }
 
-/// Puts a certificate in place that has ended already.
+/// Replaces the certificate in `folder` with an expired one.
 fn expire(folder: &Path) {
     let read = |path: PathBuf| std::fs::read_to_string(path).unwrap();
     let authority = KeyPair::from_pem(&read(folder.join("../ca-key.pem"))).unwrap();
@@ -50,7 +50,7 @@ async fn only_who_believes_the_authority_and_speaks_tls_is_served() {
     let members = cluster.nodes[2].get("/api/cluster").await.ok();
     assert!(members["nodes"][0]["url"].as_str().unwrap().starts_with("https://localhost:"), "{members}");
 
-    // In the clear it says what to do, and nothing else, whatever is asked.
+    // Every plaintext request gets only an error that advises HTTPS.
     let port = cluster.nodes[0].port;
     let plain = Http::new(SECOND);
     for path in ["/", "/livez", "/metrics", "/api/doc?db=shop&col=orders&id=a", "/raft/rpc/identity"] {
@@ -69,7 +69,7 @@ async fn only_who_believes_the_authority_and_speaks_tls_is_served() {
     let told = client(Tls::default()).get_document("shop", "orders", "a").await.unwrap_err().to_string();
     assert!(told.contains("--cacert"), "{told}");
 
-    // A node in the clear, and one with somebody else's certificate, are no members.
+    // A node without TLS cannot be registered, nor can one with a certificate from another CA.
     for (id, settings, why) in [("plain", json!({}), "TlsCert"), ("other", speaking(&other), "UnknownIssuer")] {
         let mut config = crate::common::member_config(id, false);
         config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
@@ -103,7 +103,7 @@ async fn certificates_are_taken_up_while_the_node_runs_and_wrong_ones_change_not
     doctor_says(&node, "no certificate in it").await;
     assert_eq!(asked(fresh()).await.unwrap().status, 200, "the one from before still serves");
 
-    // Nor is one taken that nobody would believe.
+    // The node also ignores a replacement certificate that fails verification.
     expire(&folder);
     doctor_says(&node, "failed verification against TlsCa").await;
     assert_eq!(asked(fresh()).await.unwrap().status, 200);
@@ -124,7 +124,7 @@ async fn a_cluster_that_runs_changes_over_to_tls_and_asks_for_certificates() {
     let folder = certificates(&dir.path().join("certs")).await;
     let mut cluster = Cluster::start(3).await;
     cluster.nodes[0].post("/api/doc?db=shop&col=orders", r#"{"_id":"a"}"#).await.ok();
-    // All at once: nobody is left who could be told where the others are now.
+    // Stop all nodes together, so that no running member can learn the new `https` URLs.
     for node in &mut cluster.nodes {
         node.stop_gracefully().await;
         node.configure("TlsCert", folder.join("cert.pem").to_str().unwrap());
@@ -141,7 +141,7 @@ async fn a_cluster_that_runs_changes_over_to_tls_and_asks_for_certificates() {
     .await;
     assert_eq!(cluster.nodes[1].get("/api/doc?db=shop&col=orders&id=a").await.ok()["_id"], "a");
 
-    // One after the other, since the nodes show their certificates already.
+    // A rolling restart suffices, because the nodes already present client certificates.
     for place in 0..3 {
         let node = &mut cluster.nodes[place];
         node.stop_gracefully().await;

@@ -1,4 +1,4 @@
-//! Users are held to their role and to their databases, whichever way they ask.
+//! Every route restricts users to their role and their allowed databases.
 
 use std::io::Write as _;
 
@@ -10,7 +10,7 @@ fn basic(name: &str, password: &str) -> String {
     format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{name}:{password}")))
 }
 
-/// Routes that touch no database, or what all see of every one. A new route is one of them, or says which database it touches.
+/// Routes that access no database, or only data visible to all users. A new route must be listed here or name a database.
 const OF_NO_DATABASE: [&str; 20] = [
     "DELETE /api/cursor",
     "DELETE /api/operations",
@@ -34,7 +34,7 @@ const OF_NO_DATABASE: [&str; 20] = [
     "POST /api/tx/rollback",
 ];
 
-/// What a request of a route needs, for `other`: its query and its body.
+/// Builds a minimal query string and body that direct a route at the database `other`.
 fn filled(operation: &Value, path: &str) -> (String, Value) {
     let parameters = operation["parameters"].as_array().unwrap().iter();
     let needed = parameters.filter(|one| {
@@ -46,7 +46,7 @@ fn filled(operation: &Value, path: &str) -> (String, Value) {
             "version" => "version=1_1".to_owned(),
             name => format!("{name}=x"),
         })
-        // One of two is needed.
+        // Such a route requires either `field` or `name`.
         .chain(operation["parameters"].to_string().contains("\"field\"").then(|| "name=a".to_owned()))
         .collect();
     let body = match path {
@@ -167,7 +167,7 @@ async fn a_forbidden_database_appears_not_to_exist() {
             let operations = format!(r#"{{"operations":[{{"op":"delete","db":"{db}","col":"c","id":"x"}}]}}"#);
             ask(node, "POST", "/api/batch", &operations).await.error("forbidden");
         }
-        // Who may write documents may not change the rules that they are held to.
+        // Permission to write documents does not include changing the rules.
         for (method, path) in [
             ("POST", "/api/doc?db=own&col=_rules"),
             ("DELETE", "/api/doc?db=own&col=_rules&id=x"),
@@ -186,7 +186,7 @@ async fn a_forbidden_database_appears_not_to_exist() {
     }
     assert_eq!(ask(admin, "GET", "/api/whoami", "").await.ok()["allowed_dbs"], json!(["own"]));
 
-    // The right is to the database, and not to its name.
+    // A grant follows the database through a rename, and does not pass to a new database with the same name.
     admin.post("/api/dbs/rename", r#"{"oldName":"own","newName":"mine"}"#).await.ok();
     ask(admin, "GET", "/api/doc?db=mine&col=c&id=x", "").await.ok();
     admin.post("/api/doc?db=own&col=c", r#"{"_id":"x"}"#).await.ok();
@@ -195,7 +195,7 @@ async fn a_forbidden_database_appears_not_to_exist() {
     admin.post("/api/doc?db=mine&col=c", r#"{"_id":"x"}"#).await.ok();
     ask(admin, "GET", "/api/doc?db=mine&col=c&id=x", "").await.error("forbidden");
 
-    // What changes of a user counts at once; the last administrator stays.
+    // Changes to a user apply immediately. The last administrator cannot be demoted or deleted.
     admin.put("/api/users?id=eva", r#"{"allowed_dbs":["*"],"role":"reader"}"#).await.ok();
     cluster.nodes[2].catch_up().await;
     ask(&cluster.nodes[2], "GET", "/api/doc?db=own&col=c&id=x", "").await.ok();
@@ -215,7 +215,7 @@ async fn a_forbidden_database_appears_not_to_exist() {
         admin.post("/api/users", body).await.error(code);
     }
 
-    // Who changed what, from where, and what came of it, stands in the audit log, which nobody changes.
+    // The read-only audit log records the user, action, origin and outcome of each change.
     let path = "/api/query?db=_system&col=_audit&limit=1000";
     let entry = |user: &str, action: &str, target: &str, outcome: &str| {
         let wanted = [user, action, target, outcome].map(str::to_owned);
@@ -276,7 +276,7 @@ async fn owners_change_their_own_databases_and_make_none() {
     ask("olga", "/api/cols", r#"{"database":"own","collection":"d"}"#).await.ok();
 }
 
-/// Whatever a reader begins and does not end, others go on.
+/// A reader's unfinished requests and open streams cannot starve other users.
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_takes_all_of_a_node() {
     let mut node = Node::standalone(json!({ "MaxInFlightBytes": 16 << 20 })).await;
@@ -288,7 +288,7 @@ async fn nobody_takes_all_of_a_node() {
     }
     node.post("/api/doc?db=own&col=c", r#"{"_id":"a"}"#).await.ok();
     let (eva, ben) = (basic("eva", "a long secret"), basic("ben", "a long secret"));
-    // All but the last byte of more than there is room for.
+    // Send all but the last byte of bodies that together exceed `MaxInFlightBytes`.
     let (length, port) = (5 << 20, node.port);
     let held: Vec<_> = (0..4)
         .map(|_| {
@@ -306,7 +306,7 @@ async fn nobody_takes_all_of_a_node() {
         assert_eq!(answer.status(), 200, "{}", answer.text().await.unwrap());
     }
     drop(held);
-    // One who watches leaves room for others.
+    // One user cannot take all stream slots.
     let mut streams = Vec::new();
     let refused = loop {
         let stream = node.anonymous("GET", "/api/cluster/stream").header("authorization", &eva).send().await.unwrap();
@@ -319,7 +319,7 @@ async fn nobody_takes_all_of_a_node() {
     node.request("GET", "/api/cluster/stream").send().await.unwrap().error_for_status().unwrap();
 }
 
-/// A client that reads slowly must not go on reading for as long as it likes.
+/// Reading slowly must not let a client keep access after it is revoked.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_ends_with_the_right_to_it() {
     let mut node = Node::standalone(json!({})).await;
@@ -339,7 +339,7 @@ async fn an_answer_ends_with_the_right_to_it() {
         if is_removed {
             node.delete("/api/users?id=eva").await.ok();
         }
-        // So often it is looked again.
+        // The node rechecks the permission once a second.
         tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
         let ended = loop {
             match answer.chunk().await {

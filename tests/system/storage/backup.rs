@@ -1,4 +1,4 @@
-//! Copies outside the cluster: taken beside writers, checked, and restored where they are needed.
+//! Creating backups during writes, verifying them, and restoring them.
 
 use std::io::Cursor;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +9,7 @@ use base64::Engine as _;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-/// Everything that a database shows, for comparing.
+/// Returns the documents and indexes of the test collections in `db`, for comparison.
 async fn all(node: &Node, db: &str) -> Vec<String> {
     let mut shown = Vec::new();
     for col in ["c", "names", "_rules"] {
@@ -38,7 +38,7 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
     fill(one).await;
     let before = all(one, "db1").await;
 
-    // Taken beside writers: it is as it was at its revision.
+    // A backup taken during writes is a consistent snapshot at its revision.
     let is_over = &AtomicBool::new(false);
     let writers = (0..4).map(|writer| async move {
         let mut n = 0;
@@ -62,14 +62,14 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
         assert_eq!((&checked["status"], &checked["documents"]), (&json!("verified"), &json!(3_002)));
     }
 
-    // Under another name beside the first, and then in its place.
+    // Restore under a new name first, and then over the original database.
     let restored = two.post("/api/restore", json!({ "file": file, "db": "copy" })).await.ok();
     assert_eq!(restored, json!({ "status": "restored", "documents": 3_002, "versions": "left out" }));
     assert_eq!(all(three, "copy").await, before);
     one.post("/api/docs?db=db1&col=c", r#"[{"_id":"later"},{"_id":"0003","n":null}]"#).await.ok();
     one.delete("/api/cols?database=db1&collection=names").await.ok();
     three.post("/api/restore", json!({ "file": file, "db": "db1" })).await.ok();
-    // Each is one deed, whatever it took.
+    // Each restore produces one audit entry, however many steps it took.
     eventually(LIMIT, "the audit log has both", async || {
         let log = one.try_get("/api/query?db=_system&col=_audit&limit=0").await?.success()?;
         let restored = log.as_array().unwrap().iter().filter(|entry| entry["action"] == "restore_db").count();
@@ -84,7 +84,7 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
     assert!(!names.to_string().contains("restoring"), "{names}");
     one.post("/api/doc?db=db1&col=names", r#"{"at":"x"}"#).await.error("conflict");
 
-    // Fetched, in parts too, and sent to wherever it is needed.
+    // A backup can be downloaded, also by range, and uploaded again.
     let url = format!("{}/api/backup/download?file={file}", one.url());
     let client = reqwest::Client::new();
     let whole = client.get(&url).send().await.unwrap();
@@ -98,7 +98,7 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
     assert!(two.send(sent).await.ok()["file"].as_str().unwrap().starts_with("uploaded_"));
     assert_eq!(all(one, "sent").await, before);
 
-    // A byte that is another one is found wherever it is, and nothing is done with such a file.
+    // A flipped bit is detected anywhere in the file, and the corrupt file is not used.
     let path = one.dir().join("data/backups").join(&file);
     for at in [0, 40, whole.len() / 3, half, whole.len() - 100, whole.len() - 30, whole.len() - 1] {
         let mut damaged = whole.to_vec();
@@ -154,7 +154,7 @@ async fn a_backup_of_all_becomes_a_new_cluster() {
     assert!(written["rev"].as_u64() > node.post("/api/doc?db=db1&col=c", "{}").await.ok()["rev"].as_u64());
     new.restart().await;
     assert_eq!(new.get("/api/count?db=db1&col=c").await.ok()["count"], 3_000);
-    // The drill of the guide: at another port than it was made for it is stopped by its URL at once.
+    // As in the guide's restore drill, a node that runs on a different port can immediately be stopped by its URL.
     new.kill();
     new.move_port();
     new.start().await;
@@ -179,7 +179,7 @@ async fn backups_are_made_by_themselves_and_a_failure_is_told() {
         assert!(error["message"].as_str().unwrap().contains(told), "{error}");
     }
 
-    // Nobody can write into a folder that is a file.
+    // Make backups fail by putting a regular file in place of the directory.
     for one in &cluster.nodes {
         std::fs::write(one.dir().join("data/backups"), "").unwrap();
     }
@@ -195,7 +195,7 @@ async fn backups_are_made_by_themselves_and_a_failure_is_told() {
         std::fs::remove_file(one.dir().join("data/backups")).unwrap();
     }
 
-    // Then there is one after the other, the last is kept, and none of it is on the leader.
+    // Scheduled backups then succeed. Only the newest is retained, and the leader makes none.
     let leader = cluster.leader().await;
     let mut seen: Vec<String> = Vec::new();
     eventually(3 * LIMIT, "two backups are made, and one is kept", async || {
@@ -240,18 +240,18 @@ async fn one_collection_comes_back_beside_the_others() {
     assert_eq!(two.get(&shown("db1", "c_before")).await.body, before);
     assert_eq!(two.get("/api/count?db=db1&col=c").await.ok()["count"], 0);
     assert_eq!(two.get("/api/index?db=db1&col=c_before").await.ok()[0]["name"], "of,n");
-    // Into another database too, under its own name.
+    // A collection can also be restored into another database under its own name.
     two.post("/api/restore", json!({ "file": file, "db": "other", "from": "db1", "col": "c" })).await.ok();
     assert_eq!(two.get(&shown("other", "c")).await.body, before);
 
-    // Two at once do not disturb each other.
+    // Concurrent restores do not interfere with each other.
     let again = |name: &str| json!({ "file": file, "db": name, "from": "db1" });
     let (one_way, other_way) = (again("twice"), again("twice"));
     let (first, second) = tokio::join!(one.post("/api/restore", &one_way), two.post("/api/restore", &other_way));
     assert_eq!(first.ok()["documents"], second.ok()["documents"]);
     assert_eq!(two.get(&shown("twice", "c")).await.body, before);
 
-    // What is there is not replaced, and what is not in the backup is named.
+    // An existing collection is not overwritten. For an unknown collection, the error lists those in the backup.
     let error = two.post("/api/restore", &wanted).await.error("conflict");
     assert!(error["message"].as_str().unwrap().contains("c_before"), "{error}");
     let error = two.post("/api/restore", json!({ "file": file, "db": "db1", "col": "d" })).await.error("not_found");
@@ -260,7 +260,7 @@ async fn one_collection_comes_back_beside_the_others() {
     let cols = two.get("/api/dbs/db1/cols").await.ok().to_string();
     assert!(!cols.contains("restoring"), "{cols}");
 
-    // The backup of one database has no documents of another, and does not take the place of that.
+    // A backup of one database cannot be used to restore, and thereby empty, a different one.
     let made = one.send(one.request("POST", "/api/backup?db=other").timeout(LIMIT)).await.ok();
     for wanted in [json!({ "db": "twice", "from": "twice" }), json!({ "db": "x", "from": "twice", "col": "c" })] {
         let mut wanted = wanted;
@@ -290,7 +290,7 @@ async fn backups_are_copied_to_a_bucket_and_the_newest_stay_there() {
     let refused = node.put("/api/backup/schedule", &plan).await.error("bad_request");
     assert!(refused["message"].as_str().unwrap().contains("s3://backups/shop"), "{refused}");
 
-    // Where it cannot write there, backups are made and kept all the same, and the doctor says it.
+    // Without write access to the bucket, local backups continue and the doctor reports the failed copies.
     node.set_env("AWS_ACCESS_KEY_ID", READER);
     node.restart().await;
     assert_eq!(node.put("/api/backup/schedule", &plan).await.ok()["to"], "s3://backups/shop");
@@ -329,13 +329,13 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     node.post("/api/doc?db=db1&col=c", r#"{"_id":"again","n":"old"}"#).await.ok();
     let before = all(&node, "db1").await;
     let rev = node.post("/api/doc?db=other&col=c", r#"{"_id":"o"}"#).await.ok()["rev"].as_u64().unwrap();
-    // Neither a write before it nor one after it has this very millisecond.
+    // The pauses ensure that no write has the same millisecond timestamp.
     let pause = std::time::Duration::from_millis(2);
     tokio::time::sleep(pause).await;
     let time = humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string();
     tokio::time::sleep(pause).await;
 
-    // The accident, and what came after it.
+    // Simulate accidental changes, followed by further writes.
     let sql = |text: &str| json!({ "command": text });
     node.post("/api/command?db=db1", sql("UPDATE c SET n = 0 WHERE n < 1000")).await.ok();
     node.post("/api/command?db=db1", sql("DELETE FROM c WHERE n > 2000")).await.ok();
@@ -344,7 +344,7 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     node.post("/api/doc?db=db1&col=c", r#"{"_id":"newer"}"#).await.ok();
     node.post("/api/doc?db=db1&col=later", r#"{"_id":"l"}"#).await.ok();
     node.post("/api/doc?db=young&col=c", r#"{"_id":"y"}"#).await.ok();
-    // A rule and its index go, and another index deletes documents.
+    // Drop a rule and its index, and let a TTL index delete documents.
     node.delete("/api/doc?db=db1&col=_rules&id=r").await.ok();
     node.delete("/api/index?db=db1&col=names&name=at").await.ok();
     node.post("/api/command?db=db1", sql("UPDATE c SET n = 1000000000000 WHERE n >= 0")).await.ok();
@@ -368,7 +368,7 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     assert!(all(&node, "now").await == now);
     assert_eq!(node.get("/api/count?db=now&col=later").await.ok()["count"], 1);
 
-    // What it cannot show is said.
+    // An unavailable restore point is rejected with the reason.
     let refused = async |file: &Value, at: Value, told: &str| {
         let wanted = json!({ "file": file, "db": "x", "from": "db1", "at": at });
         let message = node.post("/api/restore", wanted).await.body;
@@ -417,7 +417,7 @@ async fn users_come_back_with_the_key_that_they_were_sealed_for() {
     let bytes = std::fs::read(&file).unwrap();
     assert!(!bytes.windows(5).any(|part| part == b"\"eva\"") && !bytes.windows(6).any(|part| part == b"argon2"));
 
-    // Without the key the new cluster has no users, and protects itself until it has.
+    // Without the key, the restored cluster has no users and runs in protected mode.
     for (name, key, status) in [("with", Some("key.txt"), 403), ("without", None, 200)] {
         let mut new = Node::new(dir.path(), name, json!({}));
         let data = new.dir().join("data");
@@ -464,7 +464,7 @@ async fn the_doctor_still_names_a_role_that_outlasted_a_drop_after_a_restore() {
     assert!(notices.contains("created again") && notices.contains("eva"), "{notices}");
 }
 
-/// A backup of the document `old`, the only one, in which that is `new`, of the same length: digest and checksums hold.
+/// Replaces `old`, the only document in a backup, with `new` of the same length, and recomputes the digest and checksums.
 fn forged(file: &[u8], (id, rev): (&str, u64), old: &str, new: &str) -> Vec<u8> {
     let mut zip = zip::ZipArchive::new(Cursor::new(file)).unwrap();
     let mut records = zstd::decode_all(zip.by_name("backup.jettra").unwrap()).unwrap();
@@ -507,7 +507,7 @@ async fn a_forged_backup_stops_no_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_that_was_taken_beside_an_index_that_will_fail_is_restored() {
     let node = Node::standalone(json!({ "Host": "127.0.0.1" })).await;
-    // The last document has the number of the first.
+    // The last document duplicates the first one's `n`, so the unique build fails late.
     let lines: String = (0..=40_000).map(|n| format!("{{\"_id\":\"{n:05}\",\"n\":{}}}\n", n % 40_000)).collect();
     node.post("/api/import?db=db1&col=c&format=ndjson", lines).await.ok();
     let building = node.post("/api/index", r#"{"database":"db1","collection":"c","field":"n","unique":true}"#);

@@ -6,19 +6,19 @@ use std::time::Instant;
 use crate::common::{Acknowledged, Cluster, LIMIT, Node, SECOND, Writers, eventually, run_to_end};
 use serde_json::{Value, json};
 
-/// The member whose files are damaged. It does not lead.
+/// The index of the follower whose files are corrupted.
 const VICTIM: usize = 2;
 
-/// What came of a start on damaged files.
+/// The outcome of starting a node on corrupt files.
 #[derive(Debug)]
 enum Start {
-    /// The node ended and said why, in one line.
+    /// The node exited with this one-line error.
     Refused(String),
-    /// It serves everything that the others have.
+    /// The node serves the same data as the other members.
     Serves,
 }
 
-/// Three members with documents of all sizes, of which some were changed and deleted.
+/// Starts three members with documents of various sizes, some of them updated or deleted.
 async fn members_with_data() -> Cluster {
     let cluster = Cluster::start_with(3, json!({})).await;
     write_some(&cluster, "first").await;
@@ -39,7 +39,7 @@ async fn write_some(cluster: &Cluster, run: &str) {
     node.delete(&format!("/api/doc?db=shop&col=things&id={run}-3")).await.ok();
 }
 
-/// Everything that the node has, read from its own state.
+/// Reads all documents from `node`. `consistency` is appended to the query string.
 async fn documents(node: &Node, consistency: &str) -> Result<Value, String> {
     node.try_get(&format!("/api/query?db=shop&col=things&limit=0{consistency}")).await?.success()
 }
@@ -54,7 +54,7 @@ pub(super) async fn read_through_repair(node: &Node, path: &str) -> Value {
     .await
 }
 
-/// Starts the node at `place` and reads everything from it, until it has what the others have or has ended.
+/// Starts the node at index `place`, and waits until it exits or serves the same documents as the other members.
 async fn start(cluster: &mut Cluster, place: usize) -> Start {
     let expected = match cluster.nodes.len() {
         1 => None,
@@ -76,7 +76,7 @@ async fn start(cluster: &mut Cluster, place: usize) -> Start {
         match (&has, &expected) {
             (Ok(has), Some(expected)) => {
                 assert_eq!(has, expected, "{} serves something else", node.id);
-                // A document is read by its id on another path than a query's.
+                // Reads by id use a different code path from queries.
                 for document in expected.as_array().unwrap() {
                     let id = document["_id"].as_str().unwrap();
                     let path = format!("/api/doc?db=shop&col=things&id={id}");
@@ -91,7 +91,7 @@ async fn start(cluster: &mut Cluster, place: usize) -> Start {
     }
 }
 
-/// Flips one bit of the file and gives what flips it back.
+/// Flips one bit of the file and returns the original contents.
 fn flip(path: &Path, at: usize, bit: u8) -> Vec<u8> {
     let whole = std::fs::read(path).unwrap();
     let mut flipped = whole.clone();
@@ -114,7 +114,7 @@ fn data(node: &Node) -> PathBuf {
     node.dir().join("data")
 }
 
-/// Checks that the line names `path` and the command, and gives the command's arguments.
+/// Asserts that the error names `path` and a repair command, and returns that command's arguments.
 #[track_caller]
 fn command_of(said: &str, path: &str) -> Vec<String> {
     assert!(said.contains(path), "{path} is not named: {said}");
@@ -123,7 +123,7 @@ fn command_of(said: &str, path: &str) -> Vec<String> {
     command.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Runs the command that the node named; gives its exit code and what it printed.
+/// Runs the server with the arguments `command`, and returns its exit code and combined output.
 async fn run_named(node: &Node, command: &[String]) -> (i32, String) {
     let arguments: Vec<&str> = command.iter().map(String::as_str).collect();
     let output = run_to_end(node.dir(), &arguments).await;
@@ -135,7 +135,7 @@ async fn repair(node: &Node) -> (i32, String) {
     run_named(node, &["repair", "--data-dir", "data"].map(str::to_owned)).await
 }
 
-/// Start, middle and end.
+/// The offsets of the file's first, middle and last bytes.
 fn places(path: &Path) -> [usize; 3] {
     let bytes = std::fs::metadata(path).unwrap().len() as usize;
     [0, bytes / 2, bytes - 1]
@@ -164,13 +164,13 @@ async fn a_flipped_bit_in_a_small_file_is_found_and_put_back() {
             }
             let (code, printed) = repair(&cluster.nodes[VICTIM]).await;
             assert!(code == 0 && printed.contains("corrected"), "{printed}");
-            // The store's own mark moves on when the repair reads the store.
+            // The repair opens the store, which advances its checkpoint marker.
             if !path.ends_with("durable") {
                 assert_eq!(std::fs::read(&path).unwrap(), whole, "{path:?} is as it was");
             }
         }
     }
-    // The mark has two slots and the addresses are written anew: a node goes on without them.
+    // The node tolerates these: `log.acked` has two redundant slots, and `members.json` is rewritten.
     for path in [dir.join("log.acked"), dir.join("members.json")] {
         for n in 0..3 {
             flip(&path, places(&path)[n], 2);
@@ -183,22 +183,22 @@ async fn a_flipped_bit_in_a_small_file_is_found_and_put_back() {
     assert!(code == 0 && !printed.contains("CORRUPT"), "{printed}");
 }
 
-/// The directory of the state in use.
+/// The state directory that `state/CURRENT` points to.
 fn in_use(dir: &Path) -> PathBuf {
     let current = std::fs::read_to_string(dir.join("state/CURRENT")).unwrap();
     dir.join("state").join(current.split(' ').next().unwrap())
 }
 
-/// The files of the store, those of the metadata first; empty ones have no bit to flip.
+/// Lists the store's files to corrupt, metadata first. Empty files have no bit to flip and are skipped.
 fn store_files(dir: &Path) -> Vec<PathBuf> {
     let mut files = vec![in_use(dir).join("format")];
     for below in ["tree/metadata", "tree", DOCUMENTS[0], DOCUMENTS[1]] {
-        // Each engine has its own.
+        // Each storage engine has only some of these directories.
         let Ok(entries) = std::fs::read_dir(in_use(dir).join(below)) else { continue };
         let found = entries.map(|entry| entry.unwrap().path());
         let mut found: Vec<PathBuf> =
             found.filter(|path| path.is_file() && path.metadata().unwrap().len() > 0 && !is_replaced(path)).collect();
-        // Of the documents' files the smallest and the largest two: the others are like them.
+        // The smallest data file and the two largest are a sufficient sample.
         found.sort_by_key(|path| path.metadata().unwrap().len());
         if DOCUMENTS.contains(&below) && found.len() > 3 {
             found.drain(1..found.len() - 2);
@@ -208,10 +208,10 @@ fn store_files(dir: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Where the engines keep what is written; a part of it that nobody has read yet may be damaged without being noticed.
+/// The engines' directories for data files. Corruption there can go undetected until the affected block is read.
 const DOCUMENTS: [&str; 2] = ["tree/slabs", "tree/tables"];
 
-/// Whether this is a manifest of fjall's tree that another one has replaced: nobody reads it any more.
+/// Whether `path` is a superseded fjall manifest, which is never read again.
 fn is_replaced(path: &Path) -> bool {
     let number = path.file_name().unwrap().to_str().unwrap().strip_prefix('v').and_then(|n| n.parse::<u64>().ok());
     let current = std::fs::read(path.with_file_name("current")).ok();
@@ -236,7 +236,7 @@ async fn state_is_built_again(engine: &str) {
     let mut found = 0;
     let mut kinds = std::collections::BTreeSet::new();
     for round in 0.. {
-        // Every second time it is killed: then the last durable point lies further back.
+        // In odd rounds the node is restarted and killed, so its files are those left by a crash.
         write_some(&cluster, &format!("round-{}", round % 4)).await;
         cluster.settled().await;
         let victim = &mut cluster.nodes[VICTIM];
@@ -306,7 +306,7 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     let middle = places(&manifest)[1];
     flip(&manifest, middle, 6);
 
-    // The others go on writing meanwhile. It is killed while it fetches, and begins again.
+    // Kill the node while it fetches the state under write load. It must start the fetch again.
     let writers = Writers::start(&cluster, 4, "meanwhile");
     let before = cluster.nodes[VICTIM].log().len();
     cluster.nodes[VICTIM].launch();
@@ -322,7 +322,7 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     cluster.settled().await;
     Acknowledged::all_on_every_node(&acknowledged, &cluster).await;
 
-    // It votes and leads as before: with one of the others gone it is part of the majority.
+    // The repaired node is a full voter: it forms a quorum with one other member.
     let other = (VICTIM + 1) % 3;
     cluster.nodes[other].kill();
     eventually(LIMIT, "two of three write", async || {
@@ -331,7 +331,7 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     .await;
 }
 
-/// Where the bytes of `needle` are for the last time.
+/// Returns the offset of the last occurrence of `needle`.
 #[track_caller]
 fn last_place_of(bytes: &[u8], needle: &[u8]) -> usize {
     (0..bytes.len() - needle.len())
@@ -392,13 +392,13 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
             std::fs::write(&chunk, &bytes).unwrap();
         }
         std::fs::rename(&hidden, &addresses).unwrap();
-        // Whole again, it serves; a tail of zeros was promised to nobody and goes.
+        // With the segment restored, the node serves. The trailing zeros were never acknowledged and are truncated.
         std::fs::write(&chunk, [&bytes[..], &[0; 500]].concat()).unwrap();
         assert!(matches!(start(&mut cluster, VICTIM).await, Start::Serves));
     }
     cluster.nodes[VICTIM].stop_gracefully().await;
 
-    // The commands that the repair names, as they stand there.
+    // Run the commands that the repair prints, verbatim.
     let chunk = newest_chunk(&cluster.nodes[VICTIM]);
     flip(&chunk, 20, 3);
     let (code, printed) = repair(&cluster.nodes[VICTIM]).await;
@@ -413,7 +413,7 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
     assert_eq!(documents(&cluster.nodes[VICTIM], "").await, documents(&cluster.nodes[0], "").await);
 }
 
-/// Runs a line as a person would who pastes it.
+/// Runs `line` with `sh`, as if an operator had pasted it, and asserts that it succeeds.
 async fn shell(dir: &Path, line: &str) {
     let output = crate::common::command_with_curl("sh").args(["-c", line]).current_dir(dir).output().await.unwrap();
     let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
@@ -436,7 +436,7 @@ async fn a_node_whose_log_is_gone_is_not_started_and_not_begun_anew() {
     node.post("/api/doc?db=shop&col=things", json!({"_id": "kept"})).await.ok();
     node.stop_gracefully().await;
     let dir = data(&node);
-    // One after the other goes; from the second on nothing but node.json tells that there was anything.
+    // Remove more in each round. In the last, only `node.json` shows that the node had data.
     for gone in [&["log"][..], &["log", "log.acked"], &["log", "log.acked", "state"]] {
         for name in gone {
             std::fs::rename(dir.join(name), dir.join(format!("{name}.away"))).unwrap();
@@ -463,7 +463,7 @@ async fn a_node_whose_log_is_gone_is_not_started_and_not_begun_anew() {
             std::fs::rename(dir.join(format!("{name}.away")), &place).unwrap();
         }
     }
-    // What can be read of it goes on as a new cluster.
+    // `recover --accept-loss` creates a new cluster from the remaining data.
     std::fs::remove_dir_all(dir.join("log")).unwrap();
     let recover = ["recover", "--accept-loss", "--apply", "data"].map(str::to_owned);
     let (code, printed) = run_named(&node, &recover).await;

@@ -1,4 +1,4 @@
-//! Backups in the bad hour: a cluster that is lost as a whole, and nodes that are killed in the middle of a backup or a restore.
+//! Restoring after the loss of an entire cluster, and crashes during a backup or a restore.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use crate::common::{
 };
 use serde_json::{Value, json};
 
-/// Enough for a restore in several steps.
+/// Enough documents for a restore to need several batches.
 const DOCUMENTS: u64 = 20_000;
 
 async fn filled_node() -> Node {
@@ -23,19 +23,19 @@ fn shelf(node: &Node) -> PathBuf {
     node.dir().join("data/backups")
 }
 
-/// The names of all files there, finished or not.
+/// Lists the backup directory, including incomplete files.
 fn files(node: &Node) -> Vec<String> {
     let entries = std::fs::read_dir(shelf(node)).into_iter().flatten().flatten();
     entries.map(|entry| entry.file_name().into_string().unwrap()).collect()
 }
 
-/// Makes a backup of all: its name and its revision.
+/// Backs up all databases, and returns the file name and the revision.
 async fn back_up(node: &Node) -> (String, u64) {
     let made = node.send(node.request("POST", "/api/backup").timeout(LIMIT)).await.ok();
     (made["file"].as_str().unwrap().to_owned(), made["rev"].as_u64().unwrap())
 }
 
-/// Counts, bytes and digests of the collections in a backup.
+/// Reads each collection's document count, size and digest from a backup's manifest.
 fn digests(node: &Node, file: &str) -> Value {
     let mut zip = zip::ZipArchive::new(std::fs::File::open(shelf(node).join(file)).unwrap()).unwrap();
     let mut manifest: Value = serde_json::from_reader(zip.by_name("manifest.json").unwrap()).unwrap();
@@ -109,12 +109,12 @@ async fn a_restore_that_is_killed_leaves_the_old_database_or_the_new_one() {
     let mut node = filled_node().await;
     let (file, _) = back_up(&node).await;
     let mut kept = 0;
-    // When it has begun, in its middle, and about its last step.
+    // Kill the node at the start, in the middle and near the end of the restore.
     for written in [0, DOCUMENTS / 2, DOCUMENTS] {
         let db = format!("at{written}");
         node.post(&format!("/api/doc?db={db}&col=old"), "{}").await.ok();
         let wish = json!({ "file": file, "from": "shop", "db": db }).to_string();
-        // What earlier rounds have left is still there.
+        // Interrupted restores from earlier rounds are still listed.
         let so_far = async || {
             let all = node.get("/api/restore").await.ok();
             all.as_array().unwrap().iter().filter(|one| one["documents"].as_u64() >= Some(written)).count()
@@ -154,7 +154,7 @@ async fn no_node_starts_on_a_restore_that_was_killed_and_the_next_one_finishes_i
         assert!(told.status.success() && !workshop.exists(), "{told:?}");
     };
 
-    // While it writes the documents.
+    // Kill the restore while it writes the documents.
     eventually(LIMIT, "it is killed in its middle", async || {
         std::fs::remove_dir_all(&data).ok();
         let mut restoring = std::process::Command::new(program()).current_dir(&dir).args(restore).spawn().unwrap();
@@ -166,7 +166,7 @@ async fn no_node_starts_on_a_restore_that_was_killed_and_the_next_one_finishes_i
     })
     .await;
     goes_on().await;
-    // While it moves them to their place, where who the node is comes last.
+    // Simulate a crash while the files are moved into place. `node.json` is moved last.
     for left in [&["node.json"][..], &["node.json", "state"], &["node.json", "log"]] {
         std::fs::create_dir(&workshop).unwrap();
         left.iter().for_each(|name| std::fs::rename(data.join(name), workshop.join(name)).unwrap());

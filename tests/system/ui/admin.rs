@@ -60,7 +60,7 @@ async fn work(with_pictures: bool) {
     browser.press("dialog", "Delete").await;
     browser.shows("#backups tbody", "no backups yet").await;
 
-    // Of a backup of the old product one file is an empty document, and one is cut short.
+    // This JettraDBVM backup contains one empty document and one truncated file.
     let old = node.dir().join("old_20251214220000.zip");
     let mut zip = zip::ZipWriter::new(std::fs::File::create(&old).unwrap());
     for (name, byte) in [("users/whole.jdb", 0xa0), ("users/broken.jdb", 0xa1)] {

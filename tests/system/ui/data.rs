@@ -1,5 +1,5 @@
-//! The Data page in a real browser, against three nodes: what it shows is what the API has, what it does reaches it,
-//! and nothing that others did is overwritten unseen.
+//! The Data page in a real browser, against three nodes. It displays and edits the API's data, and never silently
+//! overwrites a concurrent change.
 
 use std::time::Instant;
 
@@ -8,25 +8,25 @@ use crate::common::{Cluster, Node, SECOND, eventually};
 use fantoccini::Locator;
 use serde_json::{Value, json};
 
-/// Neither fits into a double.
+/// An `f64` can represent neither this number nor [`LONG`] exactly.
 const EXACT: &str = "9007199254740993";
 const LONG: &str = "0.1000000000000000055511151231257827";
 
 /// Three nodes, and a browser at one that follows.
 async fn three_and_a_browser() -> (Cluster, usize, Browser) {
-    // A debug build on a busy machine takes longer for a document of 12 MiB than a write may by default.
+    // On a busy machine, a debug build needs more than the default timeout to write 12 MiB.
     let cluster = Cluster::start_with(3, json!({ "RequestTimeoutMs": 30_000 })).await;
     let follower = cluster.followers().await[0];
     let browser = Browser::open(&cluster.nodes[follower].url()).await;
     (cluster, follower, browser)
 }
 
-/// A place on the Data page.
+/// Navigates to `route` within the Data page.
 async fn visit(browser: &Browser, node: &Node, route: &str) {
     browser.goto(&format!("{}/#/data{route}", node.url())).await;
 }
 
-/// Selects `old` in the editor and types `new` in its place, as a person would.
+/// Selects `old` in the editor and types `new` over it.
 async fn retype(browser: &Browser, old: &str, new: &str) {
     browser.shows("#editor", "").await;
     let select = "const e = document.querySelector('#editor'); const at = e.value.indexOf(arguments[0]);
@@ -36,12 +36,12 @@ async fn retype(browser: &Browser, old: &str, new: &str) {
     browser.client().find(Locator::Css("#editor")).await.unwrap().send_keys(new).await.unwrap();
 }
 
-/// The raw text of a document as the API gives it.
+/// Fetches a document's unparsed JSON from the API.
 async fn raw(node: &Node, id: &str) -> String {
     node.get(&format!("/api/doc?db=shop&col=orders&id={id}")).await.body
 }
 
-/// The ids that are shown, in their order.
+/// Returns the ids of the displayed documents, in order.
 async fn shown(browser: &Browser) -> Vec<String> {
     let ids =
         browser.run("return [...document.querySelectorAll('#documents [data-doc]')].map((e) => e.dataset.doc)").await;
@@ -59,7 +59,7 @@ async fn documents_are_made_changed_and_brought_back() {
     let (cluster, follower, browser) = three_and_a_browser().await;
     let (node, other) = (&cluster.nodes[follower], &cluster.nodes[cluster.leader().await]);
 
-    // There is nothing yet, and the page says what to do about it.
+    // The empty state explains how to create a database.
     visit(&browser, node, "").await;
     browser.shows("#no-databases", "no databases yet").await;
     browser.shows("section pre", "/api/dbs -d").await;
@@ -75,7 +75,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#documents", "collection is empty").await;
     browser.shows("#places", "orders").await;
 
-    // JSON is checked while it is typed.
+    // The editor validates the JSON as it is typed.
     browser.press("section", "New document").await;
     browser.fill("#editor", "{\"_id\": \"a/b é\",\n \"n\": 01}").await;
     browser.shows("#json-state", "Line 2, column 7").await;
@@ -89,7 +89,7 @@ async fn documents_are_made_changed_and_brought_back() {
     let id = "a/b%20%C3%A9";
     assert_eq!(raw(other, id).await, text.replace("\": ", "\":").replace(", \"", ",\""));
 
-    // Numbers outlive an edit of another field.
+    // Editing another field preserves the exact numbers.
     browser.press(".data-document", "Edit").await;
     retype(&browser, "first", "second").await;
     browser.press(".data-document", "Save").await;
@@ -97,7 +97,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#document", LONG).await;
     assert!(raw(other, id).await.contains(&format!("\"n\":{EXACT},\"x\":{LONG},\"name\":\"second\"")));
 
-    // Someone else changes it meanwhile: both are shown, and nothing is lost unseen.
+    // After a concurrent change, the page shows both versions and lets the user choose.
     let url = format!("/api/doc?db=shop&col=orders&id={id}");
     for (choice, before, typed, left) in
         [("Keep mine", "second", "mine", "mine"), ("Use theirs", "mine", "not kept", "theirs")]
@@ -124,7 +124,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#document .show-json", "both").await;
     assert!(raw(other, id).await.contains(&format!("{EXACT},\"x\":{LONG},\"name\":\"both\"")));
 
-    // The difference between the newest two states, and between any two.
+    // The history compares the two newest versions by default, and any two on request.
     browser.press(".data-document", "History").await;
     browser.shows("#difference .less", "again theirs").await;
     browser.shows("#difference .more", "both").await;
@@ -138,7 +138,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#data-bar", "to its version of").await;
     assert!(raw(other, id).await.contains(&format!("{EXACT},\"x\":{LONG},\"name\":\"first\"")));
 
-    // Deleted, and back.
+    // Undo restores a deleted document.
     browser.press(".data-document", "Delete").await;
     browser.shows("#document", "This document does not exist").await;
     other.get(&url).await.error("not_found");
@@ -146,7 +146,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.shows("#doc-facts", "revision").await;
     assert!(raw(other, id).await.contains("first"));
 
-    // What is typed and not saved is kept when another page is looked at.
+    // An unsaved draft survives a visit to another page.
     browser.press(".data-document", "Edit").await;
     retype(&browser, "first", "draft").await;
     browser.client().find(Locator::Css("a[href='#/cluster']")).await.unwrap().click().await.unwrap();
@@ -157,7 +157,7 @@ async fn documents_are_made_changed_and_brought_back() {
     browser.press(".data-document", "Cancel").await;
     browser.shows("#document", "first").await;
 
-    // A collection goes when its name was typed.
+    // Dropping a collection requires typing its name.
     browser.run("location.hash = '#/data/shop/orders'").await;
     browser.shows("#doc-total", "1 document").await;
     browser.press("section", "Drop").await;
@@ -183,7 +183,7 @@ async fn pages_visit_each_document_once_and_follow_changes() {
         .collect();
     other.post("/api/docs?db=shop&col=orders", lines.join("\n")).await.ok();
 
-    // Forward through cursors; a document that comes on a page that was left, and one that goes, move nothing.
+    // Pagination uses cursors, so inserts and deletes on earlier pages do not shift later ones.
     visit(&browser, node, "/shop/orders").await;
     browser.shows("#live-state", "connected").await;
     let mut seen = Vec::new();
@@ -208,7 +208,7 @@ async fn pages_visit_each_document_once_and_follow_changes() {
     browser.shows("#range", "1–50 of 250").await;
     assert_eq!(shown(&browser).await[..4], ["order-000", "order-0001", "order-001", "order-002"]);
 
-    // A change that is made on another node is on the page in about a second.
+    // A change made through another node appears without a reload.
     let began = Instant::now();
     other.patch("/api/doc?db=shop&col=orders&id=order-010", json!({ "city": "Lima" })).await.ok();
     browser.shows("[data-doc=order-010].changed", "Lima").await;
@@ -222,7 +222,7 @@ async fn pages_visit_each_document_once_and_follow_changes() {
     browser.is_gone(".deleted").await;
     other.get("/api/doc?db=shop&col=orders&id=order-011").await.ok();
 
-    // Not followed, nothing moves; followed again, nothing is missing after the page is read anew.
+    // Turning live updates back on reloads the list, so it includes the changes made meanwhile.
     browser.click("#live").await;
     browser.shows("#live-state", "off").await;
     other.post("/api/doc?db=shop&col=orders", json!({ "_id": "a" })).await.ok();
@@ -230,7 +230,7 @@ async fn pages_visit_each_document_once_and_follow_changes() {
     browser.shows("#live-state", "connected").await;
     browser.shows("[data-doc=a]", "a").await;
 
-    // Words are looked for by the node, and so is what is written as a filter.
+    // The server evaluates both word searches and filters.
     browser.fill("#filter", "QUITO").await;
     browser.press(".data-filter", "Find").await;
     browser.shows("#range", "1–50 of 124 matching").await;
@@ -295,7 +295,7 @@ async fn text_stays_text_and_large_documents_are_cut() {
     browser.press(".data-document", "Cancel").await;
     browser.press(".data-document", "Delete").await;
     browser.shows("#data-bar", "onerror").await;
-    // Names that cannot be, in an address.
+    // Invalid names in the URL are displayed as text.
     visit(&browser, node, "/%3Cimg%20src=x%20onerror=%22window.ran=3%22%3E/%22%3E%3Cb%3E/%3Ci%3E").await;
     browser.shows("#document", "").await;
     browser.shows(".data-trail", "<img src=x").await;
@@ -303,7 +303,7 @@ async fn text_stays_text_and_large_documents_are_cut() {
     assert_eq!(browser.run("return window.ran ?? null").await, Value::Null);
     assert_eq!(browser.run("return document.querySelectorAll('main img, main script, main b').length").await, 0);
 
-    // What the cluster keeps for itself is only looked at.
+    // System collections are read-only.
     visit(&browser, node, "/_system/_clusternodes").await;
     browser.shows("[data-doc=node1]", "node1").await;
     browser.click("[data-doc=node1] a").await;
@@ -312,7 +312,7 @@ async fn text_stays_text_and_large_documents_are_cut() {
         .filter((name) => /New|Edit|Delete|Drop|Rename|Restore/.test(name)).length";
     assert_eq!(browser.run(acts).await, 0);
 
-    // 12 MiB: a part is shown, and said to be one.
+    // A 12 MiB document is truncated, and the page says so.
     let large = format!("{{\"_id\":\"large\",\"list\":[{}1]}}", format!("{EXACT},").repeat((12 << 20) / 17));
     node.post("/api/doc?db=shop&col=large", large).await.ok();
     node.post("/api/doc?db=shop&col=large", json!({ "_id": "small" })).await.ok();
@@ -363,7 +363,7 @@ async fn files_come_in_and_go_out() {
     assert_eq!(raw(node, "a").await, r#"{"_id":"a","n":2,"to":{"city":"Quito"}}"#);
     browser.shows("#documents", "Rome").await;
 
-    // What is wrong is named with its line.
+    // Import errors are reported with their line numbers.
     let lines = dir.path().join("orders.ndjson");
     std::fs::write(&lines, "{\"_id\":\"c\"}\n{\"_id\":\n").unwrap();
     browser.press("section", "Import").await;
@@ -379,7 +379,7 @@ async fn files_come_in_and_go_out() {
     browser.press("dialog", "Export").await;
     browser.shows("#data-bar", "Downloaded orders.csv").await;
 
-    // Rules are tried before they are kept.
+    // Rules can be checked against the existing documents before they are saved.
     visit(&browser, node, "/shop").await;
     browser.press("section", "Rules").await;
     browser.fill("#rules-text", r#"{"_id":"r","orders":[{"n":{"type":"min_value","value":3}}]}"#).await;
@@ -391,7 +391,7 @@ async fn files_come_in_and_go_out() {
     no_complaints(&browser).await;
 }
 
-/// Pictures of the page in `target/screenshots`: light and dark, 1280 and 375 wide.
+/// Saves light and dark screenshots of the page in `target/screenshots`, at widths of 1280 and 375 pixels.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "writes screenshots to target/screenshots"]
 async fn manual_screenshots() {

@@ -1,15 +1,15 @@
-//! The Query page and the indexes of a collection, in a real browser against three nodes: what is asked in any language is
-//! answered, what is wrong is shown where it is, and what a plan advises helps.
+//! The Query page and index management in a real browser, against three nodes: queries in each language, error
+//! positions, and index suggestions from query plans.
 
 use crate::browser::Browser;
 use crate::common::{Cluster, Node, SECOND, eventually};
 use fantoccini::Locator;
 use serde_json::{Value, json};
 
-/// It does not fit into a double.
+/// An `f64` cannot represent this integer exactly.
 const EXACT: &str = "9007199254740993";
 
-/// Keys: Control is held until the end of what is typed.
+// WebDriver key codes. Control stays pressed until the end of the typed sequence.
 const DOWN: char = '\u{e015}';
 const ENTER: char = '\u{e007}';
 const CONTROL: char = '\u{e009}';
@@ -43,12 +43,12 @@ async fn fill_with_orders(node: &Node) {
     node.post("/api/doc?db=shop&col=exact", format!("{{\"_id\":\"e\",\"n\":{EXACT}}}")).await.ok();
 }
 
-/// Types into the editor as it is.
+/// Sends keystrokes to the editor without clearing it.
 async fn keys(browser: &Browser, keys: &str) {
     browser.client().find(Locator::Css("#query")).await.unwrap().send_keys(keys).await.unwrap();
 }
 
-/// Asks this in place of what is there, with the keyboard.
+/// Replaces the editor's contents with `text`, and runs the query with Ctrl-Enter.
 async fn ask(browser: &Browser, text: &str) {
     browser.fill("#query", text).await;
     keys(browser, &format!("{CONTROL}{ENTER}")).await;
@@ -58,7 +58,7 @@ async fn value(browser: &Browser) -> String {
     browser.run("return document.querySelector('#query').value").await.as_str().unwrap().to_owned()
 }
 
-/// Waits until so many rows are shown.
+/// Waits until the result has `count` rows.
 async fn rows(browser: &Browser, count: usize) {
     eventually(20 * SECOND, &format!("{count} rows are shown"), async || {
         let shown = browser.run("return document.querySelectorAll('#result tbody tr').length").await;
@@ -78,7 +78,7 @@ async fn each_language_is_completed_answered_and_remembered() {
     let (cluster, follower, browser) = orders_and_a_browser().await;
     let node = &cluster.nodes[follower];
 
-    // Names and operators are offered, and taken with Enter.
+    // Completion offers field names and operators, and Enter accepts a suggestion.
     eventually(20 * SECOND, "fields are offered", async || {
         browser.fill("#query", "{\"tot").await;
         browser.text("#query-list").await
@@ -90,14 +90,14 @@ async fn each_language_is_completed_answered_and_remembered() {
     assert_eq!(value(&browser).await, "{\"total\": {\"$gte\": 700}}");
     keys(&browser, &format!("{CONTROL}{ENTER}")).await;
 
-    // A page at a time; a row leads to its document.
+    // Results load one page at a time, and each row links to its document.
     browser.shows("#result-title", "First 100 rows").await;
     browser.press("#result", "Load more").await;
     rows(&browser, 150).await;
     browser.shows("#result-title", "150 rows").await;
     browser.shows("#result a[href='#/data/shop/orders/order-100']", "order-100").await;
 
-    // A file has the whole result, also what is not shown yet.
+    // A download contains the entire result, including rows that are not loaded yet.
     browser.run("window.files = []; const make = URL.createObjectURL; URL.createObjectURL = (blob) => { blob.text().then((text) => files.push(text)); return make(blob) }").await;
     ask(&browser, "{}").await;
     browser.shows("#result-title", "First 100 rows").await;
@@ -115,7 +115,7 @@ async fn each_language_is_completed_answered_and_remembered() {
     assert_eq!((csv.len(), csv[0]), (251, "_id,customer,total,address.city,address.street"));
     assert_eq!(csv[4], "order-003,Müller & Söhne,21,Quito,Main street 3");
 
-    // The other languages; numbers stay the digits that were written.
+    // The other query languages work too, and numbers keep their exact digits.
     ask(&browser, "SELECT customer, COUNT(*) AS n FROM orders WHERE address.city = 'Rome' GROUP BY customer").await;
     browser.shows("#result", "63").await;
     browser.shows("#query-kind", "SQL").await;
@@ -163,7 +163,7 @@ async fn each_language_is_completed_answered_and_remembered() {
     browser.press("dialog", "Run").await;
     browser.shows("#result", "1 document deleted").await;
 
-    // What is run within a transaction is seen by nobody else before it is committed.
+    // Other clients do not see a transaction's writes before it commits.
     let count = async || node.get("/api/count?db=shop&col=kept").await.ok()["count"].clone();
     for (label, said, left) in [("Roll back", "Transaction rolled back", 0), ("Commit", "Transaction committed", 1)] {
         browser.press("form", "Begin a transaction").await;
@@ -202,14 +202,14 @@ async fn each_language_is_completed_answered_and_remembered() {
         assert_eq!(browser.run("return document.querySelector('#main mark').textContent").await, marked, "{text}");
     }
 
-    // A node that does not answer is not waited for longer than one wants to.
+    // The user can cancel a query to an unresponsive node.
     node.pause();
     ask(&browser, "SELECT * FROM orders").await;
     browser.press("form", "Stop").await;
     browser.shows("#result", "Stopped").await;
     node.resume();
 
-    // It is all there the next time.
+    // The query history survives a reload.
     browser.client().refresh().await.unwrap();
     browser.shows("#query-history", "db.exact.find").await;
     browser.run("[...document.querySelectorAll('#query-history button')].find((b) => b.innerText.includes('FIND IN')).click()").await;
@@ -242,7 +242,7 @@ async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
     browser.shows("#plan .query-candidates", "used").await;
     assert_eq!(other.get("/api/index?db=shop&col=orders").await.ok()[0]["name"], "total");
 
-    // The collection's indexes: one is made with the form, one cannot be, one goes.
+    // On the Indexes tab, create an index, fail to create another, and drop one.
     browser.run("location.hash = '#/data/shop/orders'").await;
     browser.shows("#range", "1–50 of 250").await;
     browser.client().find(Locator::LinkText("Indexes")).await.unwrap().click().await.unwrap();
@@ -271,7 +271,7 @@ async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
     no_complaints(&browser).await;
 }
 
-/// Pictures of the page in `target/screenshots`: light and dark, 1280 and 375 wide.
+/// Saves light and dark screenshots of the page in `target/screenshots`, at widths of 1280 and 375 pixels.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "writes screenshots to target/screenshots"]
 async fn manual_screenshots() {

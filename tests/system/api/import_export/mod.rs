@@ -1,4 +1,4 @@
-//! Documents come in from files and go out to files, whatever happens on the way.
+//! Import and export of files, including invalid rows and failures during an import.
 
 mod detection;
 mod export;
@@ -41,7 +41,7 @@ async fn a_file_comes_in_and_goes_out_in_each_format() {
     assert_eq!(some.body, "n,_id\n1.50,b\n9007199254740993,a\n");
     assert_eq!(node.get("/api/export?db=t&col=none").await.body, "[]\n");
 
-    // A table comes in again, with the types that it needs.
+    // A CSV import honours explicit column types and infers the others.
     let table = "_id,zip,address.city,age,x\n1,01234,Oslo,41,\n2,99999,,30,\"a \"\"q\"\"\nb\"\n";
     assert_eq!(import(&node, "col=p&format=csv&types=zip:string,_id:string", table).await.ok()["count"], 2);
     assert_eq!(
@@ -49,7 +49,7 @@ async fn a_file_comes_in_and_goes_out_in_each_format() {
         r#"[{"_id":"1","zip":"01234","address":{"city":"Oslo"},"age":41},{"_id":"2","zip":"99999","age":30,"x":"a \"q\"\nb"}]"#
     );
 
-    // What mongoexport writes.
+    // The Extended JSON of `mongoexport` is accepted.
     let mongo = r#"{"_id":{"$oid":"5f1e0a2b3c4d5e6f70819203"},"at":{"$date":"2024-02-29T12:00:00Z"},"n":{"$numberLong":"9007199254740993"}}"#;
     import(&node, "col=m&format=json", mongo).await.ok();
     assert_eq!(
@@ -107,7 +107,7 @@ async fn what_is_wrong_is_told_by_its_line() {
     import(&node, "col=skip&format=ndjson&mode=merge", "{\"_id\":\"a\",\"m\":1}\n{\"_id\":\"d\"}\n").await.ok();
     assert_eq!(node.get("/api/query?db=t&col=skip").await.body, r#"[{"_id":"a","m":1},{"_id":"c"},{"_id":"d"}]"#);
 
-    // The same one twice is merged twice.
+    // If an `_id` occurs twice, both rows are merged.
     import(&node, "col=twice&format=ndjson&mode=merge", "{\"_id\":\"a\",\"x\":1}\n{\"_id\":\"a\",\"y\":2}\n")
         .await
         .ok();
@@ -115,21 +115,21 @@ async fn what_is_wrong_is_told_by_its_line() {
     let table = node.get(r#"/api/export?db=t&col=twice&format=csv&fields={"x":0}"#).await;
     assert_eq!(table.body, "_id,y\na,2\n");
 
-    // A table comes back as it went out, whatever its ids look like and though an object is missing in a row.
+    // CSV round-trips ids that look like numbers or null, and a row in which a nested object is null.
     let rows = r#"[{"_id":"1001","to":null},{"_id":"null","to":{"city":"Oslo","zip":"0150"}},{"_id":"x","to":{"city":"12 "}}]"#;
     import(&node, "col=out", rows).await.ok();
     let table = node.get("/api/export?db=t&col=out&format=csv").await.body;
     import(&node, "col=in&format=csv&types=to.zip:string", table).await.ok();
     assert_eq!(node.get("/api/query?db=t&col=in").await.body, rows);
 
-    // What is there already is passed over, however much it is.
+    // Existing documents are skipped, with no limit on their number.
     let known: String = (0..5_000).map(|n| format!("{{\"_id\":\"{n}\"}}\n")).collect();
     for (count, failed) in [(5_000, Value::Null), (0, json!(5_000))] {
         let told = import(&node, "col=known&format=ndjson&mode=insert&on_error=skip", known.clone()).await.ok();
         assert_eq!((&told["count"], &told["failed"]), (&json!(count), &failed), "{told}");
     }
 
-    // Of those with the same unique key the first stays, and the later ones are named.
+    // Among rows with the same unique key, the first is imported and the others are reported by line.
     node.post("/api/index", r#"{"database":"t","collection":"unique","field":"e","unique":true}"#).await.ok();
     let same = "{\"_id\":\"1\",\"e\":1}\n{\"_id\":\"2\",\"e\":1}\n{\"_id\":\"3\",\"e\":2}\n{\"_id\":\"4\",\"e\":1}\n";
     let told = import(&node, "col=unique&format=ndjson&on_error=skip", same).await.ok();
@@ -137,19 +137,19 @@ async fn what_is_wrong_is_told_by_its_line() {
     assert_eq!((&told["count"], lines), (&json!(2), vec![&json!(2), &json!(4)]), "{told}");
     assert_eq!(node.get("/api/query?db=t&col=unique").await.body, r#"[{"_id":"1","e":1},{"_id":"3","e":2}]"#);
 
-    // One that is there already and keeps its key is written, though another one before it wants that.
+    // An existing document that keeps its unique key is updated, although an earlier row conflicts with that key.
     let again = "{\"_id\":\"5\",\"e\":1}\n{\"_id\":\"1\",\"e\":1,\"n\":2}\n";
     let told = import(&node, "col=unique&format=ndjson&on_error=skip", again).await.ok();
     assert_eq!((&told["count"], &told["errors"][0]["line"]), (&json!(1), &json!(1)), "{told}");
     assert_eq!(node.get("/api/query?db=t&col=unique").await.body, r#"[{"_id":"1","e":1,"n":2},{"_id":"3","e":2}]"#);
 
-    // A form is no file.
+    // A multipart form is rejected, with a hint to send the file as the body.
     let form = node.request("POST", "/api/import?db=t&col=form&format=csv").body("--x\r\n\r\na\r\n1\r\n--x--\r\n");
     let form = node.send(form.header("content-type", "multipart/form-data; boundary=x")).await.error("bad_request");
     assert!(form["message"].as_str().unwrap().contains("--data-binary"), "{form}");
     assert_eq!(node.get("/api/count?db=t&col=form").await.ok()["count"], 0);
 
-    // Many wrong ones among many right ones.
+    // One row in a hundred violates a rule.
     let many: String = (0..3_000).map(|n| format!("{{\"_id\":\"{n}\",\"n\":{}}}\n", n % 100)).collect();
     node.post("/api/doc?db=t&col=_rules", r#"{"many":[{"n":{"type":"min_value","value":1}}]}"#).await.ok();
     let told = import(&node, "col=many&format=ndjson&on_error=skip", many).await.ok();
@@ -187,7 +187,7 @@ async fn each_document_is_written_once_though_the_leader_dies() {
     .await;
     cluster.nodes[leader].kill();
     let told: Value = serde_json::from_slice(&importing.await.unwrap().unwrap()).unwrap();
-    // `insert` would refuse a document that was there already.
+    // In `insert` mode, a batch that was applied twice would be reported as duplicates.
     assert_eq!(
         (&told["count"], &told["inserted"], &told["skipped"]),
         (&json!(DOCUMENTS), &json!(DOCUMENTS), &json!(0)),
@@ -195,7 +195,7 @@ async fn each_document_is_written_once_though_the_leader_dies() {
     );
     cluster.nodes[leader].start().await;
     for node in &cluster.nodes {
-        // The one that comes back has much to carry out again first.
+        // The restarted node must first replay a long log.
         let count =
             eventually(LIMIT, "it has caught up", async || node.try_get("/api/count?db=t&col=c").await?.success());
         assert_eq!(count.await["count"], DOCUMENTS);
@@ -214,7 +214,7 @@ async fn rows_that_each_refer_to_the_next_are_refused_in_few_steps() {
     let steps = node.post("/api/doc?db=t&col=c", "{}").await.ok()["rev"].as_u64().unwrap() - before;
     assert!(steps < 100, "{steps}");
 
-    // Those that are written together may, also where some behind them fail one after the other.
+    // Rows in one batch may reference each other, even if later rows fail in a cascade.
     let wrong: String = (0..12).map(|n| format!("x{n},x{}\n", n + 1)).collect();
     let whole = table(rows(300) + "301,\n" + &wrong);
     let told = import(&node, "col=chain&format=csv&types=next:string&on_error=skip", whole).await.ok();

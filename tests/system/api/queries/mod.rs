@@ -1,4 +1,4 @@
-//! Queries as clients ask them: literal requests and literal answers, with and without the help of indexes.
+//! Literal query requests and their expected responses, with and without indexes.
 
 mod expressions;
 mod large;
@@ -9,7 +9,7 @@ use crate::table::{ids, table, with};
 use futures_util::StreamExt as _;
 use serde_json::{Value, json};
 
-/// A node with these documents, one a line, in each collection of the database `t`.
+/// Starts a node and loads each `(name, NDJSON)` pair into a collection of the database `t`.
 async fn node(collections: &[(&str, &str)]) -> Node {
     let node = Node::standalone(json!({ "distributed": false })).await;
     for (name, documents) in collections {
@@ -57,7 +57,7 @@ async fn the_examples_of_the_contract() {
     );
 }
 
-/// A value of each kind, and those that are easily taken for one another.
+/// Values of every type, including distinct values that are easily confused.
 const VALUES: &str = r#"
 {"_id":"a","w":0}
 {"_id":"b","w":1,"v":null}
@@ -169,7 +169,7 @@ v.x → a b c d e f g h i j m n p q r k l o
 _id → a b c d e f g h i j k l m n o p q r
 "#;
 
-/// Indexes of every kind over the values.
+/// One index of each kind on [`VALUES`].
 const INDEXES: [&str; 7] = [
     r#"{"field":"v"}"#,
     r#"{"keys":[["v",-1]],"name":"down"}"#,
@@ -180,7 +180,7 @@ const INDEXES: [&str; 7] = [
     r#"{"field":"_id,w","name":"once","unique":true}"#,
 ];
 
-/// Every way to ask which documents pass a filter.
+/// Asserts that `filter` matches the ids in `want`, through each API that accepts a filter.
 async fn passes(node: &Node, filter: &str, want: &str) {
     let count = if want.is_empty() { 0 } else { want.split(' ').count() };
     let found = query(node, "values", &[("filter", filter), ("limit", "0"), ("fields", "_id")]).await;
@@ -199,7 +199,7 @@ async fn passes(node: &Node, filter: &str, want: &str) {
     assert_eq!(node.post("/api/command?db=t", command).await.ok()["count"], count, "{filter} in a command");
 }
 
-/// Each order with each filter is what looking at all documents gives, by every index that can serve, whole and in pages.
+/// Asserts that every usable index returns the same order as a full scan, with and without pagination.
 async fn sorts(node: &Node, filter: &str, sort: &str) {
     let ask = async |more: &[(&str, &str)]| {
         let parameters = [&[("filter", filter), ("sort", sort), ("fields", "_id")], more].concat();
@@ -246,7 +246,7 @@ async fn filters_and_orders_are_the_same_with_and_without_indexes() {
         futures_util::stream::iter(checks).buffer_unordered(8).collect::<()>().await;
         for (n, (sort, want)) in table(SORTS).into_iter().enumerate() {
             assert_eq!(ids(&query(node, "values", &[("sort", sort)]).await), want, "{sort}");
-            // Each filter with some orders, each order with some filters.
+            // To save time, each sort is combined with only a third of the filters.
             let checks = filters.iter().skip(n % 3).step_by(3).map(|(filter, _)| sorts(node, filter, sort));
             futures_util::stream::iter(checks).buffer_unordered(8).collect::<()>().await;
         }
@@ -288,7 +288,7 @@ async fn pages_show_what_does_not_change_exactly_once() {
             for page in 0.. {
                 let answer = query(&node, "c", &[("sort", sort), ("limit", "7"), ("after", &next)]).await;
                 seen.extend(ids(&answer).split(' ').map(str::to_owned));
-                // Others come and go in between, before and behind.
+                // Between pages, insert and delete documents on both sides of the cursor.
                 for id in [format!("d{:02}x", page * 7), format!("a{page}"), format!("z{page}")] {
                     let path = format!("/api/doc?db=t&col=c&id={id}");
                     node.put(&path, json!({ "k": page % 3 })).await.ok();
@@ -315,10 +315,10 @@ async fn pages_show_what_does_not_change_exactly_once() {
             }
         }
     }
-    // An `_id`, as old clients send it.
+    // Legacy clients pass an `_id` as `after`.
     assert_eq!(ids(&query(&node, "c", &[("after", "d57")]).await), "d58 d59");
 
-    // A token is for one filter and one order.
+    // A page token is valid only for the filter and sort that produced it.
     let first = query(&node, "c", &[("sort", "k"), ("limit", "2")]).await.header("x-jettra-next").unwrap();
     let by_id = query(&node, "c", &[("limit", "2")]).await.header("x-jettra-next").unwrap();
     for parameters in [
@@ -333,7 +333,7 @@ async fn pages_show_what_does_not_change_exactly_once() {
         let error = query(&node, "c", &parameters).await.error("bad_request");
         assert!(error["message"].as_str().unwrap().contains("X-Jettra-Next"), "{parameters:?}: {error}");
     }
-    // The same query in another spelling is the same query.
+    // The token stays valid for an equivalent spelling of the query.
     let again =
         query(&node, "c", &[("after", &first), ("sort", r#"{"k":1}"#), ("limit", "2"), ("filter", "{ }")]).await;
     assert_eq!(ids(&again), "d06 d09");
@@ -381,7 +381,7 @@ async fn a_plan_tells_what_was_done_and_why() {
         (body["database"], body["collection"]) = ("t".into(), "orders".into());
         node.post("/api/index", body).await.ok();
     }
-    // Which index is taken, what it looked at, and why others are not.
+    // Each row gives the chosen index, the number of documents examined, and why other indexes were rejected.
     for (filter, sort, hint, taken, examined, others) in [
         (r#"{"k":3,"total":53}"#, "", "", "k", 1, &[("total", "fewer_equalities"), ("rare", "filter_not_implied")][..]),
         (r#"{"k":4,"total":{"$gt":120}}"#, "", "", "k", 2, &[("x", "not_first_path")]),
@@ -414,7 +414,7 @@ async fn a_plan_tells_what_was_done_and_why() {
             assert!(error["message"].as_str().unwrap().contains(told), "{path}: {error}");
         }
     }
-    // A union of branches shows no document twice.
+    // A document that matches both `$or` branches is returned once.
     let branches = r#"{"$or":[{"total":{"$lt":4}},{"k":3,"total":{"$lt":9}}]}"#;
     let both = query(&node, "orders", &[("filter", branches), ("sort", "total"), ("fields", "total")]).await.ok();
     let both: Vec<_> = both.as_array().unwrap().iter().map(|order| order["total"].as_u64().unwrap()).collect();
@@ -510,7 +510,7 @@ async fn all_pages_can_be_read_at_one_revision() {
         let after = next.clone().unwrap_or_default();
         let page = query(&node, "orders", &[("at", &rev), ("limit", "3"), ("after", &after)]).await;
         seen.push(ids(&page));
-        // All that there was changes between two pages.
+        // Delete all documents between two pages; the snapshot must still contain them.
         let gone = r#"{"command":"DELETE FROM orders WHERE TRUE"}"#;
         node.post("/api/command?db=t", gone).await.ok();
         next = page.header("x-jettra-next");
@@ -521,7 +521,7 @@ async fn all_pages_can_be_read_at_one_revision() {
     assert_eq!(seen, ["o1 o2 o3", "o4 o5 o9", "p1"]);
     let count = async |at: &str| node.get(&format!("/api/count?db=t&col=orders&at={at}")).await;
     assert_eq!((count(&rev).await.ok(), count("").await.status), (json!({ "count": 7 }), 400));
-    // What nobody has begun to read is gone, and what is to come is not there yet.
+    // An old revision without an open snapshot is compacted, and a future revision is invalid.
     let gone = count("2").await.error("compacted");
     assert_eq!(count(&gone["rev"].to_string()).await.ok()["count"], 0);
     count("999999999").await.error("bad_request");

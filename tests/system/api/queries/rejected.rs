@@ -94,10 +94,10 @@ async fn what_an_index_cannot_be_is_refused() {
         let error = node.post("/api/index", &body).await.error(code);
         assert!(error["message"].as_str().unwrap().contains(told), "{body}: {error}");
     }
-    // What every collection has may be asked for.
+    // Creating the implicit `_id` index succeeds.
     let own = json!({ "database": "t", "collection": "c", "field": "_id", "unique": true });
     assert_eq!(node.post("/api/index", own).await.body, r#"{"status":"created"}"#);
-    // Of what could not be made, a document may be written on.
+    // The rejected index definitions place no constraints on later writes.
     node.post("/api/doc?db=t&col=c", r#"{"l":[1,2],"m":[3,4]}"#).await.ok();
     let most = json!({ "database": "t", "collection": "c", "field": paths(16), "sequential": true });
     assert_eq!(node.post("/api/index", &most).await.body, r#"{"status":"created"}"#);
@@ -109,7 +109,7 @@ async fn what_an_index_cannot_be_is_refused() {
         assert_eq!(node.delete(&path).await.body, r#"{"status":"deleted"}"#);
     }
 
-    // Long values are told apart, found and put in order, and a document is refused that an index cannot take.
+    // Indexes distinguish, find and sort long values. A document that cannot be indexed is rejected.
     for index in [json!({ "field": "s", "unique": true }), json!({ "field": "a,b" })] {
         let mut body = json!({ "database": "t", "collection": "long" });
         body.as_object_mut().unwrap().extend(index.as_object().unwrap().clone());
@@ -144,7 +144,7 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
         answer.error("bad_request");
     }
 
-    // Many regular expressions, each as large as one may be.
+    // These regular expressions are valid individually, but together exceed the memory limit.
     let memory = async || node.figure::<f64>("process_resident_memory_bytes").await.unwrap();
     let before = memory().await;
     let each = |form: &dyn Fn(usize) -> String| (0..100).map(form).collect::<Vec<_>>().join(",");
@@ -157,11 +157,11 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     assert!(error["message"].as_str().unwrap().contains("MiB together"), "{error}");
     let more = (memory().await - before) / 1048576.0;
     assert!(more < 200.0, "they took {more:.0} MiB");
-    // Small ones may be as many as there are conditions.
+    // The same number of small expressions is accepted.
     let small = each(&|n| format!(r#"{{"v":{{"$regex":"^name-{n}$"}}}}"#));
     assert_eq!(ask(&format!(r#"{{"$or":[{small}]}}"#)).await.body, "[]");
 
-    // An order by long values that no index gives: sixteen times the same text.
+    // An unindexed sort with very large keys: each of the 16 sort paths contains the same 64 KiB string.
     let nested = |n: usize| {
         let (open, close) = (r#"{"a":"#.repeat(15), "}".repeat(15));
         format!(r#"{{"_id":"n{n:02}","a":{open}"{n:02}{}"{close}}}"#, "x".repeat(64 << 10))

@@ -19,7 +19,7 @@ async fn a_stalled_watcher_is_disconnected_and_can_resume() {
         node.post("/api/docs?db=shop&col=large", Value::from(documents)).await.ok();
     }
     eventually(LIMIT, "it is cut off", async || watchers(&node, 0).await).await;
-    // Another one goes on meanwhile, and nothing was held up.
+    // The stalled watcher has not blocked writes.
     node.put("/api/doc?db=shop&col=large&id=later", "{}").await.ok();
 
     let mut got = Vec::new();
@@ -48,7 +48,7 @@ async fn a_stalled_watcher_is_disconnected_and_can_resume() {
     assert_eq!(rest[0], format!("{}-{:03}", ids.len() / 400, ids.len() % 400));
 }
 
-/// Bytes of memory that a node takes.
+/// The node's resident memory in bytes.
 async fn memory(node: &Node) -> f64 {
     let answer = node.get("/metrics").await;
     let line = answer.body.lines().find_map(|line| line.strip_prefix("process_resident_memory_bytes "));
@@ -116,13 +116,13 @@ async fn only_who_may_read_watches_and_only_for_as_long() {
     node.authorize(basic(PASSWORD));
     node.post("/api/doc?db=shop&col=users", r#"{"_id":"a"}"#).await.ok();
 
-    // Users and tokens change below, and that is told to nobody.
+    // The changes to users and tokens below must not appear in any stream.
     let mut system = Stream::open(&node, "/api/watch?db=_system&from=0&consistency=local", None).await;
     let mut hidden = Stream::open(&node, "/api/watch?db=_system&col=_users&from=0", None).await;
     let mut shop = Stream::open(&node, "/api/watch?db=shop&from=0", None).await;
     assert_eq!(shop.change().await.1["id"], "a");
 
-    // Whoever began with the old password is told nothing that comes after it.
+    // A stream opened with the old password receives no changes after the password is changed.
     let change = json!({ "oldPassword": PASSWORD, "newPassword": "battery staple" });
     node.post("/api/change-password", &change).await.ok();
     node.authorize(basic("battery staple"));
@@ -168,7 +168,7 @@ async fn wrong_input_is_named() {
     let watch = &described["paths"]["/api/watch"]["get"];
     assert!(watch["responses"]["200"]["content"]["text/event-stream"].is_object(), "{watch}");
 
-    // A database that is not there yet can be watched all the same.
+    // A database can be watched before it exists.
     let mut early = Stream::open(&node, "/api/watch?db=later&col=things", None).await;
     assert_eq!(early.next().await.unwrap().1, "progress");
     node.post("/api/doc?db=later&col=things", r#"{"_id":"x"}"#).await.ok();
@@ -182,7 +182,7 @@ async fn wrong_input_is_named() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_has_room_for_a_thousand_watchers_and_stops_with_them() {
-    // Half of the connections are for other requests.
+    // Watchers may use only half of `MaxConnections`.
     let mut node = Node::standalone(json!({ "MaxConnections": 2500 })).await;
     node.post("/api/doc?db=shop&col=users", r#"{"_id":"a"}"#).await.ok();
     let mut streams = Vec::new();
@@ -219,7 +219,7 @@ async fn a_watcher_behind_the_retained_changes_gets_compacted() {
     let node = Node::standalone(json!({})).await;
     node.put("/api/cluster/settings", json!({ "maxChangeRevisions": 100 })).await.ok();
     let begin = node.post("/api/doc?db=shop&col=large", r#"{"_id":"begin"}"#).await.ok()["rev"].as_u64().unwrap();
-    // It takes little, so that little is in the way soon.
+    // A small receive buffer makes the stream stall early.
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.set_recv_buffer_size(64 << 10).unwrap();
     socket.connect(&SocketAddr::from((Ipv4Addr::LOCALHOST, node.port)).into()).unwrap();

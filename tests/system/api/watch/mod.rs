@@ -1,4 +1,4 @@
-//! Watchers are told every committed change, once and in order, whatever happens to nodes and connections.
+//! Watchers receive every committed change once and in order, despite node failures and broken connections.
 
 mod limits;
 
@@ -20,7 +20,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
 
-/// A connection between a client and a node that can be cut.
+/// A TCP proxy between a client and a node that can drop its connections.
 struct Relay {
     port: u16,
     cut: broadcast::Sender<()>,
@@ -52,7 +52,7 @@ impl Relay {
         format!("http://localhost:{}", self.port)
     }
 
-    /// Ends every connection there is; new ones work.
+    /// Closes all current connections. New connections are still accepted.
     fn cut(&self) {
         self.cut.send(()).ok();
     }
@@ -75,7 +75,7 @@ fn client(urls: &[String], discover: bool) -> JettraClient {
         .unwrap()
 }
 
-/// Watches until it has been told everything up to `last`, which may come later.
+/// Collects changes up to the revision in `last`, which is 0 until the test knows it.
 fn watch_until(
     client: JettraClient,
     options: WatchOptions,
@@ -88,7 +88,7 @@ fn watch_until(
             tokio::select! {
                 next = watch.next_or_progress() => match next {
                     Ok(change) => told.extend(change),
-                    // The whole cluster may be away for long; the watch goes on where it was.
+                    // Only compaction is fatal. After other errors, such as a long outage, the watch resumes at its position.
                     Err(error) if error.code() == Some(ErrorCode::Compacted) => panic!("{error}"),
                     Err(_) => {}
                 },
@@ -98,7 +98,7 @@ fn watch_until(
             if last > 0 && watch.position() >= Position::after(last) {
                 return told;
             }
-            // The last change is told before the revision is known to be over.
+            // The last change arrives before the position moves past its revision.
             if last > 0 && told.last().is_some_and(|change| change.rev() == last) {
                 return told;
             }
@@ -106,14 +106,14 @@ fn watch_until(
     })
 }
 
-/// What one client did, one thing after the other.
+/// One write of [`churn`].
 #[derive(Debug, PartialEq)]
 enum Did {
     Saved { id: String, rev: u64, number: u64 },
     Deleted { id: String },
 }
 
-/// Saves, replaces and deletes a few documents over and over.
+/// Repeatedly inserts, replaces and deletes five documents, and returns the effective writes in order.
 async fn churn(client: JettraClient, stop: Arc<AtomicBool>) -> Vec<Did> {
     let mut done = Vec::new();
     for number in 0.. {
@@ -123,7 +123,7 @@ async fn churn(client: JettraClient, stop: Arc<AtomicBool>) -> Vec<Did> {
         let id = format!("churn-{}", number % 5);
         if number % 7 == 6 {
             client.delete_document("proof", "writes", &id).await.unwrap();
-            // Deleting what is absent changes nothing.
+            // Deleting a missing document produces no change event.
             let exists = done.iter().rev().find_map(|did| match did {
                 Did::Saved { id: saved, .. } => (*saved == id).then_some(true),
                 Did::Deleted { id: deleted } => (*deleted == id).then_some(false),
@@ -147,7 +147,7 @@ fn shown(change: &Change) -> String {
     )
 }
 
-/// A stream of events, read by hand.
+/// A minimal reader of server-sent events.
 struct Stream {
     response: reqwest::Response,
     text: String,
@@ -155,7 +155,7 @@ struct Stream {
 
 impl Stream {
     async fn open(node: &Node, path: &str, last_event_id: Option<&str>) -> Self {
-        // As long as the test goes on, however busy the machine is.
+        // The timeout covers the entire stream, so it must outlast the test on a busy machine.
         let mut request = node.request("GET", path).timeout(300 * SECOND);
         if let Some(id) = last_event_id {
             request = request.header("Last-Event-ID", id);
@@ -166,7 +166,7 @@ impl Stream {
         Stream { response, text: String::new() }
     }
 
-    /// The next event as `(id, event, data)`; none at the end.
+    /// Returns the next event as `(id, event, data)`, or `None` at the end of the stream.
     async fn next(&mut self) -> Option<(String, String, String)> {
         while !self.text.contains("\n\n") {
             let piece = tokio::time::timeout(LIMIT, self.response.chunk()).await.expect("the stream goes on or ends");
@@ -204,7 +204,7 @@ async fn every_change_is_delivered_once_and_in_order_across_node_failures() {
     let (tell_last, last) = tokio::sync::watch::channel(0);
     let mut watchers = Vec::new();
     for place in 0..3 {
-        // One that stays with its node, one that finds its way over connections that break, one that knows all.
+        // Three watchers per node: one pinned to it, one behind unreliable relays, and one that knows all nodes.
         watchers.push(watch_until(client(&urls[place..=place], false), only.clone(), last.clone()));
         let mut others: Vec<String> = relays.iter().map(Relay::url).collect();
         others.rotate_left(place);
@@ -278,7 +278,7 @@ async fn every_change_is_delivered_once_and_in_order_across_node_failures() {
     println!("{} changes, {} acknowledged creations, {} of one client", first.len(), acknowledged.len(), churned.len());
 }
 
-/// What was acknowledged is told once, and nothing that nobody wrote.
+/// Asserts that the feed contains each acknowledged write once, and no write that was never sent.
 fn check_history(told: &[Change], acknowledged: &[Acknowledged], churned: &[Did]) {
     let of_churn: Vec<Did> = told
         .iter()
@@ -303,7 +303,7 @@ fn check_history(told: &[Change], acknowledged: &[Acknowledged], churned: &[Did]
     for acknowledged in acknowledged {
         assert_eq!(others.remove(&*acknowledged.id), Some(vec![acknowledged.rev]), "{}", acknowledged.id);
     }
-    // A writer that was stopped in the middle of a write does not know of it.
+    // Each writer's last write may have been committed without an acknowledgement.
     let unfinished: BTreeSet<String> = (0..8)
         .map(|writer| {
             let name = format!("watched-{writer:02}-");
@@ -316,7 +316,7 @@ fn check_history(told: &[Change], acknowledged: &[Acknowledged], churned: &[Did]
     }
 }
 
-/// Who replays the changes has what every node has.
+/// Asserts that replaying the changes reproduces the collection on every node.
 async fn check_replay(told: &[Change], cluster: &Cluster) {
     let mut copy: BTreeMap<String, String> = BTreeMap::new();
     for change in told {
@@ -333,7 +333,7 @@ async fn check_replay(told: &[Change], cluster: &Cluster) {
     }
 }
 
-/// Of the system's own database there is what a query shows: the members, and the audit log.
+/// Asserts that the feed of `_system` exposes only the members and the audit log, as queries do.
 async fn check_system(cluster: &Cluster) {
     for node in &cluster.nodes {
         let mut stream = Stream::open(node, "/api/watch?db=_system&from=0", None).await;
@@ -350,13 +350,13 @@ async fn check_system(cluster: &Cluster) {
     }
 }
 
-/// From any position on, on any node, the stream has exactly the rest.
+/// Asserts that resuming at a position, on any node, yields exactly the later changes.
 async fn check_resume(told: &[Change], cluster: &Cluster, begin: u64) {
     let path = "/api/watch?db=proof&col=writes";
     for (n, node) in cluster.nodes.iter().enumerate() {
         for at in [0, 1, told.len() / 3 + n, told.len() / 2, told.len() - 2] {
             let position = told[at].position;
-            // The header wins over the parameter.
+            // `Last-Event-ID` takes precedence over `from`.
             for (path, id) in
                 [(format!("{path}&from=0"), Some(position.to_string())), (format!("{path}&from={position}"), None)]
             {
@@ -386,7 +386,7 @@ async fn a_snapshot_can_be_installed_under_a_watcher() {
     cluster.nodes[leader].post("/api/doc?db=proof&col=writes", r#"{"_id":"before"}"#).await.ok();
     assert_eq!(stream.change().await.1["id"], "before");
 
-    // The watcher's node hangs while the others write more than the log keeps.
+    // Pause the watcher's node while the others write more than the log retains.
     node.pause();
     let text = "0123456789abcdef".repeat(256);
     for number in 0..6 {
@@ -459,12 +459,12 @@ async fn events_of_dropped_and_renamed_collections_keep_their_old_names() {
     for want in &everything[1..] {
         assert_eq!(told(&new.next().await.unwrap()), *want);
     }
-    // Who comes late is told the same, though these names are gone.
+    // A watcher that starts later receives the same events, although these names no longer exist.
     let mut late = client.watch_with("shop", &WatchOptions::new().after(begin)).await.unwrap();
     for want in &everything {
         assert_eq!(told(&late.next().await.unwrap()), *want);
     }
-    // The one that sees nothing more is told how far it has come.
+    // A watcher without further matching changes still receives progress events.
     let last = late.position();
     while old.position() < last {
         assert!(old.next_or_progress().await.unwrap().is_none());

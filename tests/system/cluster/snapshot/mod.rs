@@ -1,4 +1,4 @@
-//! Nodes that the log no longer reaches are brought up by a snapshot, and then are like all others.
+//! A node whose missing log entries were purged catches up from a snapshot, and then behaves like any other member.
 
 mod catch_up;
 mod under_load;
@@ -14,12 +14,12 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-/// Log entries kept behind a durable point.
+/// The number of log entries retained before a checkpoint.
 const RETAINED: u64 = 50;
 /// `write_documents` takes about five times `RETAINED` entries for these.
 const DOCUMENTS: usize = 120;
 
-/// Nodes that keep little of their logs; all but the last are started and registered.
+/// Creates `size` nodes with a short log retention, and starts and registers all but the last.
 async fn all_but_one_of(size: usize) -> Cluster {
     let mut cluster = Cluster::unregistered(|number| {
         let mut config = crate::common::member_config(&format!("node{number}"), number == 1);
@@ -38,7 +38,7 @@ async fn all_but_one_of(size: usize) -> Cluster {
     cluster
 }
 
-/// Sets a password; all is asked with a token from then on.
+/// Sets a password, and makes all later requests to the cluster use a token.
 async fn log_in(cluster: &mut Cluster) -> Value {
     cluster.nodes[0].post("/api/change-password", r#"{"newPassword":"x y z and more"}"#).await.ok();
     let login = cluster.nodes[0].post("/api/login", r#"{"username":"admin","password":"x y z and more"}"#).await.ok();
@@ -52,7 +52,7 @@ fn text(kilobytes: usize) -> String {
     "0123456789abcdef".repeat(64 * kilobytes)
 }
 
-/// Writes one document an entry, each replaced once: so each has a version. Every tenth is deleted.
+/// Writes `count` documents, one per log entry. Each is replaced once to give it a history, and every tenth is deleted.
 async fn write_documents(node: &Node, run: &str, count: usize) {
     let next = AtomicUsize::new(0);
     let write = async || {
@@ -73,7 +73,7 @@ async fn write_documents(node: &Node, run: &str, count: usize) {
     futures_util::future::join_all((0..24).map(|_| write())).await;
 }
 
-/// Writes megabytes of documents, a megabyte an entry.
+/// Writes `count` log entries of about 1 MiB of incompressible documents each.
 async fn write_megabytes(node: &Node, run: &str, count: usize) {
     let texts: Vec<String> = (0..250).map(|n| incompressible_text(4 << 10, n)).collect();
     for number in 0..count {
@@ -87,7 +87,7 @@ async fn write_megabytes(node: &Node, run: &str, count: usize) {
 async fn purged_beyond(node: &Node, index: u64) {
     eventually(180 * SECOND, "the log does not reach back any more", async || {
         let durable: u64 = node.figure("jettra_raft_durable_index").await?;
-        // Purging follows the durable point, in batches and once no replication has the entries in hand.
+        // Purging lags behind the checkpoint: it runs in batches, and waits until replication has released the entries.
         let first: u64 = node.figure("jettra_log_first_index").await?;
         let gone = durable > index + RETAINED && first > index;
         if gone { Ok(()) } else { Err(format!("durable {durable}, first {first}, wanted {index}")) }
@@ -95,12 +95,12 @@ async fn purged_beyond(node: &Node, index: u64) {
     .await;
 }
 
-/// How often the node was sent a snapshot.
+/// Counts the snapshots that the node has started to receive.
 fn snapshots(node: &Node) -> usize {
     node.log().matches("receiving a snapshot").count()
 }
 
-/// All that a client can see of a node's state, from that node alone.
+/// Reads all client-visible state from the node's local replica, once it has applied the index `at_least`.
 async fn everything(node: &Node, at_least: u64) -> Vec<(String, String)> {
     let local = format!("consistency=local&min_index={at_least}");
     let mut seen = Vec::new();
@@ -137,7 +137,7 @@ async fn everything(node: &Node, at_least: u64) -> Vec<(String, String)> {
     seen
 }
 
-/// Waits until all nodes have what is written now, and checks that they show the same.
+/// Waits until all nodes have caught up, and asserts that their visible state is identical.
 async fn all_alike(cluster: &Cluster) {
     cluster.settled().await;
     let leader = &cluster.nodes[cluster.leader().await];
@@ -194,14 +194,14 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     assert!(snapshots(&cluster.nodes[2]) >= 1, "it came another way: {}", cluster.nodes[2].log_tail(20));
     all_alike(&cluster).await;
 
-    // A member that is down while much is written.
+    // A member misses more writes than the log retains.
     cluster.nodes[1].kill();
     let missed: u64 = cluster.nodes[0].figure("jettra_raft_last_index").await.unwrap();
     let before = snapshots(&cluster.nodes[1]);
     write_documents(&cluster.nodes[0], "second", DOCUMENTS).await;
     cluster.nodes[0].put("/api/doc?db=shop&col=orders&id=first-00000", r#"{"n":0,"state":"later"}"#).await.ok();
     purged_beyond(&cluster.nodes[0], missed + 1).await;
-    // No snapshot counts as being sent to it meanwhile: the log would be held for that.
+    // The leader must not start a snapshot for a node that is down, because that would pin the log.
     let sent = || cluster.nodes[0].log().matches("sending a snapshot").count();
     let sent_before = sent();
     write_documents(&cluster.nodes[0], "meanwhile", DOCUMENTS).await;
@@ -211,7 +211,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     crate::common::assert_private(&cluster.nodes[1].dir().join("data"));
     assert!(snapshots(&cluster.nodes[1]) > before, "it came another way: {}", cluster.nodes[1].log_tail(20));
 
-    // What was installed outlives the process, on every node at once.
+    // The installed snapshots survive a simultaneous crash of all nodes.
     for node in &mut cluster.nodes {
         node.kill();
     }
@@ -220,7 +220,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     }
     all_alike(&cluster).await;
 
-    // Each of them can lead, from what it was sent.
+    // Each node that received a snapshot can become the leader.
     for place in [2, 1] {
         let body = json!({ "node": cluster.nodes[place].id });
         eventually(LIMIT, "it leads", async || {
@@ -228,7 +228,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
         })
         .await;
         write_documents(&cluster.nodes[place], &format!("led-by-{place}"), 20).await;
-        // It knows what had been written under which key, and who may use it.
+        // The snapshot included the idempotency keys and the credentials.
         assert_eq!(once(&cluster.nodes[place]).await, first_answer);
         let anonymous = cluster.nodes[place].anonymous("GET", "/api/dbs");
         cluster.nodes[place].send(anonymous).await.error("unauthorized");
@@ -239,7 +239,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     all_alike(&cluster).await;
 }
 
-/// Waits until the node fills a state beside the one in use; returns at once then.
+/// Returns as soon as the node is writing a snapshot into the next generation of its state directory.
 async fn receiving(node: &Node) {
     let state = node.dir().join("data/state");
     let limit = Instant::now() + LIMIT;
@@ -255,7 +255,7 @@ async fn receiving(node: &Node) {
     }
 }
 
-/// Whether the node's state in use has been replaced.
+/// The generation of the node's current state. It starts at 1 and increases when a snapshot is installed.
 fn generation(node: &Node) -> u64 {
     let current = std::fs::read_to_string(node.dir().join("data/state/CURRENT")).unwrap();
     current.split(" ").next().unwrap_or_default().parse().unwrap()
@@ -272,14 +272,14 @@ async fn a_snapshot_that_breaks_off_is_begun_again() {
     let body = json!({ "url": cluster.nodes[2].url() }).to_string();
     let register = cluster.nodes[0].request("POST", "/api/cluster/register").body(body);
     let registering = tokio::spawn(register.send());
-    // The receiver dies in the middle.
+    // Kill the receiver during the transfer.
     for round in 0..2 {
         receiving(&cluster.nodes[2]).await;
         cluster.nodes[2].kill();
         assert_eq!(generation(&cluster.nodes[2]), 1, "round {round}: the snapshot was in before the kill");
         cluster.nodes[2].start().await;
     }
-    // So does the sender, and comes back.
+    // Kill the sender during the transfer, and restart it.
     receiving(&cluster.nodes[2]).await;
     cluster.nodes[0].kill();
     let whole = generation(&cluster.nodes[2]) > 1;
@@ -308,7 +308,7 @@ async fn a_snapshot_that_breaks_off_is_begun_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is_new_or_has_moved() {
     let mut cluster = all_but_one_of(4).await;
-    // Without a password a node has to catch up first: one may have been set meanwhile.
+    // In protected mode a node must catch up before it serves, because a password may have been set meanwhile.
     log_in(&mut cluster).await;
     cluster.nodes[2].catch_up().await;
     cluster.nodes[2].stop_gracefully().await;
@@ -346,7 +346,7 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
     };
     writes_meanwhile(&mut cluster.nodes[2]).await;
 
-    // The others move, and nobody tells it.
+    // The other nodes change their ports without this node learning of it.
     for place in [0, 1, 3] {
         cluster.nodes[place].kill();
         cluster.nodes[place].move_port();
@@ -426,8 +426,8 @@ async fn a_sender_that_hangs_is_replaced_by_the_next_leader() {
     cluster.nodes[0].pause();
     assert_eq!(generation(&cluster.nodes[3]), 1, "the snapshot was in before the leader hung");
 
-    // While the first one's stream is still open, the next leader sends its own.
-    // Those that vote agree; the new node cannot say anything yet.
+    // The next leader sends its own snapshot while the old leader's stream is still open.
+    // Ask only the voters for the leader, because the new node does not know it yet.
     let new = eventually(LIMIT, "another leader is known", async || {
         let mut leaders = Vec::new();
         for node in &cluster.nodes[1..3] {
@@ -480,7 +480,7 @@ async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     receiving(&cluster.nodes[1]).await;
     cluster.nodes[1].pause();
     assert_eq!(generation(&cluster.nodes[1]), 1, "the snapshot was in before the receiver hung");
-    // While it hangs many times more is written than the log keeps else. The log is looked at before each durable point.
+    // While the receiver is paused, write many times the log retention. Two checkpoints give the purge a chance to run.
     let index: u64 = cluster.nodes[0].figure("jettra_raft_applied_index").await.unwrap();
     for (writes, durable) in [(400, index + 300), (200, index + 500)] {
         write_small(&cluster.nodes[0], writes).await;
@@ -497,10 +497,10 @@ async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     assert_eq!(cluster.nodes[0].log().matches("the snapshot is installed").count(), 1, "one snapshot was enough");
 }
 
-/// Clients that write one document after the other, each as soon as the last one is acknowledged.
+/// Closed-loop writers: each sends its next write as soon as the previous one is acknowledged.
 struct Load {
     stop: Arc<AtomicBool>,
-    /// When each write was acknowledged, and after how long.
+    /// Each task returns the completion time and the latency of its writes.
     clients: Vec<tokio::task::JoinHandle<Vec<(Instant, Duration)>>>,
 }
 
@@ -534,7 +534,7 @@ impl Load {
     }
 }
 
-/// Half as many small documents, each written twice.
+/// Writes `writes / 2` small documents twice each.
 async fn write_small(node: &Node, writes: usize) {
     let next = AtomicUsize::new(0);
     let write = async || {

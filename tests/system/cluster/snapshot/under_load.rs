@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// What the writers saw between two moments.
+/// Returns the number of writes acknowledged between `from` and `to`, and their median and p99 latency in milliseconds.
 fn window(writes: &[(Instant, Duration)], from: Instant, to: Instant) -> (usize, f64, f64) {
     let mut seen: Vec<Duration> =
         writes.iter().filter(|(at, _)| (from..to).contains(at)).map(|(_, took)| *took).collect();
@@ -25,7 +25,6 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     cluster.nodes[leader].post("/api/dbs", r#"{"name":"shop"}"#).await.ok();
     cluster.nodes[away].kill();
     let before: u64 = cluster.nodes[leader].figure("jettra_raft_last_index").await.unwrap();
-    // Each is written, and replaced once.
     write_small(&cluster.nodes[leader], missed).await;
     eventually(180 * SECOND, "the log does not reach back any more", async || {
         let first: u64 = cluster.nodes[leader].figure("jettra_log_first_index").await?;
@@ -100,7 +99,7 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     p99_during / p99_before
 }
 
-/// Count and hash of the documents that a node shows, of both collections.
+/// Returns the document count and a hash of `orders` and of `large`, read from the node's local state.
 async fn digest(node: &Node, at_least: u64) -> [(usize, u64); 2] {
     let mut digests = [(0, 0); 2];
     for (digest, collection) in digests.iter_mut().zip(["orders", "large"]) {
@@ -120,8 +119,7 @@ async fn a_node_comes_back_by_snapshot_beside_writers() {
     comes_back_beside_writers(5_000, 2 * SECOND, settings).await;
 }
 
-/// The same at full size, with figures: `.ci/long system-soak`
-/// on a machine that does nothing else.
+/// The full-size run, which prints measurements. Run it with `.ci/long system-soak` on an idle machine.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it measures, for minutes, and wants the machine to itself"]
 async fn soak_two_hundred_thousand_missed_writes() {

@@ -1,4 +1,4 @@
-//! A clock that is wrong.
+//! One node's clock jumps forwards or backwards.
 
 use serde_json::json;
 
@@ -35,7 +35,7 @@ async fn a_leader_whose_clock_jumps_expires_nothing_and_steps_down() {
     let now = || u64::try_from(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
     for jump in ["+2d", "-2d"] {
         std::fs::write(&clock, "+0").unwrap();
-        // It may hand over at once for what its clock was a moment ago.
+        // Retry, because the node may give up the leadership again on account of its earlier clock error.
         eventually(LIMIT, "it leads", async || {
             cluster.nodes[0].try_post("/api/cluster/transfer", json!({"node": id})).await?.success()?;
             let view = cluster.nodes[place].try_get("/api/cluster").await?.success()?;
@@ -43,7 +43,7 @@ async fn a_leader_whose_clock_jumps_expires_nothing_and_steps_down() {
         })
         .await;
         std::fs::write(&clock, jump).unwrap();
-        // Its first write after that, and some more.
+        // Check the first write after the jump, and a few later ones.
         for n in 0..3 {
             let doc = format!("{jump}{n}");
             cluster.nodes[place].post("/api/doc?db=t&col=c", json!({"_id": doc})).await.ok();
@@ -80,6 +80,6 @@ async fn a_leader_whose_clock_jumps_expires_nothing_and_steps_down() {
         assert_eq!(ask(key, asked).await, by_key, "paid twice");
         assert_eq!(ask(session, asked).await, by_session, "paid twice");
     }
-    // Killed, it would leave in shared memory what the library keeps there.
+    // A killed process would leak libfaketime's shared memory.
     cluster.nodes[place].stop_gracefully().await;
 }

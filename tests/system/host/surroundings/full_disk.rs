@@ -1,4 +1,4 @@
-//! A disk that is full, nearly or to the last byte.
+//! Behaviour on a full or nearly full disk.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::common::{LIMIT, Node, SmallDisk, eventually};
 
-/// No word of damage where there is none, nor of how a library prints its errors.
+/// Asserts that the message reports a full disk at `dir`, and contains no claim of corruption or raw library error.
 #[track_caller]
 fn tells_of_the_disk(said: &str, dir: &Path) {
     assert!(
@@ -29,7 +29,7 @@ async fn a_disk_that_is_full_to_the_last_byte_ends_the_node_with_its_name_and_lo
     let disk = SmallDisk::new(96);
     let data = disk.path().join("data");
     let root = tempfile::tempdir().unwrap();
-    // What is short first, the log or the state, is left to chance: both are tried.
+    // Vary the free space, since either the log or the store may be the first to run out.
     for (round, left) in [64, 700, 3_000].into_iter().enumerate() {
         let settings = json!({"DataDir": data, "DiskReserveBytes": 0, "LogRetainBytes": 1 << 20});
         let mut node = Node::new(root.path(), &format!("round-{round}"), settings);
@@ -56,7 +56,7 @@ async fn a_disk_that_is_full_to_the_last_byte_ends_the_node_with_its_name_and_lo
         }
         tells_of_the_disk(node.log().trim_end().lines().last().unwrap(), &data);
         assert!(!node.log().contains("LogId"), "{}", node.log_tail(20));
-        // It is still full: a start says so too, or serves.
+        // The disk is still full, so a restart must either report that or serve.
         node.launch();
         let started = eventually(LIMIT, "it starts or says why not", async || {
             if node.has_ended() {
@@ -85,7 +85,7 @@ async fn a_disk_that_is_nearly_full_can_be_emptied() {
     for id in ["a", "b"] {
         node.post("/api/doc?db=shop&col=things", json!({"_id": id})).await.ok();
     }
-    // More than any disk has.
+    // A reserve of 1 TiB makes the test's disk count as full.
     node.configure("DiskReserveBytes", 1u64 << 40);
     node.restart().await;
     let refused = eventually(LIMIT, "the disk counts as full", async || {
@@ -103,7 +103,7 @@ async fn a_disk_that_is_nearly_full_can_be_emptied() {
     );
     assert_eq!(node.put("/api/doc?db=shop&col=things&id=a", json!({"_id": "a"})).await.status, 507);
     assert_eq!(node.post("/api/dbs", json!({"name": "other"})).await.status, 507);
-    // All that makes room, and what people need for it.
+    // Operations that free space still work, as do the settings and logins that an operator needs for them.
     node.put("/api/cluster/settings", json!({"maxVersions": 5})).await.ok();
     node.delete("/api/doc?db=shop&col=things&id=a").await.ok();
     node.delete("/api/cols?database=shop&collection=things").await.ok();

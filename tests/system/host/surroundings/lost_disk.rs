@@ -1,15 +1,15 @@
-//! A first node that comes back without its data.
+//! The bootstrap node restarts with an empty data directory.
 
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, eventually};
 
-/// What the doctor of `node` says of all that it finds.
+/// Returns the findings of the node's doctor as JSON text.
 pub async fn findings(node: &Node) -> Result<String, String> {
     Ok(node.try_get("/api/cluster/doctor").await?.success()?["findings"].to_string())
 }
 
-/// Runs the two commands that a doctor names for a member at `url` that has lost its data.
+/// Deregisters and registers the member at `url`, as the doctor advises for a member that has lost its data.
 async fn register_anew(at: &Node, url: &str) {
     for call in ["deregister", "register"] {
         at.post(&format!("/api/cluster/{call}"), json!({ "url": url })).await.ok();
@@ -54,7 +54,7 @@ async fn a_second_cluster_takes_no_writes_once_the_first_one_calls_its_node() {
     for node in &mut cluster.nodes {
         node.kill();
     }
-    // Nobody is there to tell it, so it begins one: as far as it knows it is the first node.
+    // No peer is up to report the existing cluster, so the node bootstraps a new one.
     cluster.nodes[0].wipe();
     cluster.nodes[0].start().await;
     eventually(LIMIT, "it takes a write", async || {
@@ -86,7 +86,7 @@ async fn a_second_cluster_takes_no_writes_once_the_first_one_calls_its_node() {
     })
     .await;
 
-    // As the message says.
+    // Follow the advice in the message.
     cluster.nodes[0].stop_gracefully().await;
     cluster.nodes[0].configure("Bootstrap", false);
     std::fs::rename(&data, data.with_extension("second")).unwrap();

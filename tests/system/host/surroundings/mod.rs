@@ -1,11 +1,11 @@
-//! What surrounds a node.
+//! Faults and hazards in a node's operating environment.
 //!
-//! - `users`: other users of the machine can open nothing that it keeps
-//! - `output`: it goes on though nobody takes what it writes
-//! - `full_disk`: a disk that is full can be emptied, and is named
-//! - `open_files`: no more files can be opened when the log needs a new one
-//! - `lost_disk`: a first node without its data begins no second cluster
-//! - `clock`: one wrong clock ends nothing
+//! - `users`: other local users cannot read the node's files
+//! - `output`: the node keeps serving if its log output is blocked or closed
+//! - `full_disk`: the node reports a full disk and still allows deletes
+//! - `open_files`: the open-file limit is reached when the log needs a new segment
+//! - `lost_disk`: a bootstrap node that has lost its data must not create a second cluster
+//! - `clock`: one wrong clock does not expire anything early
 //! - `corrected_clocks`: all clocks were wrong, and cluster time stays ahead
 
 mod clock;

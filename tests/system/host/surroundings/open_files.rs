@@ -1,4 +1,4 @@
-//! No more files can be opened when the log needs a new one.
+//! The node reaches its open-file limit when the log needs a new segment.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::common::{Answer, Http, LIMIT, Node, SECOND, eventually, send};
 
-/// Lowers or raises the limit of open files of a running node.
+/// Sets the soft open-file limit of a running node.
 fn limit(node: &Node, files: u64) {
     let set =
         Command::new("prlimit").args([format!("--pid={}", node.pid().unwrap()), format!("--nofile={files}:")]).output();
@@ -16,14 +16,14 @@ fn limit(node: &Node, files: u64) {
     assert!(set.status.success(), "{}", String::from_utf8_lossy(&set.stderr));
 }
 
-/// The limit that leaves `node` so many further files as it has no more open than now.
+/// Computes the limit that lets `node` open exactly `further` more files.
 fn leaving(node: &Node, further: usize) -> u64 {
     let open = std::fs::read_dir(format!("/proc/{}/fd", node.pid().unwrap())).unwrap();
     let open: BTreeSet<u64> = open.map(|entry| entry.unwrap().file_name().to_str().unwrap().parse().unwrap()).collect();
     (0..).filter(|number| !open.contains(number)).nth(further).unwrap()
 }
 
-/// Documents of 14 MB in one request; a piece of a long log has 32 MiB.
+/// A request body with 14 MB of documents. A segment of a long log holds 32 MiB.
 fn bulk() -> String {
     (json!({ "text": "y".repeat(1980) }).to_string() + "\n").repeat(7000)
 }
@@ -56,7 +56,7 @@ async fn about_to_need_one(further: usize) -> (Node, [Connected; 2]) {
     }
     // A later connection would not be accepted, or would replace another and free a descriptor for the log.
     let clients = [Connected::to(&node).await, Connected::to(&node).await];
-    // What the store opens for a moment would be free again later.
+    // Wait for a stable count: a file that the store has open briefly would free a descriptor later.
     let (mut before, mut same) = (0, 0);
     eventually(LIMIT, "it opens and closes no more files", async || {
         let now = leaving(&node, further);
@@ -75,10 +75,10 @@ async fn is_waiting(node: &Node) -> Result<(), String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_wait_for_a_file_of_the_log_and_go_on_with_it() {
-    // None; and the one that is enough to make the file and not to see to it that it stays.
+    // One spare descriptor suffices to create the segment, but not to sync its directory.
     for further in [0, 1] {
         let (mut node, [first, second]) = about_to_need_one(further).await;
-        // This one fills the piece, and may have to wait for the next one already.
+        // This write fills the segment, and may already have to wait for the next one.
         let filling = first.write(bulk());
         eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
         let mut write = second.write(bulk());

@@ -1,4 +1,4 @@
-//! Whoever reads what a node writes, or does not.
+//! The server's stdout or stderr is full, closed or never read.
 
 use std::process::Stdio;
 
@@ -9,7 +9,7 @@ use crate::common::{LIMIT, Node, SECOND, eventually};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_serves_and_stops_though_nobody_takes_its_log() {
     let root = tempfile::tempdir().unwrap();
-    // A log on a full disk; a reader that has died; one that is there and does not read.
+    // Stderr is a full device, a pipe without a reader, or a pipe that is never read.
     for case in ["full", "gone", "stuck"] {
         let mut node = Node::new(root.path(), case, json!({"LogLevel": "trace"}));
         let (reader, writer) = std::io::pipe().unwrap();
@@ -24,7 +24,7 @@ async fn a_node_serves_and_stops_though_nobody_takes_its_log() {
             answer => Err(answer.shown()),
         })
         .await;
-        // More lines than a pipe holds.
+        // Log more than the pipe's buffer holds.
         for n in 0..200 {
             node.post("/api/doc?db=shop&col=things", json!({"_id": format!("{n}")})).await.ok();
         }

@@ -1,4 +1,4 @@
-//! Other users of the machine.
+//! Other local users have no access to a node's files.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,12 +17,12 @@ fn open_to_others(path: &Path, mode: u32) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_that_a_node_keeps_can_be_opened_by_other_users() {
-    // What a process gets where nobody has said anything.
+    // The usual default umask, which would make new files world-readable.
     umask(Mode::from_bits_truncate(0o022));
     let root = tempfile::tempdir().unwrap();
     let mut node = Node::new(root.path(), "alone", json!({}));
     let data = node.dir().join("data");
-    // As versions have left it that did not care.
+    // Simulate a directory left by a version that did not restrict permissions.
     std::fs::create_dir_all(data.join("before-recovery-1/log")).unwrap();
     std::fs::write(data.join("lock"), "").unwrap();
     std::fs::write(data.join("before-recovery-1/log/chunk"), "secrets").unwrap();
@@ -34,7 +34,7 @@ async fn nothing_that_a_node_keeps_can_be_opened_by_other_users() {
     node.start().await;
     assert_private(&data);
 
-    // An open copy in it, and the directory opened again, by whoever.
+    // Add a world-readable copy and loosen the directory's mode. The next start makes both private.
     std::fs::rename(root.path().join("later"), data.join("before-recovery-1")).unwrap();
     node.post("/api/doc?db=shop&col=things", json!({"_id": "a"})).await.ok();
     node.stop_gracefully().await;
@@ -43,7 +43,7 @@ async fn nothing_that_a_node_keeps_can_be_opened_by_other_users() {
     assert_private(&data);
     node.stop_gracefully().await;
 
-    // A repair that sets a damaged state aside, and a recovery.
+    // `repair`, which sets a corrupt state aside, and `recover` also leave only private files.
     let current = data.join("state/CURRENT");
     open_to_others(&data, 0o755);
     std::fs::write(&current, "nonsense").unwrap();

@@ -1,4 +1,4 @@
-//! Wrong passwords: slowed by user and network, told, and in nobody else's way.
+//! Wrong passwords are rate-limited per user and network, and logged, without affecting other clients.
 
 use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{PASSWORD, ask, basic, login, token};
 use crate::common::{LIMIT, Node, SECOND, eventually};
 
-/// A node with a password.
+/// Starts a node and waits until it enforces its password.
 async fn with_password() -> Node {
     let node = Node::standalone(json!({ "AdminPassword": PASSWORD })).await;
     eventually(20 * SECOND, "the configured password counts", async || {
@@ -23,7 +23,7 @@ async fn with_password() -> Node {
 async fn wrong_passwords_are_slowed_and_who_was_right_goes_on() {
     let mut node = with_password().await;
     let token = token(&node).await;
-    // The same for a user that there is and one that there is not: it tells nobody who exists.
+    // Existing and unknown users get the same responses, so guessing does not reveal user names.
     for name in ["admin", "nobody"] {
         let mut number = 0;
         let slowed = loop {
@@ -36,19 +36,19 @@ async fn wrong_passwords_are_slowed_and_who_was_right_goes_on() {
             }
             assert_eq!(answer.error("unauthorized")["message"], "wrong user name or password");
             number += 1;
-            // On a busy machine it takes its time, and then there may be one more.
+            // On a busy machine the allowance refills during the loop, so more than ten guesses may pass.
             assert!(number < 40, "never slowed");
         };
         assert!(number >= 10, "slowed after {number}");
         slowed.error("busy");
         assert!((1..=6).contains(&slowed.number("retry-after")), "{}", slowed.shown());
     }
-    // Who was right lately goes on, and so does another user.
+    // Recently verified credentials still work, and other users are not throttled.
     ask(&node, "GET", "/api/dbs", Some(&token)).await.ok();
     ask(&node, "GET", "/api/dbs", Some(&basic("admin", PASSWORD))).await.ok();
     login(&node, "admin", PASSWORD).await.ok();
     login(&node, "ann", "guess").await.error("unauthorized");
-    // It is a pace and no ban.
+    // The rate limit is temporary, not a lockout.
     eventually(20 * SECOND, "the next guess is looked at", async || {
         let answer = login(&node, "admin", "guess").await;
         if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
@@ -60,7 +60,7 @@ async fn wrong_passwords_are_slowed_and_who_was_right_goes_on() {
     login(&node, "admin", PASSWORD).await.ok();
 }
 
-/// The status of a request with HTTP Basic from one of this machine's many loopback addresses.
+/// Sends a request with the `Authorization` value `header` from the loopback address `ip`, and returns the status.
 fn status_from(ip: [u8; 4], port: u16, header: &str) -> u16 {
     let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
     socket.bind(&SocketAddr::from((ip, 0)).into()).unwrap();
@@ -87,7 +87,7 @@ async fn guesses_from_many_addresses_at_once_are_few_and_told() {
         futures_util::future::join_all(guesses).await.into_iter().map(|status| status.unwrap()).collect();
     let checked = statuses.iter().filter(|status| **status == 401).count();
     assert!(statuses.iter().all(|status| matches!(status, 401 | 429)), "{statuses:?}");
-    // Ten at once, and one in six seconds.
+    // The limit is a burst of ten guesses, and then one every six seconds.
     let most = 12 + began.elapsed().as_secs() as usize / 6;
     assert!((1..=most).contains(&checked), "{checked} guesses were checked");
 
@@ -98,7 +98,7 @@ async fn guesses_from_many_addresses_at_once_are_few_and_told() {
     };
     let all: usize = ["wrong", "slowed", "busy"].map(count).iter().sum();
     assert_eq!((count("wrong"), all), (checked, 200), "{metrics}");
-    // A line at once, and then one a minute, with their number: it is not for strangers to fill the disk.
+    // The node logs once immediately and then once a minute, so that unauthenticated clients cannot fill the disk.
     let log = node.log();
     let lines: Vec<&str> = log.lines().filter(|line| line.contains("wrong passwords")).collect();
     assert!((1..=2).contains(&lines.len()) && lines[0].contains("this machine"), "{lines:?}");

@@ -1,12 +1,12 @@
-//! Who may use a node: users by password and token, other nodes by the cluster's secret.
+//! Authentication of users by password or token, and of nodes by the cluster secret.
 //!
-//! - `protected`: before there is a password, and until a node knows that there is one
-//! - `routes`: each route: who may use it, and what it never tells
-//! - `guessing`: wrong passwords
-//! - `tokens`: tokens and changed passwords, on every node
-//! - `revoked`: what has ended goes on nowhere
-//! - `pages`: what a page elsewhere, and a stranger, get of a node
-//! - `secrets`: other nodes, by the secret of the cluster
+//! - `protected`: protected mode, which lasts until a node knows of a password
+//! - `routes`: the access rules of each route, and the data that it must not reveal
+//! - `guessing`: rate limits for wrong passwords
+//! - `tokens`: tokens and password changes across the cluster
+//! - `revoked`: revoked credentials fail even on a lagging node
+//! - `pages`: cross-origin requests and unauthenticated clients
+//! - `secrets`: authentication between nodes
 
 mod guessing;
 mod pages;
@@ -27,7 +27,7 @@ fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", BASE64.encode(format!("{user}:{password}")))
 }
 
-/// Sets the administrator's first password and uses it from now on.
+/// Sets the administrator's first password, and makes later requests to `nodes` use a token.
 async fn set_password(nodes: &mut [Node]) {
     let answer = nodes[0].post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
     assert_eq!(answer["status"], "Password updated");
@@ -38,12 +38,12 @@ async fn set_password(nodes: &mut [Node]) {
         })
         .await;
     }
-    // A token is checked at once; a password takes a moment that a busy machine makes long.
+    // Use a token, because hashing a password is slow on a busy machine.
     let token = token(&nodes[0]).await;
     nodes.iter_mut().for_each(|node| node.authorize(token.clone()));
 }
 
-/// A request with exactly this `Authorization` header, or none.
+/// Sends a request with the given `Authorization` header, ignoring the node's default credentials.
 async fn ask(node: &Node, method: &str, path: &str, authorization: Option<&str>) -> Answer {
     let request = node.anonymous(method, path);
     node.send(match authorization {

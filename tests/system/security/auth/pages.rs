@@ -1,4 +1,4 @@
-//! What a page elsewhere, and a stranger, get of a node: by which name it is called, and what it tells of itself.
+//! Checks of `Host` and `Origin`, and the information that a node reveals to unauthenticated clients.
 
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, ToSocketAddrs as _};
@@ -20,7 +20,7 @@ async fn called(node: &Node, name: &str, path: &str, header: Option<&str>) -> An
     .await
 }
 
-/// A stranger is told nothing of the node.
+/// Asserts that the response has no header that describes the node or its cluster.
 fn tells_nothing(answer: &Answer, path: &str) {
     for name in ["x-jettra-node", "x-jettra-role", "x-jettra-leader", "x-jettra-index"] {
         assert_eq!(answer.header(name), None, "{path}: {}", answer.shown());
@@ -48,7 +48,7 @@ async fn names_count_until_there_is_a_password_and_for_what_is_given_without_one
     let node = &nodes[0];
     let header = basic("admin", PASSWORD);
     for path in OPEN {
-        // Whoever shows credentials has been led here by nobody.
+        // A request with credentials is not a DNS rebinding attack, so any `Host` is accepted.
         assert_eq!(called(node, "evil.example", path, Some(&header)).await.status, 200, "{path}");
         let status = called(node, "evil.example", path, None).await.status;
         let wanted = if path.contains("metrics") || path.contains("dbs") { 401 } else { 200 };
@@ -77,7 +77,7 @@ async fn a_page_of_another_site_gets_nothing_even_with_the_browsers_password() {
             );
         }
     }
-    // A link to the page is followed from anywhere.
+    // Other sites may link to the web UI.
     let page = node.send(node.anonymous("GET", "/").header("Sec-Fetch-Site", "cross-site")).await;
     assert_eq!(page.status, 200);
     for path in ["/api/dbs", "/api/nothing", "/"] {
@@ -85,7 +85,7 @@ async fn a_page_of_another_site_gets_nothing_even_with_the_browsers_password() {
         assert_eq!(answer.header("cross-origin-resource-policy").as_deref(), Some("same-origin"), "{path}");
     }
 
-    // Two names: who stands between may go by the other one.
+    // Two `Host` headers are ambiguous, because a proxy might use the other one.
     let mut stream = std::net::TcpStream::connect(("127.0.0.1", node.port)).unwrap();
     stream.set_read_timeout(Some(20 * SECOND)).unwrap();
     let head = format!(
@@ -101,7 +101,7 @@ async fn a_page_of_another_site_gets_nothing_even_with_the_browsers_password() {
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_are_told_nothing_of_the_node() {
     let mut nodes = [Node::standalone(json!({ "NodeID": "node-seven" })).await];
-    // The user that the node runs as is no stranger before there is a password.
+    // In protected mode, the operating-system user that runs the node counts as authenticated.
     eventually(LIMIT, "it is ready, and says what it is", async || {
         let own = nodes[0].try_get("/readyz").await?.body;
         let says = own.contains("raft id 1 of cluster") && own.contains("leader: node-seven at http://");
@@ -131,14 +131,14 @@ async fn strangers_are_told_nothing_of_the_node() {
         let answer = node.send(node.request(method, path)).await;
         assert_eq!(answer.header("x-jettra-node").as_deref(), Some("node-seven"), "{method} {path}");
     }
-    // A header without anything in it is none.
+    // An empty header counts as missing.
     for header in [None, Some(""), Some("  ")] {
         let error = ask(node, "GET", "/api/dbs", header).await.error("unauthorized");
         assert!(error["message"].as_str().unwrap().starts_with("credentials are missing"), "{error}");
     }
 }
 
-/// A name of this machine that is not localhost, if it has one.
+/// Returns the machine's host name, if it is not `localhost` and resolves only to local addresses.
 fn own_name() -> Option<String> {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_ascii_lowercase();
     let mut addresses = (name.as_str(), 0).to_socket_addrs().ok()?;

@@ -1,14 +1,14 @@
-//! Before there is a password, and until a node knows that there is one.
+//! Protected mode: access control until a password is set and the node has learned of it.
 
 use serde_json::json;
 
 use super::{PASSWORD, ask, basic, login, set_password};
 use crate::common::{Cluster, Http, Node, SECOND, eventually, send};
 
-/// This machine's address towards others, if it has one.
+/// Returns the machine's non-loopback address, if it has one.
 fn outer_address() -> Option<std::net::IpAddr> {
     let socket = std::net::UdpSocket::bind("0.0.0.0:0").ok()?;
-    // Nothing is sent: this only asks which address would be used.
+    // Connecting a UDP socket sends no packet; it only selects the source address.
     socket.connect("192.0.2.1:9").ok()?;
     socket.local_addr().ok().map(|address| address.ip()).filter(|ip| !ip.is_loopback() && !ip.is_unspecified())
 }
@@ -21,7 +21,7 @@ async fn until_a_password_is_set_only_this_machine_may_and_as_administrator() {
     }
     let early = login(&node, "admin", "any").await.ok()["token"].as_str().unwrap().to_owned();
 
-    // What came through a proxy is not this machine; nor is another address of it.
+    // Proxied requests are not local, and neither are requests to a non-loopback address.
     let body = json!({ "newPassword": "theirs now" }).to_string();
     for (name, value) in [
         ("X-Forwarded-For", "127.0.0.1"),
@@ -42,7 +42,7 @@ async fn until_a_password_is_set_only_this_machine_may_and_as_administrator() {
         let answer = reqwest::get(&url).await.unwrap();
         assert_eq!(answer.status().as_u16(), 403, "{url}");
     }
-    // A page elsewhere, and a name that was pointed here.
+    // Cross-origin requests and DNS rebinding are rejected.
     let from_page = node.anonymous("GET", "/api/dbs").header("Origin", "http://evil.example");
     node.send(from_page).await.error("forbidden");
     let rebound = node.anonymous("GET", "/api/dbs").header("Host", "evil.example");
@@ -52,7 +52,7 @@ async fn until_a_password_is_set_only_this_machine_may_and_as_administrator() {
     for wrong in [r#"{"newPassword":""}"#, r#"{"newPassword":"seven.."}"#, r#"{}"#, ""] {
         node.post("/api/change-password", wrong).await.error("bad_request");
     }
-    // It would keep everybody out: the administrator would be none.
+    // Creating `admin` as an ordinary user would leave the cluster without an administrator.
     let reader = json!({ "username": "admin", "password": PASSWORD });
     let refused = node.post("/api/users", reader).await.error("bad_request");
     assert!(refused["message"].as_str().unwrap().contains("until the cluster has one"), "{refused}");
@@ -83,7 +83,7 @@ async fn the_first_password_comes_from_configuration_or_environment_and_only_the
     protected(&node).await;
     ask(&node, "GET", "/api/dbs", Some(&basic("admin", PASSWORD))).await.ok();
 
-    // There is an administrator now: another value at another start changes nothing.
+    // Once an administrator exists, the configured password is ignored.
     node.set_env("JETTRA_ADMIN_PASSWORD", "another one");
     node.configure("AdminPassword", "a third");
     node.restart().await;
@@ -168,7 +168,7 @@ async fn a_node_that_missed_the_password_lets_nobody_write_before_it_knows() {
         cluster.nodes[there[0]].try_post("/api/change-password", json!({ "newPassword": PASSWORD })).await?.success()
     })
     .await;
-    // It comes back while the others cannot tell it.
+    // Restart the node while its peers are paused, so that it cannot learn of the password.
     for place in &there {
         cluster.nodes[*place].pause();
     }
@@ -198,13 +198,13 @@ async fn one_of_three_that_is_left_answers_from_what_it_knows() {
     let mut cluster = Cluster::start(3).await;
     cluster.nodes[0].post("/api/doc?db=shop&col=users", r#"{"_id":"ada"}"#).await.ok();
     cluster.settled().await;
-    // It ends in order, so that all it has is in its state and not only in its log.
+    // A graceful shutdown makes a checkpoint, so the data is in the store and not only in the log.
     for node in cluster.nodes.iter_mut().rev() {
         node.stop_gracefully().await;
     }
     cluster.nodes[2].start().await;
     let node = &cluster.nodes[2];
-    // Nobody is there to be asked whether there is a password, and nobody is waited for.
+    // Local reads must not wait for a quorum to confirm that no password was set.
     let asked = std::time::Instant::now();
     let seen = node.get("/api/doc?db=shop&col=users&id=ada&consistency=local").await.ok();
     assert_eq!(seen["_id"], "ada");
@@ -215,15 +215,15 @@ async fn one_of_three_that_is_left_answers_from_what_it_knows() {
     assert_eq!(node.get("/api/cluster/doctor").await.ok()["healthy"], false);
     assert!(!node.get("/api/cluster/events").await.ok().as_array().unwrap().is_empty());
     node.get("/api/config").await.ok();
-    // Each would wait for a majority for that long.
+    // A single request that waited for a quorum would exceed this limit.
     assert!(asked.elapsed() < 20 * SECOND, "it took {:?}", asked.elapsed());
-    // What needs a majority says so.
+    // Requests that need a quorum fail with `no_leader`.
     node.get("/api/doc?db=shop&col=users&id=ada&timeout=1").await.error("no_leader");
     node.post("/api/doc?db=shop&col=users&timeout=1", r#"{"_id":"bob"}"#).await.error("no_leader");
     node.get("/api/cluster/events?consistency=linearizable&timeout=1").await.error("no_leader");
 }
 
-/// Runs curl as another user of this machine, quietly; gives status and body.
+/// Runs curl with the uid and gid `user`, and returns the HTTP status and the body.
 fn curl_as(user: u32, arguments: &[&str]) -> (u16, String) {
     use std::os::unix::process::CommandExt as _;
     let mut command = std::process::Command::new("curl");
@@ -259,7 +259,7 @@ async fn another_user_of_this_machine_is_a_stranger() {
         assert_eq!(curl_as(0, &[&*url(host, "/api/dbs")]).0, 200);
         assert_eq!(curl_as(0, &[&*url(host, "/metrics")]).0, 200);
     }
-    // Once there is a password, it counts and not the user; figures without one stay the owner's.
+    // With a password, any local user can log in. Only the node's owner can read the metrics without credentials.
     node.post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
     let dbs = url("localhost", "/api/dbs");
     assert_eq!(curl_as(65534, &[&*dbs]).0, 401);

@@ -1,4 +1,4 @@
-//! What has ended goes on nowhere: not through a node that has not heard of it yet.
+//! Revoked credentials are rejected even by a node that has not yet applied the revocation.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use crate::common::{Cluster, Node, SECOND};
 
 const NEXT: &str = "another horse battery";
 
-/// Sends a request on a connection of its own.
+/// Sends a request on a new connection without waiting for the response.
 fn write(node: &Node, method: &str, path: &str, authorization: &str, body: &str) -> TcpStream {
     let mut stream = TcpStream::connect(("127.0.0.1", node.port)).unwrap();
     stream.set_read_timeout(Some(40 * SECOND)).unwrap();
@@ -21,7 +21,7 @@ fn write(node: &Node, method: &str, path: &str, authorization: &str, body: &str)
     stream
 }
 
-/// All that is answered.
+/// Reads the raw response until the connection closes.
 fn read(mut stream: TcpStream) -> String {
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).unwrap();
@@ -37,11 +37,11 @@ async fn an_old_password_cannot_write_or_read_through_a_lagging_node() {
     asked.post("/api/doc?db=shop&col=users", r#"{"_id":"ada"}"#).await.ok();
     let old = basic("admin", PASSWORD);
     let token = token(lagging).await;
-    // It has checked both, and remembers.
+    // Make the lagging node verify and cache both credentials.
     for header in [&old, &token] {
         ask(lagging, "GET", "/api/doc?db=shop&col=users&id=ada", Some(header)).await.ok();
     }
-    // A token that was ended, first.
+    // First, revoke a token by logging out.
     let ended = super::token(asked).await;
     ask(lagging, "GET", "/api/dbs", Some(&ended)).await.ok();
     lagging.pause();
@@ -79,9 +79,9 @@ async fn an_old_password_cannot_write_or_read_through_a_lagging_node() {
             r#"{"oldPassword":"correct horse battery","newPassword":"theirs now"}"#,
         ),
     ];
-    // What was written to a frozen node's connection waits there.
+    // The requests wait in the paused node's socket buffers.
     let sent = requests.map(|(method, path, header, body)| (method, path, write(lagging, method, path, header, body)));
-    // The new ones are good there at once: it asks before it refuses.
+    // The new credentials work immediately, because the node catches up before it rejects a request.
     let fresh = super::login(asked, "admin", NEXT).await.ok()["token"].as_str().unwrap().to_owned();
     let new = basic("admin", NEXT);
     let let_in = [&new, &fresh].map(|header| write(lagging, "GET", "/api/dbs?timeout=20", header, ""));

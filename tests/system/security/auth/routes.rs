@@ -1,4 +1,4 @@
-//! Each route: who may use it, and what it never tells.
+//! The access rules of each route, and the data that it must not reveal.
 
 use std::io::Write as _;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{PASSWORD, ask, basic, set_password, token};
 use crate::common::{Cluster, Node, Route, curl, declared_routes};
 
-/// Every route of the API: method, path with its places filled, and who may use it.
+/// Lists every route as its method, its path with the placeholders filled in, and its OpenAPI operation.
 async fn routes(node: &Node) -> Vec<(String, String, Value)> {
     let document = ask(node, "GET", "/api/openapi.json", None).await.ok();
     let mut routes = Vec::new();
@@ -49,14 +49,14 @@ async fn every_route_wants_credentials_but_the_public_ones() {
                 let answer = ask(node, &method, &path, Some(header)).await;
                 assert_eq!(answer.status, 401, "{route} with {header:?}: {}", answer.shown());
             }
-            // Without a body or parameters they do nothing, but they let the administrator in.
+            // Without a body or parameters the calls have no effect, but they must accept the administrator's credentials.
             for header in [&basic("admin", PASSWORD), &token] {
                 if (path == "/api/logout" && header == &token) || path == "/federated/stop" {
-                    // It would do what it says.
+                    // These would revoke the token or stop the node.
                     continue;
                 }
                 if path == "/api/cluster/stream" {
-                    // Needs no parameters and never ends: its head tells enough.
+                    // This stream never ends, so check only its status.
                     let open = node.anonymous(&method, &path).header("Authorization", header).send().await.unwrap();
                     assert_eq!(open.status(), 200, "{route}");
                     continue;
@@ -89,8 +89,8 @@ async fn every_route_wants_credentials_but_the_public_ones() {
     cluster.settled().await;
 }
 
-/// Connections that announce bodies to `path`, send the beginning, and then nothing: in all as much
-/// as a node takes at once.
+/// Opens connections that start a body for `path` and then stall. Their declared lengths add up to just over 64 MiB,
+/// enough to fill the budget for in-flight requests.
 fn trickle(node: &Node, path: &str) -> Vec<std::net::TcpStream> {
     let connect = |length: usize| {
         let mut stream = std::net::TcpStream::connect(("127.0.0.1", node.port)).unwrap();

@@ -1,4 +1,4 @@
-//! Other nodes, by the secret of the cluster.
+//! Nodes authenticate each other with the cluster secret.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use super::set_password;
 use crate::common::{Cluster, SECOND, eventually};
 use crate::peer::{Session, membership, rpc};
 
-/// A node that begins a cluster and one that waits, each with its own secret or none.
+/// Starts a bootstrap node and an unregistered node, each with an optional `ClusterSecret`.
 async fn two_with_secrets(first: Option<&str>, second: Option<&str>) -> Cluster {
     let mut cluster = Cluster::unregistered(|number| {
         let id = format!("node{number}");
@@ -25,7 +25,7 @@ async fn two_with_secrets(first: Option<&str>, second: Option<&str>) -> Cluster 
 }
 
 impl Cluster {
-    /// Waits until the first node leads and says so in `_clusternodes`.
+    /// Waits until `_clusternodes` lists the first node as the leader.
     async fn leader_of_one(&self) {
         eventually(20 * SECOND, "the first node leads", async || {
             let members = self.nodes[0].try_get("/api/query?db=_system&col=_clusternodes").await?.success()?;
@@ -57,7 +57,7 @@ async fn nodes_with_one_secret_join_and_with_different_ones_do_not() {
         let stranger = cluster.nodes[1].get("/api/query?db=_system&col=_clusternodes").await;
         stranger.error("unavailable");
 
-        // The same on both, and it is let in.
+        // With the same secret on both nodes, the registration succeeds.
         let secret = first.unwrap_or(THEIRS);
         for place in if first.is_some() { 1..2 } else { 0..1 } {
             cluster.nodes[place].configure("ClusterSecret", secret);
@@ -70,7 +70,7 @@ async fn nodes_with_one_secret_join_and_with_different_ones_do_not() {
     }
 }
 
-/// The calls between nodes, each with a body that would do something if it were let in.
+/// The RPCs between nodes, each with a body that would have an effect if it were accepted.
 fn tempting_calls(cluster: &str, from: u64, to: u64) -> Vec<(&'static str, Value)> {
     let envelope = |body: Value| json!({ "cluster": cluster, "from": from, "to": to, "body": body });
     let vote = json!({ "leader_id": { "term": 99, "node_id": from }, "committed": true });
@@ -116,7 +116,7 @@ async fn calls_between_nodes_need_a_session_and_count_once() {
             Session::open(node, "made up by a stranger", from).await.err().expect("a wrong secret is refused");
         assert!(refused.error("unauthorized")["message"].as_str().unwrap().contains("ClusterSecret"));
 
-        // A member's own session: each call counts once, as it was sealed.
+        // Even in an authenticated session, a replayed or modified call is rejected.
         let session = Session::open(node, SECRET, from).await.unwrap_or_else(|answer| panic!("{}", answer.shown()));
         let body = json!({ "cluster": id, "from": from, "to": to, "body": {} }).to_string();
         let sealed = session.seal("machine", 7, &body);
@@ -136,14 +136,14 @@ async fn calls_between_nodes_need_a_session_and_count_once() {
         }
         session.call(node, "machine", 5, &body).await.ok();
 
-        // It speaks for one member only, of this cluster, to this node.
+        // A session is bound to one cluster, one sender and one recipient.
         for (sequence, (cluster, from, to)) in
             [("another", from, to), (&id, to, to), (&id, from, from), (&id, 0, to)].into_iter().enumerate()
         {
             let body = json!({ "cluster": cluster, "from": from, "to": to, "body": {} }).to_string();
             session.call(node, "stop", 20 + sequence as u64, &body).await.error("conflict");
         }
-        // Nobody joins a node twice, not even with the right secret.
+        // A member rejects a second `join`, even with the correct secret.
         for (call, body) in tempting_calls(&id, from, to).into_iter().filter(|(call, _)| *call == "join") {
             session.call(node, call, 30, &body.to_string()).await.error("conflict");
         }

@@ -1,4 +1,4 @@
-//! Tokens and changed passwords, on every node.
+//! Tokens and password changes take effect on every node.
 
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ async fn a_token_is_good_on_every_node_until_the_password_changes() {
         let write = node.anonymous("POST", "/api/doc?db=shop&col=users").header("Authorization", &tokens[0]).body(body);
         node.send(write).await.ok();
     }
-    // A token and a password outlive the nodes' processes.
+    // Tokens and passwords survive a crash of all nodes.
     for node in &mut cluster.nodes {
         node.kill();
     }
@@ -34,7 +34,7 @@ async fn a_token_is_good_on_every_node_until_the_password_changes() {
         ask(node, "GET", "/api/dbs", None).await.error("unauthorized");
     }
 
-    // Changed through a follower, by the user itself.
+    // The user changes their own password through a follower.
     let follower = cluster.followers().await[0];
     let node = &cluster.nodes[follower];
     let change = async |authorization: &str, body: Value| {
@@ -60,7 +60,7 @@ async fn a_token_is_good_on_every_node_until_the_password_changes() {
         let fresh = login(node, "admin", next).await.ok();
         ask(node, "GET", "/api/dbs", fresh["token"].as_str()).await.ok();
     }
-    // One's own password needs the old one, however one is named; an administrator may leave out that of another.
+    // Changing one's own password requires the old one, even with `username`. An administrator may omit it for others.
     let found = token_of(node, next).await;
     for body in [json!({ "newPassword": PASSWORD }), json!({ "username": "admin", "newPassword": PASSWORD })] {
         let error = change(&found, body).await.error("bad_request");
@@ -97,7 +97,7 @@ async fn a_token_ends_on_every_node_by_logging_out() {
     }
     logout(&ended).await.error("unauthorized");
     logout(&basic("admin", PASSWORD)).await.error("bad_request");
-    // Not even a stream goes on with it.
+    // A logout also closes the streams that use the token.
     let third = token_of(&cluster.nodes[2], PASSWORD).await;
     let watch = follower.anonymous("GET", "/api/watch?db=shop").header("Authorization", &third).send().await.unwrap();
     let stream = follower.anonymous("GET", "/api/cluster/stream").header("Authorization", &third);
@@ -107,7 +107,7 @@ async fn a_token_ends_on_every_node_by_logging_out() {
     for open in [watch, stream] {
         tokio::time::timeout(20 * SECOND, open.bytes()).await.expect("it ends").expect("in order");
     }
-    // That it has ended outlives the nodes' processes.
+    // The revocation survives a crash of all nodes.
     for node in &mut cluster.nodes {
         node.kill();
     }
@@ -120,7 +120,7 @@ async fn a_token_ends_on_every_node_by_logging_out() {
         ask(node, "GET", "/api/dbs", Some(&other)).await.ok();
     }
 
-    // All at once, whoever has them; the password stays.
+    // `everywhere` revokes all of the user's tokens, but leaves the password valid.
     let follower = &cluster.nodes[cluster.followers().await[0]];
     let (fourth, fifth) = (token_of(follower, PASSWORD).await, token_of(&cluster.nodes[0], PASSWORD).await);
     let everywhere = follower.anonymous("POST", "/api/logout").header("Authorization", &fourth);
@@ -151,7 +151,7 @@ async fn a_new_key_ends_all_tokens_and_their_streams() {
     cluster.nodes[2].restart().await;
     cluster.settled().await;
     for node in &cluster.nodes {
-        // Not only ended: its signature counts no more.
+        // The old token is not merely revoked: its signature no longer verifies.
         let refused = ask(node, "GET", "/api/dbs", Some(&old)).await.error("unauthorized");
         assert!(refused["message"].as_str().unwrap().contains("not valid"), "{refused}");
         ask(node, "GET", "/api/dbs", Some(&new)).await.ok();
@@ -165,7 +165,7 @@ async fn administrators_see_who_is_logged_in_and_end_it() {
     let (leader, followers) = (cluster.leader().await, cluster.followers().await);
     let stolen = token_of(&cluster.nodes[followers[0]], PASSWORD).await;
     let own = token_of(&cluster.nodes[leader], PASSWORD).await;
-    // On every node, newest first, and never the token.
+    // Every node lists the logins, newest first, without revealing the tokens.
     let mut ids = Vec::new();
     for node in &cluster.nodes {
         let answer = ask(node, "GET", "/api/tokens", Some(&own)).await;
@@ -185,7 +185,7 @@ async fn administrators_see_who_is_logged_in_and_end_it() {
     }
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
 
-    // Ended through a node that it was not made at, for every node; a repeat is harmless.
+    // Any node can revoke a token for the whole cluster, and revoking it twice is harmless.
     let (node, path) = (&cluster.nodes[followers[1]], format!("/api/tokens?id={}", ids[0]));
     ask(node, "GET", "/api/dbs", Some(&stolen)).await.ok();
     for _ in 0..2 {
@@ -200,7 +200,7 @@ async fn administrators_see_who_is_logged_in_and_end_it() {
     ask(node, "DELETE", "/api/tokens?id=nobodys", Some(&own)).await.error("not_found");
     ask(node, "DELETE", "/api/tokens", Some(&own)).await.error("bad_request");
 
-    // What a changed password and a logout have ended is listed no more; the rest outlives the processes.
+    // Tokens revoked by a logout or a password change leave the list. The others survive a restart.
     ask(node, "POST", "/api/logout", Some(&own)).await.ok();
     let next = "a better one";
     let change = json!({ "oldPassword": PASSWORD, "newPassword": next }).to_string();

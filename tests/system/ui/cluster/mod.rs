@@ -1,4 +1,4 @@
-//! The page in a real browser: what it shows is the API's, and what it does reaches the cluster.
+//! The Cluster page in a real browser: it displays the API's data, and its actions change the cluster.
 
 mod health;
 mod screenshots;
@@ -11,7 +11,7 @@ use futures_util::StreamExt as _;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-/// A cluster of three in which `extra` further nodes run that nobody has registered.
+/// Starts a cluster of three nodes, and `extra` unregistered nodes.
 async fn three_and(extra: usize) -> Cluster {
     let mut cluster = Cluster::unregistered(|number| {
         let id = format!("node{number}");
@@ -74,7 +74,7 @@ async fn files_are_served_with_tags_types_and_a_strict_policy() {
     node.post("/", "{}").await.error("unsupported");
 }
 
-/// Reads a stream of events until `wanted` says that it has what it wants.
+/// Reads events from `/api/cluster/stream` until `wanted` returns true.
 async fn events_until(node: &Node, mut wanted: impl FnMut(&str, &Value) -> bool) {
     let answer =
         Http::new(30 * SECOND).request(Method::GET, &format!("{}/api/cluster/stream", node.url())).send().await;
@@ -118,7 +118,7 @@ async fn the_stream_tells_the_cluster_and_its_figures() {
     .await;
     assert_eq!(seen[0], "samples");
 
-    // Readers are bounded: the one too many is told so, and the others are not disturbed.
+    // The number of streams is limited. An excess request is rejected without affecting the open streams.
     let http = Http::new(30 * SECOND);
     let url = format!("{}/api/cluster/stream", node.url());
     let mut readers = Vec::new();
@@ -138,7 +138,7 @@ async fn the_stream_tells_the_cluster_and_its_figures() {
     })
     .await;
 
-    // A password ends the streams of those who came without one.
+    // Setting a password closes the streams that were opened without one.
     let open = http.request(Method::GET, &url).send().await.unwrap();
     node.post("/api/change-password", json!({ "newPassword": "a secret" })).await.ok();
     let rest = tokio::time::timeout(10 * SECOND, open.bytes()).await;
@@ -183,7 +183,7 @@ async fn protected_mode_a_password_and_signing_in() {
     let mut node = Node::standalone(json!({ "NodeID": "node-one", "distributed": true, "Bootstrap": true })).await;
     let browser = Browser::open(&node.url()).await;
 
-    // From another machine: nobody gets in, and the page says how to change that.
+    // A remote client is denied, and the page explains how to set a password.
     let header = |headers: Value| json!({ "headers": headers });
     browser.devtools("Network.enable", json!({})).await;
     browser.devtools("Network.setExtraHTTPHeaders", header(json!({ "X-Forwarded-For": "192.0.2.1" }))).await;
@@ -193,7 +193,7 @@ async fn protected_mode_a_password_and_signing_in() {
     browser.devtools("Network.setExtraHTTPHeaders", header(json!({}))).await;
     browser.press("main", "Try again").await;
 
-    // Nobody has a password: the page says so, says how to set one, and is open.
+    // A local client has access, and the page warns about protected mode.
     browser.shows("#protected", "Protected mode").await;
     browser.shows("#verdict", "1 of 1 voter active").await;
     browser.press("#protected", "Set a password").await;
@@ -209,7 +209,7 @@ async fn protected_mode_a_password_and_signing_in() {
     browser.shows("#verdict", "1 of 1 voter active").await;
     node.get("/api/cluster").await.error("unauthorized");
 
-    // The session goes with the tab, so it outlives loading the page anew.
+    // The token is in `sessionStorage`, so the session survives a reload.
     browser.goto(&node.url()).await;
     browser.shows("#self-state", "LEADER").await;
     let token = browser.run("return sessionStorage.getItem('jettra-token')").await.as_str().unwrap().to_owned();
@@ -230,7 +230,7 @@ async fn protected_mode_a_password_and_signing_in() {
     browser.press("form", "Sign in").await;
     browser.shows("#self-id", "node-one").await;
 
-    // A password that is changed elsewhere ends it.
+    // A password change by another client ends the session.
     node.authorize("Basic YWRtaW46YSAic2VjcmV0IiDDqQ==");
     let change = json!({ "oldPassword": "a \"secret\" é", "newPassword": "a new one" });
     node.post("/api/change-password", change).await.ok();
@@ -242,7 +242,7 @@ async fn protected_mode_a_password_and_signing_in() {
 #[ignore = "needs Chromium and chromedriver"]
 async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
     let mut cluster = three_and(1).await;
-    // A description full of markup; names of nodes cannot have any.
+    // Put the markup in the description, because node names cannot contain any.
     let trap = r#""'><img src=x onerror="window.ran=1"><script>window.ran=2</script>{{node}}"#;
     let body = json!({ "url": cluster.nodes[3].url(), "description": trap });
     cluster.nodes[0].post("/api/cluster/register", body).await.ok();
@@ -276,7 +276,7 @@ async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
     .await;
     browser.shows("#verdict", "Healthy: 3 of 3 voters active, can tolerate 1 failure").await;
 
-    // What came as text is shown as text.
+    // The markup is displayed as text.
     browser.shows(".cluster-card[data-node=node4]", trap).await;
     browser.click("#peers tr[data-node=node4] button[aria-label='Pause node4']").await;
     browser.shows("dialog .cluster-plan", "Allowed").await;
@@ -291,7 +291,7 @@ async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
     assert_eq!(browser.run("return window.ran ?? null").await, Value::Null);
     assert_eq!(browser.run("return document.querySelectorAll('img:not(.brand img), main script').length").await, 0);
 
-    // A write is on the page in under a second or two, however busy the machine is.
+    // A write advances the applied index on the page.
     let index = cluster.nodes[0].post("/api/doc?db=shop&col=orders", "{}").await.number("x-jettra-index");
     eventually(20 * SECOND, "the index is on the page", async || {
         let shown: u64 =
@@ -300,7 +300,7 @@ async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
     })
     .await;
 
-    // The leader dies: within a few seconds the page names the new one. A busy machine gets three tries.
+    // The page shows the new leader within seconds of a crash. Three attempts allow for a busy machine.
     let mut turned = Vec::new();
     for _ in 0..3 {
         let old = cluster.leader().await;
@@ -340,7 +340,7 @@ async fn the_page_shows_the_apis_figures_and_turns_with_the_cluster() {
 #[ignore = "needs Chromium and chromedriver"]
 async fn without_a_majority_nobody_is_shown_to_lead() {
     let mut cluster = Cluster::start(3).await;
-    // Of the leader's own page: nobody tells it that it leads no more.
+    // Use the leader's page, because no other node is left to tell the leader that it has lost the quorum.
     let leader = cluster.leader().await;
     let name = cluster.nodes[leader].id.clone();
     let browser = Browser::open(&cluster.nodes[leader].url()).await;
@@ -374,7 +374,7 @@ async fn the_node_goes_away_and_comes_back() {
     browser.shows("#verdict", "2 of 2 voters").await;
     cluster.nodes[0].kill();
     browser.shows("#lost", "is not responding").await;
-    // The last picture stays, greyed, and leads to the other nodes.
+    // The last known status stays visible, greyed out, with links to the other nodes.
     browser.shows("main.stale #peers", "node2").await;
     let link = browser.run("return document.querySelector('#lost a').href").await;
     assert_eq!(link, format!("{}/", cluster.nodes[1].url()));
@@ -414,7 +414,7 @@ async fn a_read_replica_is_added_promoted_and_demoted_through_the_page() {
         browser.press("dialog", "Close").await;
         browser.shows("#verdict", votes).await;
     }
-    // Its own page calls it what it is.
+    // The replica's own page shows its role.
     browser.goto(&cluster.nodes[3].url()).await;
     browser.shows("#self-state", "REPLICA").await;
     no_complaints(&browser).await;
@@ -431,7 +431,7 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
         view["nodes"].as_array().unwrap().iter().filter(|node| node["voter"] == true).count()
     };
 
-    // Adding: what it costs first, then the deed.
+    // Adding a node shows the plan before it makes the change.
     browser.shows("#verdict", "3 of 3 voters").await;
     browser.press("main", "Add a node").await;
     let absent = format!("http://127.0.0.1:{}", crate::common::free_ports(1));
@@ -472,7 +472,7 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
     browser.shows("dialog .cluster-outcome", "can be elected").await;
     browser.press("dialog", "Close").await;
 
-    // Stopping one may be done; then no other, and the page says why and what to do.
+    // One node may be stopped. The page rejects stopping a second one, with the reason and advice.
     let leader = cluster.leader().await;
     let (first, second) = match (0..3).filter(|place| *place != follower).collect::<Vec<_>>()[..] {
         [a, b] if a == leader => (b, a),

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Pictures of each page in `target/screenshots`: light and dark, 1280 and 375 wide.
+/// Saves light and dark screenshots of each page in `target/screenshots`, at widths of 1280 and 375 pixels.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "writes screenshots to target/screenshots"]
 async fn manual_screenshots() {
@@ -23,7 +23,7 @@ async fn manual_screenshots() {
         node.authorize("Basic YWRtaW46YSBzZWNyZXQ=");
     }
 
-    // A minute and a half of a shop at work.
+    // Generate 95 s of varying load to fill the charts.
     let began = Instant::now();
     let mut number = 0.0f64;
     while began.elapsed() < 95 * SECOND {
@@ -70,7 +70,7 @@ async fn manual_screenshots() {
     browser.shows("main", "Password").await;
     pictures("sign-in", false).await;
 
-    // A node that nobody has registered, and one that stands alone.
+    // Capture an unregistered node and a standalone node.
     browser.goto(&cluster.nodes[3].url()).await;
     browser.shows("#verdict", "is waiting to be registered").await;
     pictures("waiting", true).await;
