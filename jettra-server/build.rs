@@ -1,4 +1,4 @@
-//! A file that is added to the page or taken out of it is a reason to build again.
+//! Rebuilds the crate when a file is added to the web UI or removed from it.
 
 fn main() {
     println!("cargo:rerun-if-changed=ui");

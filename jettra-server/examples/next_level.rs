@@ -1,4 +1,4 @@
-//! `jettra-server` as a later version would be that supports one feature level more: for the tests of upgrades.
+//! A `jettra-server` that supports one more feature level, as a later release would. The upgrade tests run it.
 
 fn main() -> std::process::ExitCode {
     jettra_server::feature::support(jettra_server::feature::LEVEL + 1);

@@ -20,13 +20,13 @@ use crate::query::logical::{FindProjection, Pipeline};
 use crate::raft::fuzzed;
 use crate::state::Command;
 
-/// Bytes of the longest document.
+/// The maximum size of a document, in bytes.
 const MOST: usize = 1 << 20;
 
-/// A target: what the input is read as.
+/// A fuzz target, which parses its input as one format.
 pub type Target = fn(&[u8]);
 
-/// Every target by its name.
+/// All fuzz targets, with their names.
 pub const TARGETS: &[(&str, Target)] = &[
     ("document", document),
     ("filter", filter),
@@ -45,7 +45,7 @@ pub const TARGETS: &[(&str, Target)] = &[
     ("scram", scram),
 ];
 
-/// The first line, and the JSON document behind it.
+/// Splits the input into its first line and the JSON document after it. Returns `None` if the document is invalid.
 fn halves(input: &[u8]) -> Option<(&[u8], Bytes)> {
     let at = input.iter().position(|byte| *byte == b'\n')?;
     let document = Bytes::copy_from_slice(&input[at + 1..]);

@@ -84,7 +84,7 @@ pub mod environment {
     pub use crate::sys::environment::*;
 }
 
-/// What lies in a data directory, opened without a node: for tests that look at what a power cut has left.
+/// Opens a data directory without a node, for tests that inspect it after a power loss.
 pub mod on_disk {
     pub use crate::cluster::identity;
     pub use crate::document::{CollectionName, DatabaseName, DocumentId};

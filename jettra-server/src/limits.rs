@@ -12,40 +12,41 @@ pub fn shortened_in_tests(timeout: Duration) -> Duration {
     DIVISOR.filter(|_| cfg!(debug_assertions)).and_then(|divisor| timeout.checked_div(divisor)).unwrap_or(timeout)
 }
 
-/// How long a node's stopping takes altogether. Operators are promised 5 s, so the exit has to fit in, too.
+/// The time limit of a node's entire shutdown. Operators are promised 5 s, which must also cover the process's exit.
 pub const STOP: Duration = Duration::from_millis(4_500);
-/// Of that, how long requests under way have to finish once the node stops; the rest is for handing over and the disk.
+/// The part of [`STOP`] in which in-flight requests may finish. The rest is for leadership transfer and closing storage.
 pub const REQUESTS_FINISH: Duration = Duration::from_millis(1_500);
-/// When the process ends although the node has not stopped.
+/// The time after which the process exits even if the shutdown has not finished.
 pub const EXIT: Duration = Duration::from_millis(4_700);
-/// What operators are promised for the end of a node.
+/// The shutdown time that operators are promised.
 #[cfg(test)]
 pub const STOP_PROMISED: Duration = Duration::from_secs(5);
 
-/// How long one round of a leader with its majority may take that confirms a read.
+/// The timeout of one round in which the leader confirms a read with a majority.
 pub const LEADER_ROUND: Duration = Duration::from_secs(2);
-/// How long confirming the leader may take on any node, whoever waits: two such rounds, and the way.
+/// The timeout for obtaining a read index on any node, regardless of the callers' deadlines. It allows for two
+/// [`LEADER_ROUND`]s and the network delay.
 pub const CONFIRMING: Duration = Duration::from_secs(5);
 
 /// The default of `RequestTimeoutMs`.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Stands for the absence of a time limit.
 pub const UNLIMITED: Duration = Duration::from_hours(10 * 365 * 24);
-/// How long a request may ask to wait at most (`timeout=`).
+/// The longest timeout that a request may set with `timeout=`.
 pub const TIMEOUT: Duration = Duration::from_secs(600);
-/// A connection that sends no complete head for so long is closed.
+/// A connection is closed if it sends no complete request header for this long.
 pub const HEAD: Duration = Duration::from_secs(30);
-/// How long a body may take to arrive.
+/// The timeout for receiving a request body.
 pub const BODY: Duration = Duration::from_secs(60);
-/// Bytes in the longest body of a route that is open to everybody.
+/// The maximum body size, in bytes, of a request that needs no credentials.
 pub const PUBLIC_BODY: usize = 8 << 10;
-/// KiB of such bodies at once.
+/// One network may have a quarter of this many KiB of unauthenticated request bodies in flight.
 pub const STRANGERS_KIB: usize = 8 << 10;
-/// Requests of one HTTP/2 connection that are answered at once.
+/// The maximum number of concurrent requests on one HTTP/2 connection.
 pub const STREAMS: u32 = 64;
 
-/// Bytes of the longest command: the longest body that can be configured, and what a transaction has read. Whatever is in the log
-/// has to reach every member, however that one is configured.
+/// The maximum size of a command in bytes: the largest configurable body plus a transaction's read set. It is fixed
+/// because every log entry must reach every member, however that member is configured.
 pub const COMMAND: usize = 3 << 29;
 
 /// The longest stored text of a document that meets its size limit as BSON: three times the largest such limit. It fits the
@@ -67,13 +68,13 @@ pub const APPLY_RESERVE: usize = ENTRY_MEMORY as usize + (48 << 20);
 /// The memory for the blocks that checkpoints and compactions work on.
 pub const COMPACTION_RESERVE: usize = 48 << 20;
 
-/// Documents in one bulk request.
+/// The maximum number of documents in one bulk request.
 pub const BULK_DOCUMENTS: usize = 10_000;
-/// Files that are imported at once.
+/// The maximum number of concurrent file imports.
 pub const IMPORTS: usize = 8;
-/// Queries that read a collection at once: each holds back what may be deleted.
+/// The maximum number of concurrent scans. Each holds a snapshot, which delays the deletion of obsolete data.
 pub const SCANS: usize = 64;
-/// What one user may have of those.
+/// One user's quota of [`SCANS`].
 pub const SCANS_OF_ONE: usize = SCANS / 4 * 3;
 /// Queries that have run for long and no longer count against [`SCANS`], if the node has the memory for them.
 pub const LONG_SCANS: usize = 256;
@@ -85,37 +86,38 @@ pub const SLOW_QUERY_SHAPES: usize = 500;
 pub const REPORTED_WRITERS: usize = 256;
 /// How long a download or a report waits for one of those slots. A query waits until its deadline.
 pub const SCAN_TURN: Duration = Duration::from_secs(2);
-/// How long a query takes at most that does not say otherwise, unless it is for a whole collection.
+/// The time limit of a query that sets no timeout and does not read an entire collection.
 pub const QUERY: Duration = Duration::from_secs(30);
 /// Build steps that are proposed at once. One step may advance several indexes of a collection.
 pub const INDEX_BUILDS: usize = 2;
-/// How long an answer that makes an index waits until it is ready.
+/// How long a request that creates an index waits for it. After that, the build continues in the background.
 pub const INDEX_BUILD: Duration = Duration::from_secs(30);
-/// A query that takes longer is broken off, since its view holds back what may be deleted.
+/// The time limit of a full scan that sets no timeout, and of any query while the disk is full. A query's snapshot delays
+/// the deletion of obsolete data.
 pub const SCAN: Duration = Duration::from_secs(600);
-/// Fields that a projection names.
+/// The maximum number of fields in a projection.
 pub const FIELDS: usize = 10_000;
-/// Events of the journal in one answer.
+/// The maximum number of cluster events in one response.
 pub const EVENTS: usize = 10_000;
 
-/// Watchers of one node at once.
+/// The maximum number of concurrent watchers on one node.
 pub const WATCHERS: usize = 1_000;
-/// A watcher is told its position after so long without a change.
+/// A watcher is sent its current position if it has been sent nothing for this long.
 pub const WATCH_PROGRESS: Duration = Duration::from_secs(5);
-/// A watcher that takes nothing for so long is cut off. It is told something more often than that.
+/// A watcher that reads nothing for this long is disconnected. It must exceed [`WATCH_PROGRESS`].
 pub const WATCH_IDLE: Duration = Duration::from_secs(10);
-/// Readers of the page's stream of one node at once.
+/// The maximum number of concurrent web UI streams on one node.
 pub const PAGES: usize = 64;
 
-/// How long a token lives after it was issued or renewed, in milliseconds.
+/// The lifetime of a token from its issue or last renewal, in milliseconds.
 pub const TOKEN_MS: u64 = 15 * 60 * 1000;
-/// How long it lives at most after it was issued, however often it is renewed, in milliseconds.
+/// The maximum lifetime of a token from its issue, including all renewals, in milliseconds.
 pub const TOKEN_LONGEST_MS: u64 = 12 * 60 * 60 * 1000;
 
 /// Logins in one answer.
 pub const LOGINS: usize = 10_000;
 
-/// How long a registration or a promotion is waited for before it goes on in the background.
+/// How long a request waits for a registration or a promotion. After that, the change continues in the background.
 pub const JOIN: Duration = Duration::from_secs(30);
 /// The time to open a connection to another node, including the name lookup, TLS and any proxy.
 pub const PEER_CONNECT: Duration = Duration::from_secs(30);

@@ -1,7 +1,7 @@
 //! The `jettra-server` binary, which calls [`jettra_server::program`].
 
-/// Requests, entries and leaves are many small pieces that threads hand to each other: the system's allocator
-/// took an eighth of the time of a write, and kept more memory.
+/// Requests, log entries and tree leaves are small allocations that often move between threads. With the system
+/// allocator, allocation takes an eighth of a write's time and the process retains more memory.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

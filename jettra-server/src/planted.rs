@@ -1,42 +1,42 @@
 //! Injected bugs, which prove that the fault and power-loss tests detect real ones.
 //!
-//! They exist only in a build with the feature `planted-bugs`, which a release build refuses; `JETTRA_PLANTED_BUG` names
-//! the one that a process has. In every other build [`has`] is `false` before the program is made.
+//! They exist only in builds with the feature `planted-bugs`, which does not compile in release mode. `JETTRA_PLANTED_BUG`
+//! selects the bug of a process. In all other builds, [`has`] is a constant `false`.
 
-/// A bug that a harness must find before its verdict counts.
+/// A bug that a test harness must detect before its results are trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bug {
-    /// An append to the log is acknowledged before it is on disk.
+    /// A log append is acknowledged before it is synced to disk.
     AcknowledgeBeforeFlush,
-    /// A linearizable read is answered from what the node has, without asking the leader.
+    /// A linearizable read is served from the local state, without a read index from the leader.
     ReadWithoutIndex,
-    /// A read takes the answer of a round that began before it arrived.
+    /// A read uses the result of a confirmation round that started before the read arrived.
     ShareAnEarlierRound,
     /// A vote is not written to disk.
     ForgetAVote,
-    /// What is not durable counts as durable, and the log is purged up to there.
+    /// A checkpoint is skipped, but the log is purged as if it had been written.
     PurgePastDurable,
-    /// The newest entries are applied once more after a restart.
+    /// The latest log entries are applied a second time after a restart.
     ApplyTwice,
     /// A snapshot lacks a key.
     DropAKeyOfASnapshot,
-    /// The record of a request is not found any more once the leader has changed.
+    /// The records that deduplicate retried requests are lost when the leader changes.
     ForgetARequest,
-    /// `min_index` is not waited for.
+    /// A read does not wait for its `min_index`.
     MinIndexEarly,
-    /// A watcher misses what was written while it took its seat at the feed.
+    /// A watcher misses the changes that were committed while it subscribed to the change feed.
     SkipAChange,
-    /// A node votes at once after its start, and may so forget a lease that it has granted.
+    /// A node votes immediately after it starts, and so may violate a lease that it granted before the restart.
     VoteTooEarly,
-    /// A forward that got no answer is sent again as another request.
+    /// A forwarded write that got no response is retried under a new request key.
     ForwardAnew,
-    /// A transaction is carried out although documents that it has read are others now.
+    /// A transaction commits although documents in its read set have changed.
     SkipWhatWasRead,
-    /// A transaction is carried out although its queries would find others now.
+    /// A transaction commits although its queries would match different documents.
     SkipRanges,
-    /// What a transaction has read is looked at before its commit is proposed, and not when that is applied.
+    /// A transaction's read set is validated before the commit is proposed, instead of when it is applied.
     ValidateBeforeApply,
-    /// A file that replaces another is not yet in its directory when it counts as being there.
+    /// The directory is not synced after a file has been replaced by a rename.
     UnsyncedEntry,
     /// A read skips the entries beyond its node's own commit index.
     ReadPastCommit,
@@ -169,12 +169,12 @@ impl Bug {
 mod chosen {
     use super::Bug;
 
-    /// Whether this process has the bug.
+    /// Whether the bug is enabled, which it never is in this build.
     pub const fn has(_: Bug) -> bool {
         false
     }
 
-    /// What a person is to know of it.
+    /// The warning about an enabled bug. This build has none.
     pub const fn warning() -> Option<&'static str> {
         None
     }
@@ -195,14 +195,14 @@ mod chosen {
         std::env::var(VARIABLE).ok().filter(|name| !name.is_empty())
     }
 
-    /// Whether this process has the bug.
+    /// Whether `JETTRA_PLANTED_BUG` enables the bug in this process.
     pub fn has(bug: Bug) -> bool {
         static CHOSEN: OnceLock<Option<Bug>> = OnceLock::new();
         let chosen = CHOSEN.get_or_init(|| named().and_then(|name| Bug::known().find(|bug| bug.name() == name)));
         *chosen == Some(bug)
     }
 
-    /// What a person is to know of it.
+    /// The warning to log if `JETTRA_PLANTED_BUG` is set, whether or not it names a known bug.
     pub fn warning() -> Option<String> {
         named().map(|name| match Bug::known().find(|bug| bug.name() == name) {
             Some(bug) => format!("this node runs with the injected bug {name} ({bug:?}): use it for tests only"),

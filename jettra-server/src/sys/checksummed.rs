@@ -1,7 +1,7 @@
-//! Small files that say whether they are whole: each carries a checksum of its content.
+//! Small files that carry a checksum of their content.
 //!
-//! A JSON object has it as its last field, a line as its last word. A damaged file is told apart from a whole one
-//! with certainty, and one in which a single bit has changed can be mended: only one such change fits the checksum.
+//! The checksum is the last field of a JSON object, or the last word of a line. It detects corruption, and it allows a
+//! single flipped bit to be repaired, because only one flip makes the content match again.
 
 #![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
 
@@ -12,32 +12,32 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// The field of a JSON object that holds its checksum.
+/// The name of the checksum field in a JSON object.
 const FIELD: &str = "checksum";
-/// Sealed files are small; a larger one is none.
+/// Checksummed files are small, so a larger file is treated as corrupt.
 const MOST_BYTES: u64 = 1 << 20;
 
-/// The first 8 bytes of a hash, in hex.
+/// The first 8 bytes of the BLAKE3 hash, in hexadecimal.
 fn checksum(content: &[u8]) -> String {
     crate::sys::random::to_hex(&blake3::hash(content).as_bytes()[..8])
 }
 
-/// `content`, which has no line break, as a line that ends with its checksum.
+/// Formats `content` as a line that ends with its checksum. `content` must not contain a line break.
 pub fn line(content: &str) -> String {
     format!("{content} {}\n", checksum(content.as_bytes()))
 }
 
-/// The content of a line made by [`line()`]; `None` where it is not as it was written.
+/// Returns the content of a line that [`line()`] produced, or `None` if the line is corrupt.
 pub fn read_line(bytes: &[u8]) -> Option<&str> {
     let text = std::str::from_utf8(bytes).ok()?;
     let (content, _) = text.rsplit_once(' ')?;
     (line(content) == text).then_some(content)
 }
 
-/// `value`, which serializes as an object, as JSON that a person can read, with its checksum.
+/// Serializes `value` as indented JSON with an added checksum field.
 ///
 /// # Errors
-/// A value that is no object.
+/// If `value` does not serialize as a JSON object.
 pub fn json(value: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut value = serde_json::to_value(value)?;
     let sum = checksum(&serde_json::to_vec(&value)?);
@@ -46,18 +46,18 @@ pub fn json(value: &impl Serialize) -> io::Result<Vec<u8>> {
     serde_json::to_vec_pretty(&value).map_err(io::Error::from)
 }
 
-/// The value that [`json`] wrote; `None` where it is not as it was written.
+/// Parses the output of [`json`]. Returns `None` if it is corrupt or is not a `T`.
 pub fn read_json<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let mut value: Value = serde_json::from_slice(bytes).ok()?;
     value.as_object_mut()?.remove(FIELD)?;
-    // Another blank between two fields would do no harm, but then it would not be as it was written.
+    // Compare the bytes, not only the checksum, so that a change to the whitespace also counts as corruption.
     if json(&value).ok()? != bytes {
         return None;
     }
     serde_json::from_value(value).ok()
 }
 
-/// The file as it was before one of its bits changed, where `is_whole` holds for that; `None` where more is broken.
+/// Repairs a single flipped bit by trying each flip until `is_whole` accepts the result. Returns `None` if none does.
 pub fn with_one_bit_mended(bytes: &[u8], is_whole: impl Fn(&[u8]) -> bool) -> Option<Vec<u8>> {
     let mut tried = bytes.to_vec();
     for at in 0..tried.len() {
@@ -72,10 +72,10 @@ pub fn with_one_bit_mended(bytes: &[u8], is_whole: impl Fn(&[u8]) -> bool) -> Op
     None
 }
 
-/// Reads the file at `path`; `None` where there is none.
+/// Reads the file at `path`, or returns `None` if it does not exist.
 ///
 /// # Errors
-/// I/O errors; a file that is far too large.
+/// If the file cannot be read, or is larger than 1 MiB and therefore corrupt.
 pub fn bytes_of(path: &Path) -> io::Result<Option<Vec<u8>>> {
     match std::fs::metadata(path) {
         Ok(data) if data.len() > MOST_BYTES => Err(damaged(path)),
@@ -85,7 +85,7 @@ pub fn bytes_of(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// What is said of a file that is not as it was written.
+/// The error for a file that does not match its checksum.
 pub fn damaged(path: &Path) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{} is corrupt: it does not match its checksum", path.display()))
 }

@@ -1,4 +1,4 @@
-//! Time: the one place that it enters by.
+//! The system's wall clock.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,6 +1,6 @@
-//! Why a node cannot start or go on, and what a person is told to do about it.
+//! Fatal errors, which prevent a node from starting or continuing, and their recovery hints.
 //!
-//! What failed says itself what kind of fault it is, where it fails; the words for the remedy are here only.
+//! The code that fails classifies the error. This module turns the class into advice for the operator.
 
 use std::fmt;
 use std::io;
@@ -8,42 +8,42 @@ use std::path::Path;
 
 use crate::sys::fd_limit::Shortage;
 
-/// What kind of fault it is: it decides what helps.
+/// The class of a fatal error, which selects the recovery hint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// What lies there is surely not as it was written.
+    /// The stored data is corrupt.
     Damage,
-    /// Another version wrote it; the text says which one to start.
+    /// Another version wrote the data. The message says which version to start.
     OtherVersion,
     /// The disk is full.
     DiskFull,
-    /// The disk cannot be read or written.
+    /// The disk fails to read or write.
     Disk,
-    /// Another process uses it.
+    /// Another process is using the resource.
     InUse,
-    /// The system does not let this process do it: rights.
+    /// The operating system denies or does not support the operation.
     Config,
-    /// This process has as many files open as it may.
+    /// This process has reached its limit of open files.
     ProcessFiles,
-    /// All processes together have as many files open as they may.
+    /// The system-wide limit of open files is reached.
     SystemFiles,
-    /// None of these: the text says all there is.
+    /// Any other error. No hint is added to its message.
     Other,
 }
 
 impl Kind {
-    /// The kind of an I/O error.
+    /// Classifies an I/O error.
     pub fn of(e: &io::Error) -> Kind {
         match crate::sys::fd_limit::shortage(e) {
             Some(Shortage::Process) => Kind::ProcessFiles,
             Some(Shortage::System) => Kind::SystemFiles,
-            // A library may have kept the words only.
+            // A library may have wrapped the error and kept only its message.
             None if e.raw_os_error().is_none() => Kind::of_words(&e.to_string()).unwrap_or(Kind::of_io(e.kind())),
             None => Kind::of_io(e.kind()),
         }
     }
 
-    /// The same where only the operating system's kind of it is known.
+    /// Classifies an I/O error of which only the [`io::ErrorKind`] is known.
     pub fn of_io(kind: io::ErrorKind) -> Kind {
         use io::ErrorKind as E;
         match kind {
@@ -56,7 +56,7 @@ impl Kind {
         }
     }
 
-    /// The kind of an error that is known by its words only, as a library prints it.
+    /// Classifies an error by the OS error code in its message, if the message contains one.
     pub fn of_words(words: &str) -> Option<Kind> {
         let code = words.split_once("os error ").or_else(|| words.split_once("code: "))?.1;
         let code: i32 = code.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()?;
@@ -64,16 +64,16 @@ impl Kind {
     }
 }
 
-/// Why a node cannot start or go on. Displays as what is wrong; [`FatalError::told`] adds what helps.
+/// Why a node cannot start or continue. `Display` prints the problem, and [`FatalError::told`] adds the recovery hint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FatalError {
-    /// What is wrong, and where.
+    /// The description of the problem and its location.
     what: String,
     kind: Kind,
 }
 
 impl FatalError {
-    /// `what` is wrong, which is of this kind.
+    /// An error of the given kind, with the message `what`.
     pub fn new(kind: Kind, what: impl Into<String>) -> Self {
         FatalError { what: what.into(), kind }
     }
@@ -83,17 +83,16 @@ impl FatalError {
         FatalError::new(Kind::of(e), format!("{doing}: {e}"))
     }
 
-    /// `what` happened that no code here foresees.
+    /// An unexpected error, which has no recovery hint.
     pub fn other(what: impl Into<String>) -> Self {
         FatalError::new(Kind::Other, what)
     }
 
-    /// Its kind.
     pub fn kind(&self) -> Kind {
         self.kind
     }
 
-    /// What is wrong and what to do about it, for the node whose data are in `data_dir`.
+    /// The message and its recovery hint, for the node that uses `data_dir`.
     pub fn told(&self, data_dir: &Path) -> String {
         let (what, dir) = (&self.what, shell_word(&data_dir.display().to_string()));
         match self.kind {
@@ -143,7 +142,7 @@ impl fmt::Display for FatalError {
     }
 }
 
-/// The command that says what is damaged in `data_dir`, and mends it or names what does.
+/// The command that reports corruption in `data_dir`, and repairs it or explains how to.
 pub fn repair_command(data_dir: &Path) -> String {
     format!("jettra-server repair --data-dir {}", shell_word(&data_dir.display().to_string()))
 }
@@ -165,7 +164,7 @@ pub fn salvage_steps(data_dir: &Path) -> String {
     )
 }
 
-/// `text` as one word of a shell's command line.
+/// Quotes `text`, if necessary, so that a POSIX shell reads it as one word.
 pub fn shell_word(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-:".contains(c);
     if !text.is_empty() && text.chars().all(plain) {
@@ -175,11 +174,12 @@ pub fn shell_word(text: &str) -> String {
     }
 }
 
-/// How a member of a cluster gets its data again when its own promises are lost: it leaves the cluster at another member, and
-/// comes back as a new one. Of `two` the other one may have to go on alone first.
+/// The recovery steps for a member that has lost its vote or acknowledged log entries: deregister it through another
+/// member, then register it as a new one. If the cluster has only `two` voters, the other may first have to be recovered
+/// as a single node.
 pub fn register_anew(data_dir: &Path, url: Option<&str>, other: Option<&str>, two: bool) -> String {
     let (url, other) = (url.unwrap_or("http://<this node>"), other.unwrap_or("http://<another member>"));
-    // -f: what was refused does not go on with the next command.
+    // With -f, curl fails if the request is rejected, so the command after `&&` does not run.
     let post = |call: &str| format!("curl -fu admin -X POST {other}/api/cluster/{call} -d '{{\"url\":\"{url}\"}}'");
     let aside = shell_word(&format!("{}.damaged", data_dir.display()));
     let aside = format!("mv {} {aside}", shell_word(&data_dir.display().to_string()));
@@ -222,7 +222,7 @@ mod tests {
         for (code, remedy) in [(13, "ulimit -a"), (24, "LimitNOFILE="), (23, "fs.file-max")] {
             let limited = told(io::Error::from_raw_os_error(code));
             assert!(limited.contains(remedy) && !limited.contains("repair"), "{limited}");
-            // Of what a library wrapped the words are left.
+            // The hint is the same if a library has kept only the error's message.
             let words = io::Error::other(format!("the writer has stopped: {}", io::Error::from_raw_os_error(code)));
             assert!(told(words).contains(remedy));
         }

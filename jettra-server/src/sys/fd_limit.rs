@@ -1,7 +1,7 @@
-//! Open files, which connections are too: how many this process may have, and what of it is set aside.
+//! The limit on file descriptors, and its division between storage and client connections.
 //!
-//! The log and the store open files while the node runs: a new piece of the log, a fresh store beside the old one when
-//! a snapshot comes. Where that fails the node has to stop. So connections of clients never get all that there is.
+//! A running node opens files for new log segments, and for a second store when it installs a snapshot. If that fails, the
+//! node must stop. Client connections therefore never get all of the descriptors.
 
 #![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
 
@@ -11,21 +11,17 @@ use std::time::{Duration, Instant};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
-/// Files that a node has open or may come to need itself: the store (82), a fresh one beside it, pieces of the log (32, and
-/// four times as many while a snapshot is sent), calls to other nodes, and the places that are kept for those who come when
-/// all others are taken.
+/// The descriptors reserved for the node itself: the store (82), a second store, log segments (32, and four times as many
+/// while a snapshot is sent), connections to other nodes, and the connection slots reserved for when all others are taken.
 const OWN: usize = 352;
 /// The open table files of a store that [`OWN`] includes.
 const MIN_TABLE_FILES: usize = 48;
-/// Connections below which a node would be of no use.
+/// The minimum number of client connections. A node does not start if its limit allows fewer.
 const FEWEST: usize = 64;
-/// Files that can still be opened whatever comes: a connection that would leave fewer is closed at once.
+/// The descriptors that stay free for files. An accepted connection that would leave fewer is closed immediately.
 pub const SPARE: usize = 128;
 
-/// Lets this process open as many files as the system allows. Returns how many that is.
-///
-/// # Errors
-/// What the system says.
+/// Raises this process's limit of open files as far as the system allows, and returns the new limit.
 #[allow(clippy::unnecessary_min_or_max, reason = "only some platforms have a limit of their own")]
 pub fn raise() -> io::Result<usize> {
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
@@ -36,7 +32,7 @@ pub fn raise() -> io::Result<usize> {
     Ok(usize::try_from(raised).unwrap_or(usize::MAX))
 }
 
-/// How many files this process may have open; as many as one could wish where the system does not tell.
+/// This process's limit of open files, or `usize::MAX` if the system does not report it.
 pub fn limit() -> usize {
     getrlimit(Resource::RLIMIT_NOFILE).map_or(usize::MAX, |(soft, _)| usize::try_from(soft).unwrap_or(usize::MAX))
 }
@@ -51,10 +47,10 @@ pub fn default_connections(memory: usize, limit: usize) -> usize {
     (memory / MEMORY_PER_CONNECTION).min(descriptors).clamp(1_000, 50_000)
 }
 
-/// The connections that fit below `limit`, `wanted` at most.
+/// The number of client connections that `limit` descriptors allow, up to `wanted`.
 ///
 /// # Errors
-/// One line where too few are left, with what to do.
+/// If the limit is too low to run a node. The message explains how to raise it.
 pub fn fit(wanted: usize, limit: usize) -> Result<usize, String> {
     let room = limit.saturating_sub(OWN + 2 * (table_files(limit) - MIN_TABLE_FILES));
     if room < FEWEST {
@@ -72,7 +68,7 @@ pub fn table_files(limit: usize) -> usize {
     (limit.saturating_sub(4_096) / 16).clamp(MIN_TABLE_FILES, 2_048)
 }
 
-/// Who has as many files open as may be.
+/// The scope of the open-file limit that was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shortage {
     /// This process.
@@ -81,7 +77,7 @@ pub enum Shortage {
     System,
 }
 
-/// Whether something failed for want of files that may be opened. Nothing is damaged then, and it passes.
+/// The open-file limit that caused `e`, if one did. Such an error is transient and does not indicate corruption.
 pub fn shortage(e: &io::Error) -> Option<Shortage> {
     match Errno::from_raw(e.raw_os_error()?) {
         Errno::EMFILE => Some(Shortage::Process),
@@ -90,15 +86,12 @@ pub fn shortage(e: &io::Error) -> Option<Shortage> {
     }
 }
 
-/// How long it is waited for a file that may be opened.
+/// How long to wait for a free descriptor.
 pub const PATIENCE: Duration = Duration::from_secs(10);
-/// How long between two tries.
+/// The interval between attempts to open a file.
 pub const PAUSE: Duration = Duration::from_millis(20);
 
-/// Tries again while no more files may be opened, for 10 s at most. Blocks. `open` must be able to be repeated.
-///
-/// # Errors
-/// Those of `open`.
+/// Calls `open`, and retries for up to [`PATIENCE`] while descriptors are exhausted. `open` must be safe to retry. Blocks.
 pub fn patiently<T>(open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     patiently_for(PATIENCE, open)
 }
@@ -113,26 +106,23 @@ fn patiently_for<T>(limit: Duration, mut open: impl FnMut() -> io::Result<T>) ->
     }
 }
 
-/// Whether no file can be opened at the moment.
+/// Whether descriptors are currently exhausted.
 pub fn are_short() -> bool {
     !has_room(1)
 }
 
-/// Waits until one more file can be opened, where a library that opens one next would not try again. Blocks.
+/// Blocks until a descriptor is free, or for [`PATIENCE`]. Call it before a library that would not retry opens a file.
 pub fn wait_for_one() {
-    // What the library meets then is its own to tell.
+    // If the shortage persists, the library reports its own error.
     wait_for(1).ok();
 }
 
-/// Waits until so many more files can be opened at once, for 10 s at most. Blocks.
-///
-/// # Errors
-/// What the system says.
+/// Blocks until `files` more files can be open at the same time. Fails if that takes longer than [`PATIENCE`].
 pub fn wait_for(files: usize) -> io::Result<()> {
     patiently(|| open_at_once(files))
 }
 
-/// Whether so many more files can be opened at once at the moment.
+/// Whether at least `files` descriptors are currently free.
 pub fn has_room(files: usize) -> bool {
     !open_at_once(files).is_err_and(|e| shortage(&e).is_some())
 }

@@ -1,4 +1,4 @@
-//! Small files that must be whole after a crash.
+//! Crash-safe file operations: syncing files and directories, and replacing a file atomically.
 
 #![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
 
@@ -9,8 +9,8 @@ use std::path::Path;
 use crate::planted::inject;
 use crate::sys::fd_limit::patiently;
 
-/// Makes the name of the file or directory at `path` last: after a crash it is there. Where this user may not read the
-/// directory that it is in, or that cannot be synced at all, nothing can be done.
+/// Syncs the parent directory of `path`, so that its entry survives a crash. Does nothing if this user may not read that
+/// directory, or if the file system cannot sync directories.
 pub fn keep_name(path: &Path) -> io::Result<()> {
     match patiently(|| File::open(directory_of(path))).and_then(|dir| dir.sync_all()) {
         Err(e) if !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => Err(e),
@@ -18,7 +18,7 @@ pub fn keep_name(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes all that is in the directory `dir` last, its directories' names too, but not its own.
+/// Syncs `dir` and all files and directories below it. The entry of `dir` in its parent is not synced.
 pub fn keep_all(dir: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
@@ -46,26 +46,27 @@ fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Makes `temporary`, whose content is on disk, the file at `path`, for good.
+/// Renames `temporary` to `path` and syncs the directory. The caller must already have synced the content of `temporary`.
 pub fn replace(temporary: &Path, path: &Path) -> io::Result<()> {
     std::fs::rename(temporary, path)?;
     inject!(UnsyncedEntry => return Ok(()));
     patiently(|| File::open(directory_of(path)))?.sync_all()
 }
 
-/// Writes `bytes` as the file at `path`: after a crash it holds the old content or the new.
+/// Replaces the file at `path` atomically: after a crash, it has either its old content or `bytes`.
 pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("new");
     let mut file = patiently(|| File::create(&temporary))?;
     file.write_all(bytes)?;
+    // Sync before the rename. Otherwise a crash could leave `path` pointing to incomplete content.
     file.sync_all()?;
     replace(&temporary, path)
 }
 
-/// Bytes that the files below `dir` take on disk: holes do not count. Blocks.
+/// The disk space allocated to the files below `dir`, in bytes. Holes in sparse files are not counted. Blocks.
 ///
 /// # Errors
-/// When a directory cannot be read; a file that goes meanwhile does not count.
+/// If a directory cannot be read. A file that is deleted during the scan is skipped.
 pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in std::fs::read_dir(dir)? {
@@ -87,7 +88,7 @@ pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
 #[cfg(unix)]
 fn allocated(data: &std::fs::Metadata) -> u64 {
     use std::os::unix::fs::MetadataExt;
-    // Always in units of 512 bytes, whatever the file system's blocks are.
+    // `st_blocks` counts 512-byte units, regardless of the file system's block size.
     data.blocks() * 512
 }
 

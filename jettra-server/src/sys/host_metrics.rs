@@ -1,4 +1,4 @@
-//! The machine a node runs on: processors, memory, the data directory's disk.
+//! Metrics of the node's machine: CPU, memory and the disk that holds the data directory.
 
 #![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
 
@@ -10,22 +10,22 @@ use nix::sys::resource::{Resource, UsageWho, getrlimit, getrusage};
 use parking_lot::Mutex;
 use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
-/// How long a sample counts as fresh. CPU use is an average over the time between two samples.
+/// How long a sample is cached. CPU usage is the average between two samples.
 const FRESH: Duration = Duration::from_secs(1);
 
-/// Samples the machine, at most once a second.
+/// Samples the machine's metrics at most once per second.
 pub struct HostMetrics {
-    /// The directory whose disk counts; symbolic links resolved.
+    /// The directory whose disk is measured, with symbolic links resolved.
     data_dir: PathBuf,
-    /// Held while sampling, so that callers at the same moment share one sample.
+    /// Locked during sampling, so that concurrent callers share one sample.
     state: Mutex<State>,
 }
 
 struct State {
-    /// Only processors and memory are ever loaded: a list of all processes would cost megabytes.
-    /// `None` where the system tells nothing.
+    /// Only CPU and memory data is loaded, because the process list would take megabytes. `None` if the system provides
+    /// no data.
     system: Option<System>,
-    /// The last sample and when it was taken.
+    /// The latest sample and its time.
     last: Option<(Instant, MachineMetrics)>,
 }
 
@@ -36,10 +36,9 @@ impl HostMetrics {
         HostMetrics { data_dir, state: Mutex::new(State { system: System::new().ok(), last: None }) }
     }
 
-    /// The machine as it was within the last second. `latency` is left 0: the caller knows it.
+    /// Returns a sample that is at most a second old. `latency` is left at 0 for the caller to fill in.
     ///
-    /// Reads files of the operating system and may wait for a disk: call it from a thread that may
-    /// block, such as one of `spawn_blocking`.
+    /// This reads system files and may wait for the disk, so call it from a thread that may block.
     pub fn sample(&self) -> MachineMetrics {
         let mut state = self.state.lock();
         if let Some((taken, metrics)) = &state.last
@@ -83,8 +82,8 @@ impl HostMetrics {
     }
 }
 
-/// Total bytes of the disk that holds `dir`, and those that this user may still write; `None` where the system does not
-/// tell. May wait for the disk.
+/// The total size of the disk that holds `dir` and the space available to this user, in bytes. Returns `None` if the
+/// system does not report them. May block.
 pub fn disk_space(dir: &Path) -> Option<(u64, u64)> {
     let disk = rustix::fs::statvfs(dir).ok()?;
     Some((disk.f_blocks.saturating_mul(disk.f_frsize), disk.f_bavail.saturating_mul(disk.f_frsize)))
@@ -117,7 +116,7 @@ fn one_decimal(number: f64) -> f64 {
     (number * 10.0).round() / 10.0
 }
 
-/// Bytes as clients of old show them: `5.3 GB`, of 1024 each.
+/// Formats a size as JettraDBVM's clients expect it, such as `5.3 GB`. The units are powers of 1024.
 fn for_people(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["KB", "MB", "GB", "TB", "PB"];
     if bytes < 1024 {
@@ -125,7 +124,7 @@ fn for_people(bytes: u64) -> String {
     }
     let mut size = bytes as f64 / 1024.0;
     let mut unit = 0;
-    // What would be shown as 1024.0 is one of the next unit.
+    // A value that would round to 1024.0 moves to the next unit.
     while size >= 1023.95 && unit + 1 < UNITS.len() {
         size /= 1024.0;
         unit += 1;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Buckets per doubling, for an error of at most 5 %.
 const STEPS: f64 = 8.0;
-/// From a microsecond to two minutes.
+/// Enough buckets for 27 doublings, from one microsecond to about two minutes.
 const BUCKETS: usize = 27 * 8;
 
 /// Operations, by the time they took.
@@ -35,7 +35,7 @@ impl Latencies {
         self.0[bucket.min(BUCKETS - 1)].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// What was counted since the last call.
+    /// Summarizes the latencies recorded since the last call, and resets the counts.
     pub fn take(&self) -> LatencySummary {
         let counts: Vec<u64> = self.0.iter().map(|n| n.swap(0, Ordering::Relaxed).into()).collect();
         let count = counts.iter().sum();

@@ -1,4 +1,4 @@
-//! What may happen as often as a stranger likes, and is told in the log seldom: with the number of times.
+//! Rate-limited logging, for events that an unauthenticated client can cause at any rate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Between two log lines about the same thing.
+/// The default minimum interval between two log lines about the same event.
 pub const APART: Duration = Duration::from_secs(10);
 
-/// Counts something and tells it at once, then at most once in [`APART`], with how often it was since. What was
-/// counted last is told too, when its time has come.
+/// Logs the first occurrence of an event immediately, and then at most one line per [`APART`] with the number of
+/// occurrences since the previous line. A timer logs the last ones even if the event does not recur.
 ///
 /// ```text
 /// wrong_logins.tell(|times| tracing::warn!(times, "wrong passwords"));
@@ -23,10 +23,10 @@ pub struct LogLimiter {
 
 #[derive(Debug, Default)]
 struct Counted {
-    /// Since it was told last.
+    /// The occurrences since the last log line.
     times: u64,
     told: Option<Instant>,
-    /// Whether somebody waits to tell the rest.
+    /// Whether a timer task is waiting to log the pending occurrences.
     is_awaited: bool,
 }
 
@@ -37,13 +37,13 @@ impl Default for LogLimiter {
 }
 
 impl LogLimiter {
-    /// The same with another time between two lines.
+    /// A limiter with a custom interval between log lines.
     pub fn every(apart: Duration) -> Self {
         LogLimiter { apart, counted: Arc::default() }
     }
 
-    /// Counts one more. `line` is called with the number of times, now or later, or not at all where someone else
-    /// will be.
+    /// Counts one occurrence. `line` is called with the count, either immediately or when the interval ends. It is dropped
+    /// if an earlier call's `line` is already scheduled.
     pub fn tell(&self, line: impl FnOnce(u64) + Send + 'static) {
         let mut counted = self.counted.lock();
         counted.times += 1;
@@ -89,7 +89,7 @@ mod tests {
         }
         drop(told);
         let first = lines.recv().await.unwrap();
-        // Nobody has to come again for the rest to be told.
+        // The timer logs the remaining occurrences without a further call.
         let mut all = first;
         let mut count = 1;
         while let Some(more) = lines.recv().await {

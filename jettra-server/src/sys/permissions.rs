@@ -1,8 +1,7 @@
-//! What a node keeps is nobody else's: documents, hashes of passwords, the key of all tokens, the cluster's secret.
+//! Keeps a node's files private. They contain documents, password hashes, the token key and the cluster secret.
 //!
-//! The process makes no file that another user of the machine could open ([`from_now_on`]), and a data directory that
-//! others can enter is closed before anything in it is used ([`directory`]). So neither can they hold the lock that keeps
-//! two nodes from one directory.
+//! The process creates no file that another user could open ([`from_now_on`]), and it restricts an accessible data
+//! directory to its owner before using it ([`directory`]). This also prevents other users from taking the directory's lock.
 
 #![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
 
@@ -16,20 +15,21 @@ use nix::unistd::geteuid;
 
 use crate::sys::fatal::shell_word;
 
-/// What group and others may do.
+/// The permission bits of the group and of other users.
 const OTHERS: u32 = 0o077;
-/// A directory such as `/tmp`, in which every user has things.
+/// The sticky bit, which marks a directory that all users share, such as `/tmp`.
 const SHARED: u32 = 0o1000;
 
-/// From now on this process makes only files and directories that its own user can open. To be called first of all.
+/// Sets the umask so that only this process's user can open new files and directories. Call it before creating any.
 pub fn from_now_on() {
     umask(Mode::S_IRWXG | Mode::S_IRWXO);
 }
 
-/// Makes the data directory `dir`, or closes the one that is there to all other users, with all that is in it.
+/// Creates the data directory `dir`, or restricts an existing one and its contents to the owner.
 ///
 /// # Errors
-/// One line with the command that helps: it is another user's, is shared with others, holds other things, or cannot be closed.
+/// If the directory is unusable, or is accessible to others and cannot safely be restricted: it belongs to another user, is
+/// shared, or contains unrelated files. The message says how to fix that.
 pub fn directory(dir: &Path) -> Result<(), String> {
     let shown = dir.display();
     let unusable =
@@ -37,7 +37,7 @@ pub fn directory(dir: &Path) -> Result<(), String> {
     let missing: Vec<&Path> =
         dir.ancestors().take_while(|path| !path.as_os_str().is_empty() && !path.exists()).collect();
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(|e| unusable(&e))?;
-    // Also where an earlier start made it and did not come to this.
+    // Sync `dir` even if it existed: an earlier start may have created it and crashed before this point.
     for path in missing.into_iter().rev().chain([dir]) {
         crate::sys::files::keep_name(path).map_err(|e| unusable(&e))?;
     }
@@ -79,7 +79,7 @@ pub fn directory(dir: &Path) -> Result<(), String> {
             );
             close_within(dir).map_err(|e| unusable(&e))
         }
-        // Some file systems take the change and do nothing.
+        // Some file systems accept the permission change but ignore it.
         Ok(_) => Err(format!(
             "other users can access the data directory {shown}, and its file system ignores permission changes: \
              choose a directory on another file system with --data-dir"
@@ -91,10 +91,8 @@ pub fn directory(dir: &Path) -> Result<(), String> {
     }
 }
 
-/// Makes `dir`, a directory of our own naming, or closes the one that is there, with all that is in it.
-///
-/// # Errors
-/// I/O errors.
+/// Creates `dir`, or restricts an existing one and its contents to the owner. It skips the checks of [`directory`], so use
+/// it only for a directory whose name the node chose.
 pub fn closed(dir: &Path) -> io::Result<()> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     let found = std::fs::metadata(dir)?;
@@ -104,11 +102,8 @@ pub fn closed(dir: &Path) -> io::Result<()> {
     close_within(dir)
 }
 
-/// Closes what was made below `dir` by a version that did not care. What is another user's stays as it is: nobody can
-/// come to it but through `dir`.
-///
-/// # Errors
-/// A directory that cannot be read.
+/// Removes group and other access from everything below `dir`. An entry that cannot be changed, such as another user's,
+/// is only logged, because `dir` itself protects it.
 fn close_within(dir: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
@@ -136,10 +131,8 @@ fn close_within(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Gives all below `dir` to the owner of `dir`, where an administrator has written in there: the node runs as that user.
-///
-/// # Errors
-/// I/O errors; a directory that is not there is fine.
+/// If this process runs as root, gives everything below `dir` to the owner of `dir`, which is the user that runs the node.
+/// Does nothing if `dir` does not exist.
 pub fn keep_owner(dir: &Path) -> io::Result<()> {
     match std::fs::metadata(dir) {
         Ok(found) if geteuid().is_root() && found.uid() != 0 => give(dir, (found.uid(), found.gid())),
@@ -167,7 +160,7 @@ fn is_open(found: &Metadata) -> bool {
     found.mode() & OTHERS != 0
 }
 
-/// Whether `dir` is a data directory, or is empty but for what may be there before the first start.
+/// Whether `dir` is a data directory, or contains only entries that may precede a node's first start.
 fn holds_only_ours(dir: &Path) -> io::Result<bool> {
     if ["node.json", "log.acked", "state/CURRENT"].iter().any(|name| dir.join(name).exists()) {
         return Ok(true);
@@ -191,8 +184,8 @@ fn precedes_first_start(name: &str, is_directory: bool) -> bool {
     NAMES.contains(&name) || (is_script_file && !is_directory)
 }
 
-/// What is said of a configuration file with secrets in it that others can read; nothing where they cannot. A file of
-/// another user, such as `root`, may be readable by a group: that is how services are given theirs.
+/// A warning if the configuration file contains secrets and other users can read it. Group access is accepted if another
+/// user, such as `root`, owns the file, because that is the usual way to give a service its configuration.
 pub fn warning_about(config: &Path, secrets: &[&str]) -> Option<String> {
     let found = std::fs::metadata(config).ok()?;
     let readable = if found.uid() == geteuid().as_raw() { 0o044 } else { 0o004 };

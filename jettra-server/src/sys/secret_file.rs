@@ -14,9 +14,6 @@ pub const SUFFIX: &str = "_FILE";
 const MAX_BYTES: u64 = 64 << 10;
 
 /// The value of the environment variable `name`, or else the secret in the file that `<name>_FILE` names. Blocks.
-///
-/// # Errors
-/// Those of [`read`].
 pub fn variable(name: &str) -> Result<Option<String>, String> {
     let value = std::env::var(name).ok();
     match std::env::var_os(format!("{name}{SUFFIX}")) {

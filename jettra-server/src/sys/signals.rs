@@ -1,5 +1,4 @@
-//! The signals that ask a program to stop. That of a terminal that closes is one of them, unless whoever started the program has it
-//! ignored, as `nohup` does.
+//! The signals that request a shutdown. SIGHUP is one of them, unless the process starts with it ignored, as under `nohup`.
 
 use std::io;
 
@@ -7,8 +6,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::platform::ignores_hangup;
 
-/// SIGTERM, SIGINT (Ctrl-C) and SIGHUP, from the moment of [`Signals::listen`] on. None is lost while nobody
-/// waits.
+/// Receives SIGTERM, SIGINT (Ctrl-C) and SIGHUP after [`Signals::listen`]. A signal that arrives while no task is waiting
+/// stays pending.
 pub struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -16,7 +15,7 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Takes the signals from their default, which is to end the process. Needs a tokio runtime.
+    /// Installs the handlers, which replace the default action of terminating the process. Requires a Tokio runtime.
     pub fn listen() -> io::Result<Self> {
         Ok(Signals {
             terminate: signal(SignalKind::terminate())?,
@@ -30,7 +29,7 @@ impl Signals {
         self.hangup.take().map_or_else(|| signal(SignalKind::hangup()), Ok)
     }
 
-    /// Waits for the next one and gives its name.
+    /// Waits for the next signal and returns its name.
     pub async fn next(&mut self) -> &'static str {
         let hangup = async {
             match &mut self.hangup {

@@ -1,10 +1,11 @@
-//! Standard output and standard error, for a program that goes on whatever becomes of them.
+//! Standard output and standard error, for a process that must keep running if they fail.
 //!
-//! A terminal closes, a pipe's reader dies or stops reading, the disk of a log file is full: none of that is a reason to
-//! end, or to wait. So log lines and complaints ([`complain`], [`Lines`]) go through a bounded queue to a thread of their
-//! own that alone writes to standard error; what finds the queue full is dropped and counted, what cannot be written is
-//! dropped. Results ([`print()`]) are written where they are made, as those of any tool, and wait for whoever reads them.
-//! Nothing here panics, and nothing else in this crate writes to either.
+//! A closed terminal, a dead or stalled pipe reader, or a full log disk must neither stop nor block the node. Log lines
+//! ([`Lines`]) and diagnostics ([`complain`]) therefore go through a bounded queue to the only thread that writes to
+//! standard error. A line is dropped and counted if the queue is full, and dropped silently if the write fails. Command
+//! results ([`print()`]) are written directly and block until they are read, as in any command-line tool.
+//!
+//! Nothing here panics, and no other code in this crate writes to either stream.
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -15,9 +16,9 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Lines that may wait to be written.
+/// The maximum number of queued lines.
 const LINES: usize = 8 << 10;
-/// Bytes that may wait to be written.
+/// The maximum number of queued bytes.
 const BYTES: usize = 4 << 20;
 
 /// Whether log lines are discarded. It is locked while one is queued, so that none follows [`final_error`].
@@ -26,19 +27,19 @@ static IS_LOG_CLOSED: RwLock<bool> = RwLock::new(false);
 /// Standard error's queue.
 struct Queue {
     lines: SyncSender<Entry>,
-    /// Bytes in it.
+    /// The number of queued bytes.
     bytes: Arc<AtomicUsize>,
-    /// Lines that found no room since the last one that did.
+    /// The lines dropped because the queue was full, since the writer last reported them.
     dropped: Arc<AtomicU64>,
 }
 
 enum Entry {
     Line(Vec<u8>),
-    /// Told when all before it is written.
+    /// A marker that the writer acknowledges once it has written all earlier entries.
     Flush(SyncSender<()>),
 }
 
-/// The queue; nothing where no thread can be started: then there is nobody who could write.
+/// The queue, created on first use. Returns `None` if the writer thread cannot be started.
 fn queue() -> Option<&'static Queue> {
     static QUEUE: OnceLock<Option<Queue>> = OnceLock::new();
     QUEUE
@@ -54,7 +55,7 @@ fn queue() -> Option<&'static Queue> {
 }
 
 fn write_all(waiting: &Receiver<Entry>, bytes: &AtomicUsize, dropped: &AtomicU64) {
-    // Not the locked handle: a panic elsewhere in the process may want it.
+    // Do not hold the lock between writes: a panic in another thread may need standard error.
     let mut stderr = io::stderr();
     while let Ok(entry) = waiting.recv() {
         match entry {
@@ -62,7 +63,7 @@ fn write_all(waiting: &Receiver<Entry>, bytes: &AtomicUsize, dropped: &AtomicU64
                 drop(stderr.write_all(&line));
                 bytes.fetch_sub(line.len(), Ordering::Relaxed);
             }
-            // Whoever waited may have given up.
+            // The waiting thread may have timed out.
             Entry::Flush(done) => drop(done.try_send(())),
         }
         let lost = dropped.swap(0, Ordering::Relaxed);
@@ -76,7 +77,7 @@ fn write_all(waiting: &Receiver<Entry>, bytes: &AtomicUsize, dropped: &AtomicU64
     }
 }
 
-/// Queues whole lines for standard error; never waits.
+/// Queues complete lines for standard error. Never blocks.
 fn enqueue(line: &[u8]) {
     let Some(queue) = queue() else { return };
     let fits = queue.bytes.fetch_add(line.len(), Ordering::Relaxed) + line.len() <= BYTES;
@@ -86,7 +87,7 @@ fn enqueue(line: &[u8]) {
     }
 }
 
-/// Tells a person, on standard error, `what` went wrong or is worth knowing.
+/// Queues an error or a notice for standard error.
 pub fn complain(what: impl std::fmt::Display) {
     enqueue(format!("{what}\n").as_bytes());
 }
@@ -98,10 +99,10 @@ pub fn final_error(what: impl std::fmt::Display) {
     complain(what);
 }
 
-/// Writes a result and a line's end to standard output. Blocks until it is taken.
+/// Writes a result and a newline to standard output. Blocks until the reader accepts them.
 ///
 /// # Errors
-/// I/O errors, for who has nothing else to give; a reader that has enough is none.
+/// If the write fails. A closed pipe, as after `head` has exited, is not an error.
 pub fn print(result: impl std::fmt::Display) -> io::Result<()> {
     let mut stdout = io::stdout();
     match writeln!(stdout, "{result}").and_then(|()| stdout.flush()) {
@@ -110,18 +111,18 @@ pub fn print(result: impl std::fmt::Display) -> io::Result<()> {
     }
 }
 
-/// Waits until what was queued for standard error is written, at most for `limit`. To be called before the process ends.
+/// Waits up to `limit` until the queued lines are written to standard error. Call it before the process exits.
 pub fn flush(limit: Duration) {
     let Some(queue) = queue() else { return };
     let (done, written) = sync_channel(1);
     if queue.lines.try_send(Entry::Flush(done)).is_ok() {
-        // Out of time: whoever does not read does without the end.
+        // On a timeout the reader has stalled, and it loses the last lines.
         written.recv_timeout(limit).ok();
     }
 }
 
-/// Tells of panics in one line through the queue. What the standard library does instead writes to standard error itself,
-/// where a pipe that nobody reads would stop the thread.
+/// Installs a panic hook that reports through the queue. The default hook writes to standard error directly, so a stalled
+/// pipe would block the panicking thread.
 pub fn tell_of_panics() {
     std::panic::set_hook(Box::new(|panic| {
         let payload = panic.payload();
@@ -137,7 +138,7 @@ pub fn tell_of_panics() {
     }));
 }
 
-/// Where `tracing` writes its lines: each event in one piece.
+/// The writer for `tracing`. It queues each event as one entry.
 #[derive(Debug, Clone, Copy)]
 pub struct Lines;
 
@@ -163,7 +164,7 @@ impl MakeWriter<'_> for Lines {
     }
 }
 
-/// `print` with a format and without its error: for what says how something went that is done already.
+/// Formats and prints a line, and ignores write errors. Use it to report on work that is already complete.
 macro_rules! say {
     ($($text:tt)*) => { drop($crate::sys::stdio::print(format_args!($($text)*))) };
 }

@@ -1,8 +1,7 @@
-//! Work that others rely on: where it dies of a panic, they are told and never wait for ever.
+//! Task supervision: if a task panics, its dependents are notified instead of waiting forever.
 //!
-//! A panic is a bug in this program. It ends the task that it happens in and nothing else, so whatever many wait for
-//! has to say what becomes of them: a task that the node cannot be without ends the node ([`spawn`]); one that is begun
-//! anew when it is needed ends those who wait now ([`DropGuard`]).
+//! A panic ends only the task in which it occurs, so a task with dependents must define what happens to them. An essential
+//! task stops the node ([`spawn`]). A task that is restarted on demand fails its current waiters ([`DropGuard`]).
 
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
@@ -13,7 +12,7 @@ use futures_util::FutureExt as _;
 
 use crate::sys::task;
 
-/// Runs `work` as a task of its own; `died` is told what the panic said where it ends by one.
+/// Spawns `work` as a task. If it panics, `died` is called with the task's name and the panic message.
 pub fn spawn(
     name: &'static str,
     work: impl Future<Output = ()> + Send + 'static,
@@ -32,7 +31,7 @@ pub async fn contain<T>(work: impl Future<Output = T>) -> Result<T, String> {
     AssertUnwindSafe(work).catch_unwind().await.map_err(|panic| panic_text(&*panic).to_owned())
 }
 
-/// What a panic said.
+/// The message of a panic.
 pub fn panic_text(panic: &(dyn Any + Send)) -> &str {
     panic
         .downcast_ref::<&str>()
@@ -41,11 +40,11 @@ pub fn panic_text(panic: &(dyn Any + Send)) -> &str {
         .unwrap_or("no message")
 }
 
-/// Tells a thread that nobody waits for it any more, when this is dropped.
+/// Sets a flag when dropped, which signals a worker thread that its result is no longer needed.
 pub struct Waiting(Arc<AtomicBool>);
 
 impl Waiting {
-    /// Somebody who waits, and what the thread is to look at.
+    /// Returns the guard for the waiting side, and the cancellation flag for the worker to poll.
     pub fn new() -> (Waiting, Arc<AtomicBool>) {
         let flag = Arc::new(AtomicBool::new(false));
         (Waiting(flag.clone()), flag)
@@ -58,7 +57,7 @@ impl Drop for Waiting {
     }
 }
 
-/// Does something when it is dropped, unless the work was done before: also where a panic unwinds.
+/// Runs a closure when dropped, including during a panic, unless it has been disarmed.
 pub struct DropGuard<F: FnOnce()>(Option<F>);
 
 impl<F: FnOnce()> DropGuard<F> {
@@ -67,7 +66,7 @@ impl<F: FnOnce()> DropGuard<F> {
         DropGuard(Some(then))
     }
 
-    /// The work was done.
+    /// Disarms the guard.
     pub fn done(mut self) {
         self.0 = None;
     }

@@ -1,4 +1,4 @@
-//! How often something happened within the last minute.
+//! A sliding-window counter of the events in the last minute.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 const SLOTS: usize = 12;
 const SLOT: Duration = Duration::from_secs(5);
 
-/// Counts what happens; what is older than a minute is forgotten, to within five seconds.
+/// Counts the events of the last minute, in slots of five seconds.
 #[derive(Debug)]
 pub struct WindowCounter {
     began: Instant,
@@ -17,7 +17,7 @@ pub struct WindowCounter {
 
 #[derive(Debug, Default)]
 struct Counted {
-    /// Which slot of time, since the beginning, was counted last.
+    /// The number of the latest slot that was accessed, counted from the counter's creation.
     last: u64,
     slots: [u64; SLOTS],
 }
@@ -29,12 +29,12 @@ impl Default for WindowCounter {
 }
 
 impl WindowCounter {
-    /// It happened once more.
+    /// Records one event.
     pub fn count(&self) {
         self.at(self.began.elapsed(), |slot| *slot += 1);
     }
 
-    /// How often it happened within the last minute.
+    /// The number of events in the last minute.
     pub fn within_a_minute(&self) -> u64 {
         self.at(self.began.elapsed(), |_| {})
     }

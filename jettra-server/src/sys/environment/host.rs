@@ -31,7 +31,7 @@ pub trait Host: Send + Sync {
     /// The number of files that the node may have open.
     fn file_limit(&self) -> usize;
 
-    /// Whether no file can be opened at the moment.
+    /// Whether file descriptors are currently exhausted.
     fn lacks_files(&self) -> bool;
 
     /// Blocks until `count` more files can be opened, and fails if that takes too long.

@@ -12,7 +12,7 @@ use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
-/// Connections that may wait in the kernel's queue.
+/// The length of the kernel's queue of connections that have not been accepted yet.
 const BACKLOG: i32 = 4096;
 
 /// The network as one machine sees it. Callers set their own timeouts.

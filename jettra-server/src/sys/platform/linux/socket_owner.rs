@@ -13,15 +13,15 @@ use std::sync::OnceLock;
 use super::socket_table;
 
 const ESTABLISHED: &str = "01";
-/// States in which a process may still hold its end: it has shut down its sending half, or the other end has.
+/// The TCP states in which a process may still own the socket: established, `FIN_WAIT1`, `FIN_WAIT2` and `CLOSE_WAIT`.
 const OPEN_STATES: [&str; 4] = [ESTABLISHED, "04", "05", "08"];
 const LISTEN: &str = "0A";
 const ROOT: u32 = 0;
 /// The default of `kernel.overflowuid`.
 const OVERFLOW: u32 = 65534;
 
-/// Whether the far end of the loopback connection between `far` and `near` belongs to this process's user; for root and
-/// the overflow user: to another process of this program. Blocks.
+/// Whether this process's user owns the `far` end of a loopback connection. If that user is root or the overflow user, the
+/// owning process must also run this program. Blocks.
 pub fn far_end_is_ours(far: SocketAddr, near: SocketAddr) -> bool {
     let Some(owner) = owner(far, near, &[ESTABLISHED]) else { return false };
     Some(owner.uid) == own_uid() && (!is_shared(owner.uid) || is_this_program(owner.inode))
@@ -88,7 +88,7 @@ pub fn listeners_at(port: u16) -> Vec<(SocketAddr, u32)> {
     tables.flat_map(|text| text.lines().skip(1).filter_map(listener).collect::<Vec<_>>()).collect()
 }
 
-/// The user that this process acts as.
+/// The effective user id of this process.
 fn own_uid() -> Option<u32> {
     let uids = super::process_status("Uid:")?;
     uids.split_whitespace().nth(1)?.parse().ok()
@@ -117,7 +117,8 @@ fn owner(far: SocketAddr, near: SocketAddr, states: &[&str]) -> Option<Owner> {
     })
 }
 
-/// `sl local remote state tx:rx tr:when retransmits uid timeout inode …`
+/// Parses a line of `/proc/net/tcp` and returns its owner if it describes the wanted socket. The columns are
+/// `sl local remote state tx:rx tr:when retransmits uid timeout inode …`.
 fn owner_in(line: &str, far: SocketAddr, near: SocketAddr, states: &[&str]) -> Option<Owner> {
     let fields: Vec<&str> = line.split_whitespace().take(10).collect();
     let [_, local, remote, state, _, _, _, uid, _, inode] = fields[..] else { return None };
@@ -126,7 +127,7 @@ fn owner_in(line: &str, far: SocketAddr, near: SocketAddr, states: &[&str]) -> O
     Some(Owner { uid: uid.parse().ok()?, inode: inode.parse().ok()? })
 }
 
-/// `0100007F:1F90` → 127.0.0.1:8080. Each group of eight digits is a word in the machine's order.
+/// Parses `0100007F:1F90` as 127.0.0.1:8080. Each group of eight digits is a 32-bit word in native byte order.
 fn address(text: &str) -> Option<SocketAddr> {
     let (ip, port) = text.split_once(':')?;
     let port = u16::from_str_radix(port, 16).ok()?;
@@ -146,7 +147,7 @@ fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
-/// Whether every process that holds the socket `inode` runs this program, and there is one.
+/// Whether at least one process has the socket `inode` open, and all such processes run this program.
 fn is_this_program(inode: u64) -> bool {
     let Some(own) = program(Path::new("/proc/self")) else { return false };
     let wanted = format!("socket:[{inode}]");
@@ -183,7 +184,7 @@ mod tests {
         assert!(far_end_is_ours(near, far), "and from the other side");
         assert_eq!(far_end_uid(far, near), own_uid());
         assert!(far_end_is_trusted(near, far) && can_identify_owners());
-        // The whole address counts, and not only the port.
+        // The IP address must match as well as the port.
         let other = SocketAddr::new("127.0.0.2".parse().unwrap(), far.port());
         assert!(!far_end_is_ours(other, near) && !far_end_is_ours(near, other));
         // A half-closed socket still has an owner; a closed one does not.

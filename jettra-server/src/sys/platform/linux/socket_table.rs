@@ -7,27 +7,27 @@ use std::os::fd::AsRawFd as _;
 
 use nix::sys::socket::{AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, recv, sendto, socket};
 
-/// `SOCK_DIAG_BY_FAMILY`, of requests and of answers.
+/// `SOCK_DIAG_BY_FAMILY`, the message type of both requests and responses.
 const BY_FAMILY: u16 = 20;
 /// `NLM_F_REQUEST`
 const REQUEST: u16 = 1;
 /// `NLMSG_ERROR`
 const ERROR: u16 = 2;
 const TCP: u8 = 6;
-/// `-ENOENT`, as it stands in an error.
+/// `-ENOENT`, the error code for a socket that does not exist.
 const ABSENT: i32 = -2;
-/// Bytes of a request: `nlmsghdr` and `inet_diag_req_v2`.
+/// The size of a request in bytes: `nlmsghdr` and `inet_diag_req_v2`.
 const LENGTH: u32 = 16 + 56;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Entry {
-    /// The state of its connection, as in `/proc/net/tcp`.
+    /// The TCP state, numbered as in `/proc/net/tcp`.
     pub state: u8,
     pub uid: u32,
     pub inode: u64,
 }
 
-/// The socket at `near` of the connection between `near` and `far`; `Ok(None)` where there is none.
+/// Looks up the socket at `near` that is connected to `far`. Returns `Ok(None)` if there is none.
 ///
 /// # Errors
 /// The kernel does not support the query.
@@ -66,13 +66,13 @@ fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
         }
         out.extend(bytes);
     }
-    // On any interface, and whatever its cookie is.
+    // Match any interface and any socket cookie.
     out.extend([0; 4]);
     out.extend([u8::MAX; 8]);
     out
 }
 
-/// `nlmsghdr`, then `inet_diag_msg`, or the number of an error.
+/// Parses a response: `nlmsghdr`, followed by either `inet_diag_msg` or an error code.
 fn read(answer: &[u8]) -> Result<Option<Entry>, ()> {
     let word =
         |at: usize| answer.get(at..at + 4).and_then(|word| word.try_into().ok()).map(u32::from_ne_bytes).ok_or(());
@@ -99,7 +99,7 @@ mod tests {
             let Ok(listener) = TcpListener::bind(host) else { continue };
             let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
             let (near, far) = (stream.local_addr().unwrap(), stream.peer_addr().unwrap());
-            // A machine that does not answer is asked otherwise.
+            // Without `sock_diag`, the node falls back to `/proc/net/tcp`, so there is nothing to test.
             let Ok(found) = find(near, far) else { continue };
             let own = nix::unistd::geteuid().as_raw();
             assert!(found.is_some_and(|found| found.state == 1 && found.uid == own && found.inode > 0), "{found:?}");
