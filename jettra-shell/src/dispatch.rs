@@ -22,7 +22,7 @@ impl Shell {
     /// Runs one statement.
     ///
     /// # Errors
-    /// What the command reports, or that there is no such command.
+    /// If the command is unknown or fails.
     pub async fn run(&mut self, statement: &[Word]) -> Result<Report, Failure> {
         if statement.iter().any(|word| word.ambiguous_line.is_some()) {
             self.previous.clear();
@@ -34,9 +34,6 @@ impl Shell {
     }
 
     /// Runs a statement that `repeat` will not see as the previous one.
-    ///
-    /// # Errors
-    /// As [`Shell::run`].
     pub async fn run_unremembered(&mut self, typed: &[Word]) -> Result<Report, Failure> {
         let statement = without_confirmation(typed);
         self.notes.clear();

@@ -10,19 +10,19 @@ use crate::text::{self, caret};
 /// Why a command failed.
 #[derive(Debug)]
 pub enum Failure {
-    /// The cluster refused, or could not be reached.
+    /// The cluster rejected the request or was unreachable.
     Client(Error),
-    /// The command was not given what it needs.
+    /// The arguments are invalid. The value is the command's usage.
     Usage(&'static str),
-    /// What was asked for is not there, as a sentence.
+    /// The requested item does not exist. The value is the message.
     NotFound(String),
-    /// Something else, as a sentence.
+    /// Any other failure, with its message.
     Message(String),
-    /// The result cannot be written: what comes after it would not be seen either.
+    /// The output cannot be written, so later results would be lost too.
     Output(io::Error),
-    /// Any other input or output.
+    /// Any other I/O error.
     Io(io::Error),
-    /// One of the above, with the line of a text in which something is wrong and a caret under the place.
+    /// A failure with lines to print below its message, usually an excerpt of the input with a caret under the error.
     Located(Box<Failure>, String),
     /// The failure of a statement in a script.
     InScript(Box<Failure>, Location),
@@ -100,7 +100,7 @@ impl Class {
 }
 
 impl Failure {
-    /// What a node says of a text that it was sent: a command, a filter or a pipeline.
+    /// Wraps a node's error about a statement, filter or pipeline. If the error has a position, adds an excerpt of `text`.
     pub fn in_text(error: Error, text: &str) -> Failure {
         let Error::Server { details, .. } = &error else { return error.into() };
         let number = |name: &str| details.get(name)?.as_u64()?.try_into().ok();
@@ -173,13 +173,13 @@ impl Failure {
         }
     }
 
-    /// Whether the reader of the output went away, as `head` does when it has enough.
+    /// Whether the output pipe was closed, as it is when `head` exits.
     pub fn is_hang_up(&self) -> bool {
         matches!(self.cause(), Failure::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }
 }
 
-/// As a sentence, without what stands before the `@` of a URL.
+/// Prints the message, with the credentials of any URL removed.
 impl std::fmt::Display for Failure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let said = match self {

@@ -1,4 +1,4 @@
-//! The shell of JettraDB: interactive, scripted, and a load generator.
+//! The JettraDB shell: an interactive prompt, a script runner and a load generator.
 //!
 //! # Layout
 //!
@@ -68,7 +68,7 @@ use script::{Script, first};
 use shell::{Interruption, Shell};
 use signals::Signal;
 
-/// The exit code of a program whose reader went away, as shells count it: 128 and the number of SIGPIPE.
+/// The exit code for a closed output pipe. By shell convention, it is 128 plus the number of SIGPIPE.
 const HUNG_UP: u8 = 141;
 
 fn main() -> ExitCode {
@@ -104,7 +104,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Prints what was asked for instead of a run (help, the version), or what is wrong with the arguments.
+/// Prints clap's output, which is the help, the version or an argument error, and returns the exit code.
 fn tell(told: &clap::Error) -> ExitCode {
     // The message may quote a misplaced connection string.
     if told.use_stderr() && text::has_credentials(&told.to_string()) {
@@ -125,7 +125,7 @@ fn tell(told: &clap::Error) -> ExitCode {
 fn run(mut cli: Cli, matches: &ArgMatches, parameters: Parameters) -> Result<u8, Failure> {
     match cli.task.take() {
         Some(Task::Bench(options)) => {
-            // One thread: the load is to take as little as it can from the nodes beside it.
+            // Use one thread, to leave as much CPU as possible to nodes on the same machine.
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             return runtime.block_on(bench::run(&options)).map(|succeeded| u8::from(!succeeded));
         }

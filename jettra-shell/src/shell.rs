@@ -15,20 +15,20 @@ use crate::parse::Statement;
 use crate::signals::Signals;
 use crate::text;
 
-/// What the shell begins with.
+/// The connection and output settings of a session.
 #[derive(Clone)]
 pub struct Settings {
-    /// The node to ask; several are separated by commas.
+    /// The URLs of the nodes, separated by commas.
     pub url: String,
-    /// User and password, if they were given.
+    /// The user name and password, if given.
     pub credentials: Option<(String, String)>,
-    /// Whom to believe by https.
+    /// The trusted CAs and the client certificate for `https` URLs.
     pub tls: Tls,
     /// Whether the command line allows the use of advertised addresses. It applies to every connection.
     pub allows_discovery: bool,
     /// The `discovery` key of the named connection.
     pub discovery: Option<bool>,
-    /// How results are printed, where that was said.
+    /// The output format, if one was chosen.
     pub format: Option<Format>,
     /// The layout that was requested by name. [`Shell::layout`] gives the effective one.
     pub layout: Option<Layout>,
@@ -36,13 +36,13 @@ pub struct Settings {
     pub is_script: bool,
     /// Whether `--no-strict` was given.
     pub allows_warnings: bool,
-    /// Whether the terminal is to have colours.
+    /// Whether terminal output uses colours.
     pub has_colors: bool,
-    /// Whether to tell how long each command took.
+    /// Whether to print each command's elapsed time.
     pub timing: bool,
-    /// How long one command may wait for the cluster.
+    /// The timeout of a command.
     pub timeout: Duration,
-    /// The same for queries, at which the cluster may work for long.
+    /// The timeout of a query, which may run longer than other commands.
     pub query_timeout: Duration,
 }
 
@@ -76,15 +76,15 @@ pub enum Interruption {
 pub struct Shell {
     /// The connection.
     pub client: JettraClient,
-    /// What was set at the beginning, and by `connect` and `login` since.
+    /// The initial settings, as changed by commands such as `connect` and `login`.
     pub settings: Settings,
     /// The database of `use`.
     pub database: Option<String>,
-    /// Whether `exit` was said.
+    /// Whether `exit` has run.
     pub finished: bool,
-    /// Whether a person is there to be asked.
+    /// Whether a user at a terminal can answer prompts.
     pub is_interactive: bool,
-    /// Whether `--yes` stands behind the command that runs.
+    /// Whether the current command needs no confirmation, because it has `--yes` or runs under `source`.
     pub is_confirmed: bool,
     /// The transaction of `begin`.
     pub transaction: Option<Transaction>,
@@ -120,10 +120,10 @@ pub struct Shell {
 }
 
 impl Shell {
-    /// A shell that will ask the node of `settings`; nothing is sent yet.
+    /// Creates a session for the nodes in `settings`, without sending a request.
     ///
     /// # Errors
-    /// If the URL is none.
+    /// If a URL is invalid.
     pub fn new(mut settings: Settings) -> Result<Shell, Failure> {
         settings.url = full_urls(&settings.url);
         let client = client(&settings, settings.timeout)?;
@@ -192,7 +192,7 @@ impl Shell {
     /// Returns the next page of a result, and keeps the rest for `it`.
     ///
     /// # Errors
-    /// If the result is broken off.
+    /// If the result stream fails.
     pub async fn show_page(&mut self, mut cursor: Cursor) -> Result<Report, Failure> {
         self.cursor = None;
         let page = cursor.next_page(self.settings.format.unwrap_or_default(), self.layout()).await?;
@@ -207,10 +207,10 @@ impl Shell {
         }
     }
 
-    /// Asks a person whether to go on. Scripts are not asked, and who said `--yes` is not.
+    /// Asks the user for confirmation, unless the session is not interactive or the command is already confirmed.
     ///
     /// # Errors
-    /// If the answer is another one than yes.
+    /// If the user does not answer yes.
     pub fn confirm(&self, question: &str) -> Result<(), Failure> {
         if !self.is_interactive || self.is_confirmed {
             return Ok(());
@@ -229,7 +229,7 @@ impl Shell {
         if is_yes { Ok(()) } else { Err(Failure::Message("cancelled; nothing was changed".into())) }
     }
 
-    /// Goes on within a transaction.
+    /// Makes `transaction` the session's transaction, so that later commands run in it.
     pub fn enter(&mut self, transaction: Transaction) {
         let within = transaction.client().clone();
         self.outside = Some(std::mem::replace(&mut self.client, within));
@@ -251,7 +251,7 @@ impl Shell {
         true
     }
 
-    /// Goes on within none.
+    /// Detaches the session from its transaction, without committing it or rolling it back.
     pub fn leave(&mut self) {
         self.transaction = None;
         if let Some(outside) = self.outside.take() {
@@ -264,7 +264,7 @@ impl Shell {
         self.outside.is_some()
     }
 
-    /// The transaction under way.
+    /// The current transaction.
     ///
     /// # Errors
     /// If there is none.
@@ -297,7 +297,7 @@ impl Shell {
         matches!(self.outside().database(database).model().await, Ok(Some(ValueModel::Bson)))
     }
 
-    /// How queries read.
+    /// The read options for queries.
     pub fn reading(&self) -> ReadOptions {
         ReadOptions::new().timeout(self.settings.query_timeout)
     }
@@ -313,10 +313,10 @@ impl Shell {
     }
 }
 
-/// A client of a node.
+/// Creates a client for the nodes in `settings`.
 ///
 /// # Errors
-/// If the URL is none.
+/// If a URL is invalid.
 pub fn client(settings: &Settings, deadline: Duration) -> Result<JettraClient, Failure> {
     let mut builder =
         JettraClient::builder().urls(settings.url.split(',')).deadline(deadline).tls(settings.tls.clone());
@@ -327,21 +327,21 @@ pub fn client(settings: &Settings, deadline: Duration) -> Result<JettraClient, F
     Ok(builder.build()?)
 }
 
-/// URLs as they were meant, separated by commas as they were given.
+/// Applies [`full_url`] to each URL of a comma-separated list.
 pub fn full_urls(given: &str) -> String {
     given.split(',').map(full_url).collect::<Vec<_>>().join(",")
 }
 
-/// A URL as it was meant: `host:port` is HTTP, and a slash at the end says nothing.
+/// Normalizes a URL: adds `http://` if it has no scheme, and removes trailing slashes.
 pub fn full_url(given: &str) -> String {
     let url = given.trim().trim_end_matches('/');
     if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
 }
 
-/// User and password as they were given. A password alone is the administrator's; a user alone is asked for it.
+/// Completes the credentials. A password without a user is that of `admin`, and a user without a password is prompted.
 ///
 /// # Errors
-/// If the password is to be asked for and there is no terminal.
+/// If a prompt is needed but standard input is not a terminal.
 pub fn credentials(user: Option<&str>, password: Option<String>) -> Result<Option<(String, String)>, Failure> {
     Ok(match (user, password) {
         (None, None) => None,
@@ -350,10 +350,10 @@ pub fn credentials(user: Option<&str>, password: Option<String>) -> Result<Optio
     })
 }
 
-/// Asks for a password at the terminal, without showing it.
+/// Prompts for a user's password, without echoing it.
 ///
 /// # Errors
-/// If there is no terminal.
+/// If standard input is not a terminal, or the user cancels.
 pub fn password_for(user: &str) -> Result<String, Failure> {
     prompt_password("Password", user, "use --password-file or set JETTRA_PASSWORD")
 }
@@ -361,7 +361,7 @@ pub fn password_for(user: &str) -> Result<String, Failure> {
 /// Prompts for a user's new password, without showing it.
 ///
 /// # Errors
-/// If there is no terminal.
+/// If standard input is not a terminal, or the user cancels.
 pub fn new_password_for(user: &str) -> Result<String, Failure> {
     prompt_password("New password", user, "set JETTRA_NEW_PASSWORD")
 }

@@ -1,7 +1,7 @@
-//! A client of the load, on a connection of its own.
+//! A benchmark client with its own connection.
 //!
-//! It shares the machine with the nodes that it measures, so it does as little as it can: a request is bytes that were
-//! made before, with the document put in, and goes out in one write.
+//! The client may share a machine with the nodes, so it uses as little CPU as possible: it inserts the document into a
+//! preformatted request and sends that in one write.
 
 use std::fmt::Write;
 
@@ -19,26 +19,26 @@ use super::target::{TIMEOUT, Target, key};
 
 type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
-/// A client of one node.
+/// A minimal HTTP/1.1 client for one node.
 pub struct Connection {
     target: Target,
-    /// Host and port of the node.
+    /// The node's address, as `host:port`.
     node: String,
-    /// Nothing before the first request, and after an error.
+    /// `None` before the first request and after the connection has failed or closed.
     stream: Option<Stream>,
-    /// The name that its certificate must have; nothing in the clear.
+    /// The name to verify the node's certificate against, or `None` without TLS.
     name: Option<ServerName<'static>>,
-    /// What a get has before and after the document's id.
+    /// The text of a get request before and after the document id.
     get: (String, String),
-    /// What a put has before the document. All documents are equally long.
+    /// The header of a put request. It is constant because all documents have the same length.
     put: String,
-    /// The request that is under way.
+    /// The buffer for the current request.
     request: String,
     response: Response,
 }
 
 impl Connection {
-    /// Client number `place`; it connects with its first request.
+    /// Creates the client with the index `place`, which selects its node. It connects on its first request.
     pub fn new(target: &Target, place: usize, consistency: &str) -> Connection {
         let url = target.url(place, "/api/doc");
         let node = format!("{}:{}", url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or(80));
@@ -71,7 +71,7 @@ impl Connection {
         Ok(Either::Right(Box::new(encrypted)))
     }
 
-    /// Sends the request and waits for its answer. Where that breaks off, the next request makes another connection.
+    /// Sends the request and reads the response. After an I/O error or a timeout, the next request reconnects.
     async fn exchange(&mut self) -> Result<(), String> {
         let exchange = async {
             let mut stream = match self.stream.take() {

@@ -1,11 +1,10 @@
 //! `jettra-shell bench`: a load generator that measures throughput and latency.
 //!
-//! Closed loop: each client sends its next request when it has the answer to the one before, on a
-//! connection that it keeps. Requests are raw, and of answers only the status is looked at, so that the
-//! load leaves the machine to the nodes where they share it.
+//! The load is a closed loop: each client keeps one connection, and sends its next request when it has received the previous
+//! response. Requests are preformatted and response bodies are not parsed, which leaves the CPU to colocated nodes.
 //!
-//! With `--workload` it is one long stream of bulk writes instead, and a row every few seconds tells how
-//! fast it goes and what it does to each node's memory and disk.
+//! With `--workload`, the load is a long stream of bulk writes instead. A row every few seconds reports the throughput and
+//! each node's memory and disk usage.
 
 mod closed_loop;
 mod connection;

@@ -91,10 +91,10 @@ pub struct BenchOptions {
     pub format: Format,
 }
 
-/// What the names of the collections begin with that are made here.
+/// The name prefix of the collections that the benchmark creates.
 pub const OWN: &str = "load-";
 
-/// Nobody's real documents are written over by a slip.
+/// Accepts only a benchmark collection, so that a typo cannot overwrite real documents.
 fn own_collection(name: &str) -> Result<String, String> {
     if name.starts_with(OWN) {
         return Ok(name.to_owned());

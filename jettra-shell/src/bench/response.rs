@@ -1,26 +1,26 @@
-//! An answer of a node as it comes in, in pieces of any length: where it ends, whether it is good.
+//! An incremental HTTP response parser, which determines only the status and where the response ends.
 
-/// How much of an answer is kept: its head must fit in, and an example of what an error says.
+/// The number of bytes retained from the start of a response: enough for the headers and an excerpt of an error.
 const KEPT: usize = 8 << 10;
 
-/// One answer after the other, in the same memory.
+/// A response buffer that is reused for successive responses.
 pub struct Response {
-    /// What is kept, and as much again for pieces of which only the length matters.
+    /// The retained bytes, followed by scratch space of the same size for bytes that are only counted.
     buffer: Box<[u8]>,
-    /// Bytes of the buffer that are kept.
+    /// The number of retained bytes in the buffer.
     filled: usize,
     head: Option<Head>,
-    /// Bytes that are still to come, once the head is there.
+    /// The number of bytes still expected. It is valid once the headers are parsed.
     missing: usize,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Head {
-    /// In bytes, with the empty line at its end.
+    /// The length of the headers in bytes, including the empty line after them.
     length: usize,
     status: u16,
     body: usize,
-    /// Whether the node closes the connection after it.
+    /// Whether the response has `Connection: close`.
     last: bool,
 }
 
@@ -31,20 +31,20 @@ impl Default for Response {
 }
 
 impl Response {
-    /// Forgets the answer before.
+    /// Prepares the buffer for the next response.
     pub fn clear(&mut self) {
         (self.filled, self.head, self.missing) = (0, None, 0);
     }
 
-    /// Where the next piece is to go.
+    /// The part of the buffer to read the next chunk into.
     pub fn room(&mut self) -> &mut [u8] {
         &mut self.buffer[self.filled..]
     }
 
-    /// Takes the piece that has come into the room; says whether the answer is whole.
+    /// Processes `length` bytes that were read into [`Response::room`]. Returns whether the response is complete.
     ///
     /// # Errors
-    /// If it is no answer, or one whose end cannot be told.
+    /// If the connection was closed, or the response is malformed or has no `Content-Length`.
     pub fn came(&mut self, length: usize) -> Result<bool, String> {
         if length == 0 {
             return Err("the node closed the connection".into());
@@ -68,10 +68,7 @@ impl Response {
         self.head.is_some_and(|head| !head.last)
     }
 
-    /// What a whole answer says.
-    ///
-    /// # Errors
-    /// A status that is no success, and the beginning of the body.
+    /// The result of a complete response. Unless the status is 2xx, the error has the status and the start of the body.
     pub fn outcome(&self) -> Result<(), String> {
         match self.head {
             Some(head) if (200..300).contains(&head.status) => Ok(()),
@@ -86,7 +83,7 @@ impl Response {
 }
 
 impl Head {
-    /// Nothing, if it is not all there yet.
+    /// Parses the status line and the headers. Returns `None` if they are incomplete.
     fn parse(bytes: &[u8]) -> Result<Option<Head>, String> {
         let mut headers = [httparse::EMPTY_HEADER; 32];
         let mut answer = httparse::Response::new(&mut headers);
@@ -114,7 +111,7 @@ impl Head {
 mod tests {
     use super::*;
 
-    /// Takes an answer in pieces of up to this many bytes.
+    /// Feeds `text` to the parser in chunks of at most `piece` bytes.
     fn take(answer: &mut Response, text: &str, piece: usize) -> Result<bool, String> {
         let mut bytes = text.as_bytes();
         let mut whole = false;

@@ -1,4 +1,4 @@
-//! The measurements in order: prepare, measure, tidy up, report.
+//! The steps of a benchmark run: prepare the documents, measure, clean up and report.
 
 use std::sync::Arc;
 
@@ -21,10 +21,7 @@ use crate::text::counted;
 
 const HEADER: [&str; 9] = ["", "Clients", "ops/s", "p50 ms", "p95", "p99", "p99.9", "max", "Errors"];
 
-/// Measures, and prints the result. Returns whether no request failed.
-///
-/// # Errors
-/// If the cluster cannot be prepared.
+/// Runs the benchmark and prints the report. Returns whether all measured requests succeeded.
 pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
     let credentials = credentials(options.user.as_deref(), options.password.given()?)?;
     let tls = options.tls.read()?;
@@ -46,7 +43,7 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
         Ok(()) => measure_all(options, &target).await,
         Err(failure) => Err(failure),
     };
-    // What was made is taken away again whatever came of it.
+    // Delete the collection even if the measurement has failed.
     let tidied = match options.keep {
         true => Ok(()),
         false => client.delete_collection(&target.database, &target.collection).await,
@@ -97,7 +94,7 @@ fn result(options: &BenchOptions, target: &Target, rows: &[Row]) -> Report {
     }
 }
 
-/// A row as it is shown: within 80 columns.
+/// The table cells of a row. The table must fit in 80 columns.
 fn cells(row: &Row) -> Vec<String> {
     let mut cells = vec![row.operation.to_owned(), row.clients.to_string(), format!("{:.0}", row.per_second())];
     cells.extend([0.5, 0.95, 0.99, 0.999, 1.0].map(|share| three_digits(row.tally.millis(share))));
@@ -105,13 +102,13 @@ fn cells(row: &Row) -> Vec<String> {
     cells
 }
 
-/// `0.61`, `12.3`, `345`: more of a time tells nothing.
+/// Formats a latency with three significant digits, such as `0.61`, `12.3` or `345`. Further decimals would be noise.
 fn three_digits(millis: f64) -> String {
     let decimals = if millis < 9.995 { 2 } else { usize::from(millis < 99.95) };
     format!("{millis:.decimals$}")
 }
 
-/// A client for what is not measured.
+/// The regular client, for requests that are not measured.
 fn client(urls: &[String], credentials: Option<&(String, String)>, tls: Tls) -> Result<JettraClient, Failure> {
     let mut builder = JettraClient::builder().urls(urls.iter().map(|url| full_url(url))).tls(tls);
     if let Some((user, password)) = credentials {
@@ -120,7 +117,7 @@ fn client(urls: &[String], credentials: Option<&(String, String)>, tls: Tls) -> 
     Ok(builder.build()?)
 }
 
-/// The header for user and password. A token would be shorter, but may end before the load does.
+/// The Basic `Authorization` header. A token would be shorter, but could expire during the run.
 fn authorization(http: &Client, credentials: Option<&(String, String)>) -> Result<Option<HeaderValue>, Failure> {
     let Some((user, password)) = credentials else { return Ok(None) };
     let example = http.get(DEFAULT_URL).basic_auth(user, Some(password)).build();
@@ -153,7 +150,7 @@ fn target(
     Ok(target)
 }
 
-/// Saves every document once, so that gets find them.
+/// Saves each document once, so that reads find it.
 async fn prepare(http: &Client, target: &Target) -> Result<(), Failure> {
     let documents = counted(target.keys.into(), "document");
     output::print_progress(&format!("preparing {documents} in {}.{}", target.database, target.collection));
@@ -171,7 +168,7 @@ async fn prepare(http: &Client, target: &Target) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How many documents to save in one request: about 1 MiB of them.
+/// The number of documents per bulk request: about 1 MiB, and at most 1,000.
 fn chunk(target: &Target) -> u32 {
     u32::try_from((1 << 20) / target.document(&key(0)).len()).unwrap_or(u32::MAX).clamp(1, 1000)
 }

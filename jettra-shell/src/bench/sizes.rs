@@ -1,4 +1,4 @@
-//! What each node says of its own size, in `GET /metrics`.
+//! Each node's memory and disk usage, read from `GET /metrics`.
 
 use reqwest::{Client, Method};
 use serde_json::{Value, json};
@@ -7,19 +7,19 @@ use super::target::{Target, route_url};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// A node's memory and disk at one moment, in bytes; 0 where it did not say.
+/// A node's memory and disk usage in bytes. A value that the node did not report is 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Size {
     /// Resident memory of the process.
     pub memory: u64,
-    /// What the documents take on disk.
+    /// The disk usage of the documents.
     pub state: u64,
-    /// What the log takes on disk.
+    /// The disk usage of the Raft log.
     pub log: u64,
 }
 
 impl Size {
-    /// Memory, and documents and log on disk, in MiB.
+    /// Formats the usage in MiB, as `memory / documents + log`.
     pub fn shown(&self) -> String {
         let mib = |bytes: u64| bytes as f64 / MIB;
         format!("{:.0} / {:.0} + {:.0}", mib(self.memory), mib(self.state), mib(self.log))
@@ -42,7 +42,7 @@ impl Size {
     }
 }
 
-/// Asks every node.
+/// Fetches the usage of each node.
 pub async fn sizes(http: &Client, target: &Target) -> Vec<Size> {
     let mut sizes = Vec::new();
     for url in &target.urls {

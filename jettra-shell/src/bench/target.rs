@@ -1,4 +1,4 @@
-//! Where the load goes, and the documents that it writes and reads.
+//! The nodes and the collection that the benchmark uses, and its generated documents.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use tokio_rustls::rustls::ClientConfig;
 
 use crate::failure::Failure;
 
-/// How long one request may take before it counts as an error.
+/// The timeout of one request.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What all clients share.
+/// The configuration that all clients share.
 #[derive(Clone)]
 pub struct Target {
     /// The nodes, as `http://host:port`.
@@ -25,12 +25,11 @@ pub struct Target {
     pub keys: u32,
     pub filling: Filling,
     pub authorization: Option<HeaderValue>,
-    /// What is believed by https.
+    /// The TLS configuration for `https` URLs.
     pub tls: Arc<ClientConfig>,
 }
 
-/// What fills documents up to their size: letters and digits in no order, for each id others, since stores
-/// compress.
+/// The padding that brings documents to the requested size. It is pseudorandom and differs by id, because stores compress.
 #[derive(Clone, Default)]
 pub struct Filling {
     pool: Arc<str>,
@@ -38,10 +37,10 @@ pub struct Filling {
 }
 
 impl Filling {
-    /// Bytes from which each filling is a piece: far more than are compressed together.
+    /// The size of the pool from which each padding is sliced. It is much larger than a compression block.
     const POOL: usize = 1 << 20;
 
-    /// Fillings of this many bytes.
+    /// Creates a source of paddings that are `bytes` long.
     pub fn new(bytes: usize) -> Filling {
         const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
         let letter = |n: u64| char::from(LETTERS[(scatter(n) % 64) as usize]);
@@ -55,7 +54,7 @@ impl Filling {
     }
 }
 
-/// Another number for each number, in no order (the end of splitmix64).
+/// Maps each number to a distinct pseudorandom one, with the output function of SplitMix64.
 pub fn scatter(n: u64) -> u64 {
     let n = n.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let n = (n ^ (n >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -64,27 +63,27 @@ pub fn scatter(n: u64) -> u64 {
 }
 
 impl Target {
-    /// The URL of a call about the collection, on the node of this client.
+    /// The URL of `path` on the node assigned to `client`, with the database and the collection as query parameters.
     pub fn url(&self, client: usize, path: &str) -> Url {
         let mut url = route_url(&self.urls[client % self.urls.len()], path);
         url.query_pairs_mut().append_pair("db", &self.database).append_pair("col", &self.collection);
         url
     }
 
-    /// A document of about the wanted size.
+    /// Generates the document with this id, of about the requested size.
     pub fn document(&self, id: &str) -> String {
         let mut document = String::new();
         self.write_document(id, &mut document);
         document
     }
 
-    /// The same, at the end of a text.
+    /// Appends the document with this id to `text`.
     pub fn write_document(&self, id: &str, text: &mut String) {
         // Writing to a string cannot fail.
         write!(text, "{{\"_id\":\"{id}\",\"filling\":\"{}\"}}", self.filling.of(id)).unwrap_or_default();
     }
 
-    /// A request with what every request carries.
+    /// Creates a request with the content type and the credentials.
     pub fn request(&self, method: Method, url: Url) -> Request {
         let mut request = Request::new(method, url);
         let headers: &mut HeaderMap = request.headers_mut();
@@ -103,15 +102,12 @@ pub fn route_url(node: &Url, path: &str) -> Url {
     url
 }
 
-/// The id of document number `id`; they are equally long, and sort as their numbers.
+/// The id of the document with this number. Ids are zero-padded, so they have equal length and sort numerically.
 pub fn key(id: u32) -> String {
     format!("k{id:07}")
 }
 
-/// A client for what is not measured request by request. It keeps its connections and takes no detours.
-///
-/// # Errors
-/// If TLS cannot be set up on this machine.
+/// The HTTP client for bulk writes and metrics. It reuses connections, and neither uses a proxy nor follows redirects.
 pub fn http(tls: &ClientConfig) -> Result<Client, Failure> {
     let builder = Client::builder()
         .tls_backend_preconfigured(tls.clone())
@@ -123,14 +119,12 @@ pub fn http(tls: &ClientConfig) -> Result<Client, Failure> {
     built.map_err(|error| Failure::Message(format!("cannot create the HTTP client: {error:?}")))
 }
 
-/// Sends a request and waits for the whole answer, of which only the status matters.
-///
-/// # Errors
-/// What went wrong, or the status and the beginning of the answer.
+/// Sends a request and reads the entire response. The error has either the cause of the failure, or the status and the
+/// start of the body.
 pub async fn send(http: &Client, request: Request) -> Result<(), String> {
     let answer = http.execute(request).await.map_err(|error| innermost(&error))?;
     let status = answer.status();
-    // Read to the end, so that the connection can be used again.
+    // Read the entire body, so that the connection can be reused.
     let body = answer.bytes().await.map_err(|error| innermost(&error))?;
     if status.is_success() {
         return Ok(());

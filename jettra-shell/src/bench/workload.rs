@@ -1,4 +1,4 @@
-//! `--workload`: one long stream of bulk writes, and what it does to the nodes meanwhile.
+//! `--workload`: runs a long stream of bulk writes, and reports the throughput and the nodes' resource usage.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,14 +16,14 @@ use crate::failure::Failure;
 use crate::output::{self, Report};
 use crate::text::counted;
 
-/// A request that failed so often ends the run.
+/// The run is aborted if one request fails this many times.
 const ATTEMPTS: usize = 200;
 
-/// One row: what happened since the row before it.
+/// The report for one interval.
 struct Row {
-    /// Since the beginning.
+    /// The time since the start of the run.
     seconds: f64,
-    /// Documents written since the beginning.
+    /// The number of documents written since the start of the run.
     documents: u64,
     per_second: f64,
     tally: Tally,
@@ -55,7 +55,7 @@ impl Row {
     }
 }
 
-/// What all clients share.
+/// The state that all clients share.
 struct Stream {
     http: Client,
     target: Target,
@@ -64,17 +64,17 @@ struct Stream {
     keys: u64,
     documents: u64,
     batch: u64,
-    /// Number of the next document.
+    /// The number of the next document to write.
     next: AtomicU64,
     done: AtomicU64,
-    /// Requests since the last row.
+    /// The results of the requests since the last row.
     tally: Mutex<Tally>,
 }
 
-/// Writes the documents, and gives a table of how it went and how many requests failed.
+/// Writes the documents. Returns the report and the number of failed attempts.
 ///
 /// # Errors
-/// If a request fails again and again.
+/// If a request fails [`ATTEMPTS`] times.
 pub async fn run(
     options: &BenchOptions,
     workload: Workload,
@@ -171,7 +171,7 @@ impl Stream {
         }
     }
 
-    /// Sends a request until it succeeds.
+    /// Sends a bulk write. After a failure, retries it on the next node, for up to [`ATTEMPTS`] attempts.
     async fn send(&self, number: usize, body: String) -> Result<(), Failure> {
         let mut said = String::new();
         for attempt in 0..ATTEMPTS {

@@ -1,7 +1,7 @@
-//! A password that was given on the command line is taken off it.
+//! Removes a password from the process's command line.
 //!
-//! Every user of a machine may read the arguments of every process there; only its owner may read its
-//! environment. So the program starts anew in the same process, with the password in `JETTRA_PASSWORD`.
+//! Any user of the machine can read a process's arguments, but only the owner can read its environment. The program
+//! therefore re-executes itself with the password in `JETTRA_PASSWORD`.
 
 use std::ffi::{OsStr, OsString};
 use std::process::Command;
@@ -11,24 +11,23 @@ use clap::parser::ValueSource;
 
 use crate::config::migration::{MigrateOptions, SOURCE_VARIABLE, TARGET_VARIABLE};
 
-/// Where the password goes.
+/// The environment variable that receives the password.
 const VARIABLE: &str = "JETTRA_PASSWORD";
-/// What holds a password, as clap knows it.
+/// The clap id of the password argument.
 const ARGUMENT: &str = "password";
 /// The short options of the program and its subcommands that take a value.
 const WITH_VALUE: [char; 5] = ['c', 'u', 'p', 'f', 'w'];
 
-/// Whether a password stands among the arguments.
+/// Whether a password was given as an argument.
 pub fn is_on_command_line(matches: &ArgMatches) -> bool {
-    // Not every task takes one.
+    // Not every subcommand has a password argument.
     let here = |matches: &ArgMatches| {
         matches.try_contains_id(ARGUMENT).is_ok() && matches.value_source(ARGUMENT) == Some(ValueSource::CommandLine)
     };
     here(matches) || matches.subcommand().is_some_and(|(_, matches)| here(matches))
 }
 
-/// Starts the program anew without the password among its arguments. Returns, with what to tell, only if that
-/// cannot be done.
+/// Re-executes the program without the password argument. Returns only if that fails, with a warning for the user.
 pub fn restart() -> String {
     let (arguments, password) = without_password(std::env::args_os().skip(1));
     let because = restart_with(&arguments, &[(VARIABLE, password.unwrap_or_default())]);
@@ -90,13 +89,13 @@ fn replace(_: Command, _: &OsStr) -> String {
     "it cannot be hidden on this platform".into()
 }
 
-/// The arguments without any password, and the last password. They are known to be in order.
+/// Returns the arguments without any password, and the last password given. Clap must already have validated them.
 fn without_password(given: impl Iterator<Item = OsString>) -> (Vec<OsString>, Option<OsString>) {
     let mut given = given;
     let mut kept = Vec::new();
     let mut password = None;
     while let Some(argument) = given.next() {
-        // What is no UTF-8 is no option of ours.
+        // An argument that is not UTF-8 cannot be one of the options.
         let text = argument.to_str().unwrap_or_default();
         if text == "--" {
             kept.push(argument);
@@ -122,7 +121,7 @@ fn without_password(given: impl Iterator<Item = OsString>) -> (Vec<OsString>, Op
                 }
                 Some(at) if at + 1 == options.len() => {
                     kept.push(argument);
-                    // Its value, which may look like anything.
+                    // The next argument is this option's value, even if it looks like an option.
                     kept.extend(given.next());
                 }
                 _ => kept.push(argument),

@@ -22,7 +22,7 @@ use crate::lock::LockOptions;
 use crate::output::{Format, FormatName};
 use crate::shell::{Settings, credentials};
 
-/// What the program's end tells.
+/// The description of the exit codes in `--help`.
 const EXIT_CODES: &str = "\
 Exit codes (the first failure determines the code):
   0    success
@@ -110,13 +110,13 @@ pub enum Task {
 }
 
 impl Cli {
-    /// Runs one command on a cluster.
+    /// Sets the arguments to run one command on the cluster at `url`.
     pub fn run(&mut self, url: String, command: String) {
         self.connection.url = Some(url);
         self.scripts.command = vec![command];
     }
 
-    /// How results and errors are printed.
+    /// The output format of results and errors.
     pub fn format(&self) -> Format {
         match &self.task {
             Some(Task::Bench(options)) => options.format,
@@ -128,15 +128,12 @@ impl Cli {
         self.format.or_else(|| self.scripts.short_format())
     }
 
-    /// The node that was named, if one was.
+    /// The URL or connection name from the arguments, if any.
     pub fn url(&self) -> Option<&str> {
         self.node.as_deref().or(self.connection.url.as_deref())
     }
 
-    /// The settings that the shell begins with.
-    ///
-    /// # Errors
-    /// As [`settings`].
+    /// The shell's initial settings.
     pub fn settings(&self) -> Result<Settings, Failure> {
         Ok(Settings {
             timing: self.timing,

@@ -1,4 +1,4 @@
-//! What a command is, and how it takes its arguments.
+//! The definition of a shell command, and helpers that parse its arguments.
 
 use std::pin::Pin;
 
@@ -6,27 +6,27 @@ use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
 
-/// What a command does: the future of its result.
+/// The future that a running command returns.
 pub type Running<'a> = Pin<Box<dyn Future<Output = Result<Report, Failure>> + 'a>>;
 
 /// A command.
 pub struct Command {
-    /// Its words, such as `federated nodes`.
+    /// The name, which may have several words, such as `cluster status`.
     pub name: &'static str,
     /// Other names for it.
     pub aliases: &'static [&'static str],
     /// Name and arguments.
     pub usage: &'static str,
-    /// What it does, as a sentence.
+    /// The description that `help` prints.
     pub help: &'static str,
-    /// What its arguments are, in order, for completion.
+    /// The kinds of the arguments, in order, for completion.
     pub arguments: &'static [Argument],
-    /// What it does, given the words after its name.
+    /// The implementation, which receives the words after the name.
     pub run: for<'a> fn(&'a mut Shell, &'a [&'a str]) -> Running<'a>,
 }
 
 impl Command {
-    /// Its name, then its other names.
+    /// The command's name, followed by its aliases.
     pub fn names(&self) -> impl Iterator<Item = &'static str> + use<> {
         std::iter::once(self.name).chain(self.aliases.iter().copied())
     }
@@ -53,18 +53,18 @@ impl Command {
     }
 }
 
-/// What an argument is, as far as it can be completed.
+/// The kind of an argument, which determines its completions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Argument {
     /// The name of a database.
     Database,
-    /// The name of a collection of the database in use.
+    /// The name of a collection in the current database.
     Collection,
-    /// A field of a collection's documents.
+    /// A field path in a collection's documents.
     Field,
     /// The id of a document.
     Id,
-    /// The id of a member of the cluster.
+    /// The id of a cluster member.
     Node,
     /// The name of a command.
     Command,
@@ -72,17 +72,16 @@ pub enum Argument {
     File,
     /// Anything.
     Any,
-    /// One of these words, here and at every later place.
+    /// One of these words. As a command's last argument, it also applies to all later positions.
     OneOf(&'static [&'static str]),
 }
 
-/// The arguments, if there are exactly as many as the command takes.
+/// Returns the arguments as an array, or a usage error unless there are exactly `N`.
 pub fn exactly<'a, const N: usize>(arguments: &'a [&'a str], command: &Command) -> Result<[&'a str; N], Failure> {
     arguments.try_into().map_err(|_| Failure::Usage(command.usage))
 }
 
-/// The rest of the arguments after the flags among `known`, which are taken out. Returns whether each
-/// flag was given.
+/// Separates the `known` flags from the arguments. Returns the other arguments, and whether each flag was given.
 pub fn flags<'a, const N: usize>(arguments: &[&'a str], known: [&str; N]) -> (Vec<&'a str>, [bool; N]) {
     let given = known.map(|flag| arguments.contains(&flag));
     (arguments.iter().copied().filter(|argument| !known.contains(argument)).collect(), given)
@@ -93,7 +92,7 @@ pub fn is_reserved(collection: &str) -> bool {
     matches!(collection, "_engine" | "_info" | "_rules")
 }
 
-/// A name that may stand in the prompt. What else is to be said of it, the cluster says.
+/// Checks the characters of a name that may appear in the prompt. The cluster performs the full validation.
 pub fn checked_name(name: &str) -> Result<&str, Failure> {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '.' | '-');
     // A `bson` database may have any name that MongoDB accepts.

@@ -30,7 +30,7 @@ use crate::text;
 /// The usage of `find`, whose options `explain` shares.
 pub const FIND_USAGE: &str = query::find::COMMAND.usage;
 
-/// Every command, as `help` lists them.
+/// All commands, in the order in which `help` lists them.
 pub const TABLE: &[Command] = &[
     session::connect::COMMAND,
     session::login::COMMAND,
@@ -139,8 +139,8 @@ pub const TABLE: &[Command] = &[
     session::exit::COMMAND,
 ];
 
-/// The command that words begin with, and the words after its name. The longest name counts: `connect node` is
-/// one, and so is `connect`.
+/// Returns the command that `words` start with, and its arguments. The longest name wins, so `connect node` takes
+/// precedence over `connect`.
 pub fn find<'w, 's>(words: &'w [&'s str]) -> Option<(&'static Command, &'w [&'s str])> {
     let named = TABLE.iter().flat_map(|command| command.names().map(move |name| (command, name)));
     let begun = named.filter_map(|(command, name)| Some((command, after(name, words)?)));
@@ -171,7 +171,7 @@ pub fn recognize(statement: &[Word]) -> Result<(&'static Command, &[Word]), Fail
     named_by(statement).ok_or_else(|| Failure::Message(unknown(&words)))
 }
 
-/// The words after a name, if words begin with it; the name's case does not matter.
+/// Returns the words after `name` if `words` start with it, ignoring case.
 pub fn after<'w, 's>(name: &str, words: &'w [&'s str]) -> Option<&'w [&'s str]> {
     let mut rest = words;
     for part in name.split(' ') {
@@ -184,9 +184,9 @@ pub fn after<'w, 's>(name: &str, words: &'w [&'s str]) -> Option<&'w [&'s str]> 
     Some(rest)
 }
 
-/// What to say of words that begin with no command.
+/// The error message for an unknown command, with a suggestion if a name is similar.
 pub fn unknown(words: &[&str]) -> String {
-    // What follows a word like `login` is nobody's to read.
+    // The word after a misspelt `login` may be a password, so do not echo it.
     let most = if begins_like_login(words) { 1 } else { 2 };
     let said: Vec<&str> = words.iter().take(most).copied().collect();
     let names = || TABLE.iter().flat_map(Command::names);
@@ -196,10 +196,10 @@ pub fn unknown(words: &[&str]) -> String {
     }
     let two = nearest(&joined, names());
     let first = || nearest(said.first().copied().unwrap_or_default(), names());
-    // `cluster` alone is near to none of its commands, but begins several.
+    // `cluster` alone is not similar to any full name, but is the first word of several.
     let begun = || names().find(|name| name.split(' ').next() == said.first().copied());
     let said = text::plain(&joined);
-    // One word that begins commands as it stands is no mistyped other one.
+    // A single word that exactly starts a command's name is more likely incomplete than misspelt.
     let begins = if most == 2 && words.len() == 1 { begun() } else { None };
     match begins.or(two).or_else(first).or_else(begun) {
         Some(name) => format!("unknown command {said:?}; did you mean {name:?}? List the commands with: help"),
@@ -207,10 +207,10 @@ pub fn unknown(words: &[&str]) -> String {
     }
 }
 
-/// What a line begins with that tells a password: our own command, and what people of other shells type.
+/// The first words of lines that may contain a password: `login`, and its equivalents in other shells.
 const LOGIN_WORDS: [&str; 4] = ["login", "auth", "password", "passwd"];
 
-/// Whether words begin like `login`, misspelt or not.
+/// Whether the first word resembles one of [`LOGIN_WORDS`], and the words do not name another command.
 pub fn begins_like_login(words: &[&str]) -> bool {
     let Some(first) = words.first() else { return false };
     let other_command = find(words).is_some_and(|(command, _)| command.name != "login");

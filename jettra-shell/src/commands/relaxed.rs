@@ -1,4 +1,4 @@
-//! JSON as people type it: `{born: {$lt: 1900}, city: 'Paris',}`.
+//! Relaxed JSON, as users type it: `{born: {$lt: 1900}, city: 'Paris',}`.
 
 use std::borrow::Cow;
 
@@ -7,8 +7,8 @@ use serde::de::IgnoredAny;
 use crate::failure::Failure;
 use crate::text::caret;
 
-/// A text as JSON: names without quotes, strings in `'…'` and commas before a closing bracket are made good. What is
-/// JSON already stays as it is, and so does what comes to none: the node says what is wrong with it.
+/// Converts unquoted keys, single-quoted strings and trailing commas to strict JSON. Text that is already JSON is returned
+/// unchanged. So is text that cannot be converted, for which the node reports the error.
 pub fn json(text: &str) -> Cow<'_, str> {
     let is_json = |text: &str| serde_json::from_str::<IgnoredAny>(text).is_ok();
     if is_json(text) {
@@ -18,16 +18,16 @@ pub fn json(text: &str) -> Cow<'_, str> {
     if is_json(&strict) { strict.into() } else { text.into() }
 }
 
-/// As [`json`], of a text that has to be JSON; `what` it is, such as `the filter`.
+/// Like [`json`], but requires a valid result. `what` names the text in the error, such as `the filter`.
 ///
 /// # Errors
-/// If it comes to none, with the place.
+/// If the text cannot be converted to JSON. The error marks the position.
 pub fn checked<'a>(what: &str, text: &'a str) -> Result<Cow<'a, str>, Failure> {
     let json = json(text);
     if serde_json::from_str::<IgnoredAny>(&json).is_ok() {
         return Ok(json);
     }
-    // What can be made good is not what is wrong.
+    // Locate the error in the converted text, so that accepted relaxed syntax is not reported as the cause.
     let json = strict(text);
     let Err(error) = serde_json::from_str::<IgnoredAny>(&json) else { return Ok(json.into()) };
     let told = error.to_string();
@@ -61,12 +61,12 @@ fn strict(text: &str) -> String {
     out
 }
 
-/// What may stand in a name, or in a number.
+/// Whether a character can be part of an unquoted key or a number.
 fn is_in_name(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '_' | '$' | '.' | '-' | '+')
 }
 
-/// The length of the string that a text begins with, its quotes included.
+/// The length in bytes of the string literal at the start of `text`, including its quotes.
 fn string(text: &str, quote: char) -> usize {
     let mut escaped = false;
     let end = text.char_indices().skip(1).find(|(_, c)| {
@@ -85,7 +85,7 @@ fn requote(piece: &str, out: &mut String) {
     let mut escaped = false;
     for c in inner.chars() {
         match c {
-            // In quotes of the other kind it needs none.
+            // A single quote needs no backslash inside double quotes.
             '\'' if escaped => drop(out.pop()),
             '"' if !escaped => out.push('\\'),
             _ => {}

@@ -1,4 +1,4 @@
-//! `~/.config/jettra/config.toml`: clusters by name, so that `jettra-shell shop` is enough.
+//! Named connections in `~/.config/jettra/config.toml`, which allow a command such as `jettra-shell shop`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use crate::failure::Failure;
 use crate::platform;
 
-/// A file to begin with: what `jettra-shell config` prints.
+/// The example file that `jettra-shell config` prints.
 pub const EXAMPLE: &str = r#"# Named connections for jettra-shell. Save this file as ~/.config/jettra/config.toml
 # (XDG_CONFIG_HOME changes the directory, and JETTRA_SHELL_CONFIG the whole path).
 # If the file contains a password, restrict it with chmod 600.
@@ -27,7 +27,7 @@ pub const EXAMPLE: &str = r#"# Named connections for jettra-shell. Save this fil
 # discovery = false                           # use no address that the cluster advertises
 "#;
 
-/// The file.
+/// The contents of `config.toml`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Connections {
@@ -36,21 +36,21 @@ pub struct Connections {
     connections: BTreeMap<String, Connection>,
 }
 
-/// One cluster.
+/// A named connection to a cluster.
 #[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Connection {
-    /// Its nodes, separated by commas.
+    /// The URLs of the nodes, separated by commas.
     pub url: String,
-    /// Who asks.
+    /// The user to log in as.
     pub user: Option<String>,
-    /// His password.
+    /// The user's password.
     pub password: Option<String>,
-    /// The authority of its certificates.
+    /// The certificate of the CA that signed the nodes' certificates.
     pub cacert: Option<PathBuf>,
-    /// The certificate to show.
+    /// The client certificate for mutual TLS.
     pub cert: Option<PathBuf>,
-    /// Its key.
+    /// The private key of the client certificate.
     pub key: Option<PathBuf>,
     /// Whether to use the addresses that the cluster advertises.
     pub discovery: Option<bool>,
@@ -63,10 +63,10 @@ impl std::fmt::Debug for Connection {
 }
 
 impl Connections {
-    /// What the user's file says; nothing where there is none.
+    /// Reads the user's `config.toml`. A missing file defines no connections.
     ///
     /// # Errors
-    /// It cannot be read, says something unknown, or shows a password to others.
+    /// If the file is unreadable or invalid, or contains a password and is accessible to other users.
     pub fn read() -> Result<Connections, Failure> {
         let Some(path) = file() else { return Ok(Connections::default()) };
         let wrong = |why: String| Failure::Message(format!("{}: {why}", path.display()));
@@ -84,10 +84,11 @@ impl Connections {
         Ok(read)
     }
 
-    /// The cluster that `given` names; the usual one where nothing is given. None where it is no name: a URL.
+    /// The connection named `given`, or the default connection if `given` is `None`. Returns `None` if there is no default,
+    /// or if the name is unknown and should be treated as a URL.
     ///
     /// # Errors
-    /// The usual one is not there.
+    /// If the file names a default connection that it does not define.
     pub fn find(&self, given: Option<&str>) -> Result<Option<&Connection>, Failure> {
         match (given, &self.connection) {
             (Some(name), _) => Ok(self.connections.get(name)),

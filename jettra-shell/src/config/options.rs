@@ -9,7 +9,7 @@ use jettra_client::tls::certificates;
 use super::secrets::{self, PASSWORD_VARIABLE};
 use crate::failure::Failure;
 
-/// Where a node is when nothing else is said.
+/// The URL to connect to if none is given.
 pub const DEFAULT_URL: &str = "http://localhost:8080";
 
 /// The cluster, and how to connect to it.
@@ -62,21 +62,20 @@ pub struct TlsFiles {
 }
 
 impl TlsFiles {
-    /// These files.
     pub fn new(cacert: Option<PathBuf>, cert: Option<PathBuf>, key: Option<PathBuf>) -> TlsFiles {
         TlsFiles { cacert, cert, key }
     }
 
-    /// These, and `others` where there are none.
+    /// Fills in missing files from `others`. The certificate and its key always come from the same source.
     pub fn or(self, others: TlsFiles) -> TlsFiles {
         let (cert, key) = if self.cert.is_some() { (self.cert, self.key) } else { (others.cert, others.key) };
         TlsFiles { cacert: self.cacert.or(others.cacert), cert, key }
     }
 
-    /// What the files hold.
+    /// Loads the files into a TLS configuration.
     ///
     /// # Errors
-    /// If one cannot be read, or holds something else.
+    /// If a file is unreadable or invalid, or the key does not match the certificate.
     pub fn read(&self) -> Result<Tls, Failure> {
         let wrong = |file: &PathBuf, why: String| Failure::Message(format!("cannot use {}: {why}", file.display()));
         let content = |file: &PathBuf| std::fs::read(file).map_err(|error| wrong(file, error.to_string()));
@@ -115,7 +114,7 @@ impl Password {
     /// The password, if one was given. `--password-file` has the highest precedence, and the file variable the lowest.
     ///
     /// # Errors
-    /// If the file cannot be read, or has no line.
+    /// If the password file is unreadable or empty.
     pub fn given(&self) -> Result<Option<String>, Failure> {
         let Some(file) = &self.password_file else {
             return secrets::or_from_file(self.password.clone(), PASSWORD_VARIABLE);

@@ -69,9 +69,9 @@ fn failed(error: csv::Error) -> Failure {
     }
 }
 
-/// Comma-separated values, without the end of the last line.
+/// Formats a table as CSV, without a trailing newline.
 pub fn values(header: Vec<String>, rows: Vec<Vec<String>>) -> String {
-    // Without columns there is nothing to write; it would be a pair of quotes.
+    // The CSV writer would print an empty record as a pair of quotes.
     if header.is_empty() {
         return String::new();
     }

@@ -50,9 +50,6 @@ impl Output {
     }
 
     /// Prints everything that has been held back.
-    ///
-    /// # Errors
-    /// As [`Output::line`].
     pub fn release(self) -> Result<(), Failure> {
         let Some(held) = self.held else { return Ok(()) };
         held.borrow().confirmations.for_each(|sentence| Output::default().confirm(sentence))?;

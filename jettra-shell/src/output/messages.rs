@@ -65,22 +65,22 @@ fn error_object(failure: &Failure, codes: ExitCodes) -> Map<String, Value> {
     error
 }
 
-/// Tells something beside the result, on the standard error.
+/// Prints a note to standard error, with control characters escaped and URL credentials removed.
 pub fn note(said: &str) {
     writeln!(io::stderr(), "note: {}", text::plain(&text::without_credentials(said))).unwrap_or_default();
 }
 
-/// Tells what is wrong with something, and that itself on a line of its own.
+/// Prints a note followed directly by an excerpt, which may contain line breaks.
 pub fn note_with_excerpt(said: &str, what: &str) {
     print_progress(&format!("note: {said}{what}"));
 }
 
-/// Tells how long a command took, on the standard error.
+/// Prints a command's elapsed time to standard error.
 pub fn print_timing(time: Duration) {
     print_progress(&format!("({:.1} ms)", time.as_secs_f64() * 1000.0));
 }
 
-/// Tells what is being done, on the standard error.
+/// Prints a progress message to standard error. On a terminal, control characters are escaped.
 pub fn print_progress(said: &str) {
     let said = if io::stderr().is_terminal() { &text::plain_lines(said) } else { said };
     // There is nowhere to report that this failed.

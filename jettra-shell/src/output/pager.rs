@@ -1,4 +1,4 @@
-//! Results that are longer than the terminal, shown by a pager.
+//! Shows results that do not fit on the screen in a pager.
 
 use std::io::{ErrorKind, Write};
 use std::process::{Child, Command, Stdio};
@@ -10,13 +10,14 @@ use crate::output::{self, Format, Report};
 use crate::platform;
 use crate::text;
 
-/// What `less` is told unless `LESS` is set: to leave at once what fits, to keep colours, and what was shown on the screen.
+/// The default of the `LESS` variable: exit if the text fits (`F`), keep colours (`R`), and do not clear the screen (`X`).
 const LESS: &str = "FRX";
 
-/// Prints a result to a person at a terminal: what does not fit goes through `$PAGER`, or `less`; an empty `PAGER` means none.
+/// Prints a result to a terminal. A result that does not fit goes to `$PAGER`, or to `less` if that is unset. An empty
+/// `PAGER` disables paging.
 ///
 /// # Errors
-/// [`Failure::Output`] if the output is closed, or full.
+/// [`Failure::Output`] if the output is closed or full.
 pub fn show(report: &Report, format: Format, has_colors: bool) -> Result<(), Failure> {
     if let Report::Page(page) = report
         && has_colors
@@ -36,23 +37,23 @@ pub fn show(report: &Report, format: Format, has_colors: bool) -> Result<(), Fai
     match if fits { None } else { pager() } {
         Some(mut pager) => {
             if let Some(mut input) = pager.stdin.take() {
-                // Who has seen enough reads no further.
+                // The write fails if the user quits the pager early.
                 writeln!(input, "{text}").unwrap_or_default();
             }
             let ended = pager.wait()?;
-            // So a shell says that there is no such program.
+            // A shell exits with 127 if it cannot find the pager, so print the text directly.
             if ended.code() == Some(127) { output::print_line(&text) } else { Ok(()) }
         }
         None => output::print_line(&text),
     }
 }
 
-/// How many lines of the terminal a text takes.
+/// The number of terminal rows that a text occupies after wrapping.
 fn lines(text: &str, columns: usize) -> usize {
     text.lines().map(|line| text::width(line).div_ceil(columns.max(1)).max(1)).sum()
 }
 
-/// The pager, if there is one.
+/// Starts the pager. Returns `None` if paging is disabled or the pager cannot be started.
 fn pager() -> Option<Child> {
     let mut command = match std::env::var_os("PAGER") {
         Some(chosen) if chosen.is_empty() => return None,

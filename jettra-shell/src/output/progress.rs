@@ -1,4 +1,4 @@
-//! How far long work is: a bar for a person who watches, a line now and then where nobody does.
+//! Progress of long operations: a bar on a terminal, and otherwise a periodic line.
 
 use std::borrow::Cow;
 use std::io::IsTerminal;
@@ -11,26 +11,26 @@ use indicatif::{ProgressBar, ProgressStyle};
 use super::messages::print_progress;
 use crate::failure::Failure;
 
-/// Between two lines, where nobody watches.
+/// The interval between progress lines if standard error is not a terminal.
 const LINE: Duration = Duration::from_secs(10);
-/// Between two looks at what a node does.
+/// The interval between polls of a node's progress.
 const LOOK: Duration = Duration::from_millis(250);
-/// What takes no longer needs no bar.
+/// An operation that finishes within this time gets no progress bar.
 const SOON: Duration = Duration::from_millis(500);
 
-/// How much of something is done.
+/// The progress of an operation.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Progress {
-    /// So much of so much.
+    /// The completed amount and the total.
     Fraction(u64, u64),
-    /// So much, of nobody knows how much.
+    /// The completed amount of an unknown total.
     Count(u64),
 }
 
-/// A bar, on the standard error. It goes when it is dropped.
+/// Creates a progress bar on standard error, which is cleared when it is dropped.
 fn bar(template: &str) -> ProgressBar {
     let bar = ProgressBar::new(0);
-    // All templates are below, and are tried by a test.
+    // A test checks that all templates below are valid.
     bar.set_style(style(template).unwrap_or_else(|_| ProgressStyle::default_bar()));
     bar
 }
@@ -44,7 +44,7 @@ const STREAM: &str = "{msg} {bytes}, {binary_bytes_per_sec}";
 const WORK: &str = "{msg} {bar:24} {percent} %, {elapsed}";
 const COUNT: &str = "{spinner} {msg} {human_pos}, {elapsed}";
 
-/// Shows how many bytes of a file are done, of `length` where that is known.
+/// Returns a callback that displays the number of bytes transferred. `length` is the total, or 0 if it is unknown.
 pub fn transferred(verb: &'static str, length: u64) -> impl Fn(u64) + Clone + Send + Sync + 'static {
     let bar = bar(if length > 0 { FILE } else { STREAM }).with_message(verb);
     bar.set_length(length);
@@ -60,10 +60,7 @@ pub fn transferred(verb: &'static str, length: u64) -> impl Fn(u64) + Clone + Se
     }
 }
 
-/// Waits for a call, and shows a person meanwhile how far a node is with it, as `look` says: nothing while it cannot.
-///
-/// # Errors
-/// What the call says.
+/// Waits for `call`, and displays the progress that `look` polls. `look` returns `None` if the progress is unknown.
 pub async fn with_progress<T>(
     what: impl Into<Cow<'static, str>>,
     call: impl Future<Output = jettra_client::Result<T>>,

@@ -1,4 +1,4 @@
-//! What commands return, printed as tables or as JSON.
+//! The results of commands, and their rendering in each output format.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -19,19 +19,19 @@ const DOCUMENTS: RowStyle = RowStyle { kind: RowKind::Documents, is_typed: false
 /// The result of a command.
 #[derive(Debug)]
 pub enum Report {
-    /// Nothing to say.
+    /// No output.
     Nothing,
-    /// An empty screen.
+    /// A request to clear the screen.
     ClearScreen,
-    /// A sentence, and the same as JSON.
+    /// A message, and its equivalent in JSON.
     Message(String, Value),
-    /// The same, of a change that the command has made.
+    /// A message about a change that the command has made.
     Confirmation(String, Value),
-    /// The same, of a change to the session or its transaction.
+    /// A message about a change to the session or its transaction.
     SessionChange(String, Value),
-    /// The same, of something that is wrong: a script takes it for a failure.
+    /// A message about a problem. In a script, it counts as a failure.
     Problem(String, Value),
-    /// Rows under a header, and the same as JSON.
+    /// A table, and its equivalent in JSON.
     Table { header: &'static [&'static str], rows: Vec<Vec<String>>, json: Value },
     /// One document.
     Document(Document),
@@ -51,18 +51,15 @@ impl Report {
     }
 }
 
-/// Prints a result to the standard output.
+/// Prints a result to standard output.
 ///
 /// # Errors
-/// [`Failure::Output`] if the output is closed, or full.
+/// [`Failure::Output`] if the output is closed or full.
 pub fn print(report: &Report, format: Format) -> Result<(), Failure> {
     print_to(&Output::default(), report, format)
 }
 
 /// Like [`print()`], to any output.
-///
-/// # Errors
-/// As [`print()`].
 pub fn print_to(output: &Output, report: &Report, format: Format) -> Result<(), Failure> {
     if matches!(report, Report::ClearScreen) {
         // Moves the cursor to the corner, and erases the screen and the scrollback.
@@ -71,10 +68,10 @@ pub fn print_to(output: &Output, report: &Report, format: Format) -> Result<(), 
     render(report, format)?.map_or(Ok(()), |text| output.line(&text))
 }
 
-/// Prints a result over the one before; where nobody looks at it, behind that.
+/// Prints a result over the previous one on a terminal. Any other output gets it appended.
 ///
 /// # Errors
-/// [`Failure::Output`] if the output is closed, or full.
+/// [`Failure::Output`] if the output is closed or full.
 pub fn print_in_place(report: &Report, format: Format) -> Result<(), Failure> {
     let text = render(report, format)?.unwrap_or_default();
     if !io::stdout().is_terminal() {
@@ -86,15 +83,15 @@ pub fn print_in_place(report: &Report, format: Format) -> Result<(), Failure> {
     write!(out, "\x1b[H{lines}\x1b[J").and_then(|()| out.flush()).map_err(Failure::Output)
 }
 
-/// Prints one line of a result that comes bit by bit. A terminal gets no control character except the line feed.
+/// Prints one line of a streamed result. A terminal gets no control character except the line feed.
 ///
 /// # Errors
-/// [`Failure::Output`] if the output is closed, or full.
+/// [`Failure::Output`] if the output is closed or full.
 pub fn print_line(line: &str) -> Result<(), Failure> {
     Output::default().line(line)
 }
 
-/// When something was written; what a transaction holds has no revision yet.
+/// Describes the revision of a write. A write in an open transaction has no revision yet, so `rev` is 0.
 pub fn written_at(rev: u64) -> String {
     if rev == 0 { "in the transaction".to_owned() } else { format!("at revision {rev}") }
 }
@@ -140,7 +137,7 @@ fn elements(json: &Value) -> &[Value] {
     json.as_array().map_or(std::slice::from_ref(json), Vec::as_slice)
 }
 
-/// Nothing where there is no line.
+/// Joins the lines, or returns `None` if there are none.
 fn lines(lines: impl Iterator<Item = String>) -> Option<String> {
     let all: Vec<String> = lines.collect();
     (!all.is_empty()).then(|| all.join("\n"))

@@ -114,7 +114,7 @@ impl Table {
     }
 }
 
-/// A string without its quotes; everything else as it is written.
+/// Formats a table cell: a string without its quotes, and any other value as compact JSON.
 fn cell(json: &str) -> String {
     fields::string(json).map_or_else(|| text::compact(json), |string| text::plain(&string))
 }

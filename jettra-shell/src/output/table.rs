@@ -4,14 +4,14 @@ use comfy_table::{ContentArrangement, Table, presets};
 
 use crate::text;
 
-/// Draws a table. What is in it comes from data, and is made plain.
+/// Draws a table for the terminal's width. Cells contain user data, so their control characters are escaped.
 pub fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let width = Table::new().width().filter(|width| *width > 0);
     table_within(width.map_or(usize::MAX, usize::from), header, rows)
 }
 
-/// With a frame where that fits into so many columns, else without one, else a line a cell. No cell is broken, so that what it
-/// holds can be copied and searched.
+/// Uses the first layout that fits in `width` columns: framed, unframed, or one line per cell. Cells are never wrapped, so
+/// that their content can be copied and searched.
 fn table_within(width: usize, header: &[&str], rows: &[Vec<String>]) -> String {
     let mut table = Table::new();
     table.load_style(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
@@ -36,7 +36,7 @@ fn table_within(width: usize, header: &[&str], rows: &[Vec<String>]) -> String {
     (1..).zip(rows).map(record).collect::<Vec<_>>().join("\n")
 }
 
-/// Whether no line is longer than so many columns.
+/// Whether every line fits in `width` columns.
 fn fits(drawn: &str, width: usize) -> bool {
     drawn.lines().all(|line| text::width(line) <= width)
 }

@@ -8,7 +8,7 @@ use super::query_start::{NeedsMoreInput, query_start};
 use super::repeat_prefix;
 use super::statement::{Kind, Statement, Stop, Word};
 
-/// An input taken apart.
+/// An input that has been split into statements.
 #[derive(Debug, Default)]
 pub struct Input {
     /// The statements that have words, in order. If something is open, the last one may be cut off.
@@ -17,9 +17,9 @@ pub struct Input {
     pub open: Option<&'static str>,
     /// Whether the input ends in a query that cannot end there, such as after `WHERE` or a comma.
     pub is_incomplete: bool,
-    /// Whether the end of the input belongs to the last statement.
+    /// Whether the last statement extends to the end of the input, without a terminator.
     unfinished: bool,
-    /// The JSON or the text in which the input ends.
+    /// The JSON argument or query in which the input ends, if any.
     inside: Option<Inside>,
 }
 
@@ -30,34 +30,34 @@ impl Input {
     }
 }
 
-/// The JSON, or the text of a query language, in which an input ends.
+/// The JSON argument or query in which an input ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inside {
-    /// The words of its statement before it.
+    /// The preceding words of the statement.
     pub before: Vec<String>,
-    /// What there is of it.
+    /// The JSON or query text typed so far.
     pub text: String,
 }
 
 /// The end of an input, where completion happens.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Tail {
-    /// The words before the one under the cursor.
+    /// The words of the statement before the word under the cursor.
     pub before: Vec<String>,
-    /// The beginning of the word under the cursor.
+    /// The part of the word under the cursor that has been typed.
     pub word: String,
-    /// Where that word begins, bytes.
+    /// The byte offset of that word in the input.
     pub start: usize,
 }
 
-/// Takes an input apart.
+/// Splits a complete input into statements.
 pub fn read(input: &str) -> Input {
     let mut reader = Reader::default();
     reader.push(input);
     reader.end()
 }
 
-/// The JSON, or the text of a query language, in which an input ends, if it does.
+/// Returns the JSON argument or query in which `input` ends, if any.
 pub fn inside(input: &str) -> Option<Inside> {
     read(input).inside
 }

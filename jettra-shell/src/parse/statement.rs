@@ -1,35 +1,34 @@
 //! Statements and their words, and the result of scanning one.
 
-/// A command as it was typed: its words.
+/// The words of one command.
 pub type Statement = Vec<Word>;
 
 /// One word.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Word {
-    /// What it means, quotes taken off.
+    /// The word's value, without its quotes.
     pub text: String,
     /// In a query, a line that could also be a command of its own. Such a query must not run.
     pub ambiguous_line: Option<String>,
     /// The line of the input in which its statement begins, from 1.
     pub line: u64,
-    /// Where it begins in the input, bytes.
+    /// The byte offset of the word's start in the input.
     pub(super) start: usize,
-    /// Where it ends.
+    /// The byte offset of the word's end in the input.
     pub(super) end: usize,
-    /// How it was written.
     pub(super) kind: Kind,
 }
 
-/// How a word is written.
+/// The syntactic form of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// As it is.
+    /// Without quotes or brackets.
     Plain,
     /// In quotes.
     Quoted,
     /// In brackets.
     Json,
-    /// As text of a query language.
+    /// An entire statement in a query language.
     Text,
 }
 
@@ -38,22 +37,21 @@ impl Word {
         Word { text, ambiguous_line: None, line: 1, start, end, kind }
     }
 
-    /// Whether it is a text of a query language.
+    /// Whether the word is a statement in a query language.
     pub fn is_text(&self) -> bool {
         self.kind == Kind::Text
     }
 
-    /// Where it begins and ends in the input, bytes.
+    /// The byte offsets of the word's start and end in the input.
     pub fn place(&self) -> (usize, usize) {
         (self.start, self.end)
     }
 
-    /// How it is written.
     pub fn kind(&self) -> Kind {
         self.kind
     }
 
-    /// Whether it is a document, or a text with values in it, and no argument.
+    /// Whether the word is JSON or a query, as opposed to a simple argument.
     pub fn is_data(&self) -> bool {
         matches!(self.kind, Kind::Json | Kind::Text) || self.text.starts_with(['{', '['])
     }

@@ -17,43 +17,43 @@ use super::{completion, highlight};
 use crate::commands::{self, Argument};
 use crate::{parse, text};
 
-/// How long a key press may wait for the cluster.
+/// How long completion may wait for the cluster.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// How long an answer of the cluster is used again.
+/// How long the names from the cluster are cached.
 const FRESH: Duration = Duration::from_secs(5);
-/// How long the cluster is left alone after it did not answer.
+/// How long a failed lookup is cached, so that not every key press waits for the cluster.
 const REST: Duration = Duration::from_secs(1);
 
-/// What rustyline asks while a line is typed.
+/// The callbacks that rustyline invokes while the user types.
 pub struct LineHelper {
     runtime: Handle,
     client: JettraClient,
     database: Option<String>,
     patience: Duration,
-    /// Lines of before, shown dimly behind the cursor; none where the terminal is to have no colours.
+    /// Suggests lines from the history, dimmed after the cursor. `None` if colours are disabled.
     hints: Option<HistoryHinter>,
-    /// What was told of each kind, for fields of each collection.
+    /// The cached names, by argument kind and, for fields, by collection.
     cache: RefCell<HashMap<(Argument, String), CacheEntry>>,
 }
 
-/// Names, and until when they are used.
+/// The expiry time and the cached names.
 type CacheEntry = (Instant, Vec<String>);
 
 impl LineHelper {
-    /// A helper that asks through this client, on a runtime with threads of its own.
+    /// Creates a helper that looks up names through `client`. `runtime` must have its own worker threads.
     pub fn new(runtime: Handle, client: JettraClient, has_colors: bool) -> LineHelper {
         let hints = has_colors.then(HistoryHinter::new);
         LineHelper { runtime, client, database: None, patience: TIMEOUT, hints, cache: RefCell::default() }
     }
 
-    /// Follows the shell after a command, which may have changed anything.
+    /// Adopts the shell's client and database. Clears the cache, because the last command may have changed any name.
     pub fn follow(&mut self, client: &JettraClient, database: Option<&str>) {
         self.client = client.clone();
         self.database = database.map(str::to_owned);
         self.cache.get_mut().clear();
     }
 
-    /// The names that the cluster knows of this kind, for fields in this collection; none if it does not answer soon.
+    /// The cluster's names of this kind, or an empty list if it does not respond in time. `collection` applies to fields.
     fn names(&self, kind: Argument, collection: &str) -> Vec<String> {
         let key = (kind, collection.to_owned());
         if let Some((until, names)) = self.cache.borrow().get(&key)
@@ -63,7 +63,7 @@ impl LineHelper {
         }
         let ask = ask(&self.client, self.database.as_deref(), kind, collection);
         let asked = self.runtime.block_on(async { tokio::time::timeout(self.patience, ask).await });
-        // A key press is no place for errors: without an answer there is nothing to complete.
+        // Printing an error would disrupt the line being edited, so a failure only yields no completions.
         let (names, fresh) = match asked {
             Ok(Ok(names)) => (names, FRESH),
             Ok(Err(_)) | Err(_) => (Vec::new(), REST),
@@ -116,10 +116,10 @@ impl Validator for LineHelper {
 impl Hinter for LineHelper {
     type Hint = String;
 
-    /// The rest of the last line that began like this one; the right arrow takes it.
+    /// The rest of the latest history entry that starts with `line`. The right arrow key accepts it.
     fn hint(&self, line: &str, at: usize, context: &Context<'_>) -> Option<String> {
         let hint = self.hints.as_ref()?.hint(line, at, context)?;
-        // Of a text over several lines the first one says enough.
+        // Show only the first line of a multi-line entry.
         hint.lines().next().filter(|hint| !hint.is_empty() && text::plain(hint) == *hint).map(str::to_owned)
     }
 }
@@ -129,7 +129,7 @@ impl Highlighter for LineHelper {
         if self.hints.is_some() { Cow::Owned(highlight::highlighted(line)) } else { Cow::Borrowed(line) }
     }
 
-    /// Whether a key may change colours before it.
+    /// Whether to highlight the line again. Any edit can change the colours of earlier text.
     fn highlight_char(&self, _: &str, _: usize, kind: CmdKind) -> bool {
         self.hints.is_some() && kind != CmdKind::MoveCursor
     }

@@ -1,4 +1,4 @@
-//! Colours of what is typed: commands, strings, numbers, operators, words of query languages.
+//! Syntax highlighting of the input line: commands, strings, numbers, operators and keywords.
 
 use jettra_client::syntax::{self, Language};
 
@@ -7,7 +7,7 @@ use crate::language::{self, sql, vocabulary};
 use crate::parse::{self, Kind};
 use crate::text::colour::{self, NUMBER, STRING};
 
-/// What is longer is shown as it is: it is painted anew at each key.
+/// Longer input is not highlighted, because each key press highlights all of it again.
 const LONGEST: usize = 16 * 1024;
 
 const COMMAND: &str = colour::BOLD;
@@ -18,7 +18,7 @@ const FUNCTION: &str = "34";
 const ALIAS: &str = "3";
 const FILE: &str = "4";
 
-/// An input with its colours. Nothing else of it changes.
+/// Adds ANSI colour codes to the input, and changes nothing else.
 pub fn highlighted(input: &str) -> String {
     if input.len() > LONGEST {
         return input.to_owned();
@@ -31,7 +31,7 @@ pub fn highlighted(input: &str) -> String {
         let named = found.map_or(0, |(_, arguments)| words.len() - arguments.len());
         for (place, word) in statement.iter().enumerate() {
             let (start, end) = word.place();
-            // The word `sql` may not have been typed.
+            // Skip a word that is not in the input, such as an implied `sql`.
             let (Some(before), Some(text)) = (input.get(at..start), input.get(start..end)) else { continue };
             out.push_str(before);
             let is_file =
@@ -50,7 +50,7 @@ pub fn highlighted(input: &str) -> String {
     out
 }
 
-/// Paints JSON, or a text of a query language.
+/// Highlights a JSON argument or a query.
 fn tokens(out: &mut String, text: &str, is_query: bool) {
     let language = if is_query { Language::of(text) } else { Language::JavaScript };
     let is_sql = language == Language::Sql;
@@ -84,7 +84,7 @@ fn tokens(out: &mut String, text: &str, is_query: bool) {
 mod tests {
     use super::*;
 
-    /// The painted parts of an input, with their colours.
+    /// The highlighted parts of an input, each with its colour code.
     fn parts(input: &str) -> Vec<String> {
         let painted = highlighted(input);
         let mut plain = String::new();

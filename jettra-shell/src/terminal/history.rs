@@ -1,4 +1,4 @@
-//! Which lines the history keeps: none that holds a password.
+//! The history file, and the filter that keeps passwords out of it.
 
 use std::path::PathBuf;
 
@@ -9,10 +9,10 @@ use crate::parse::{self, Statement, Word};
 use crate::platform;
 use crate::text;
 
-/// What stands in a text of a query language that does, in small letters.
+/// Lowercase fragments which suggest that a query contains a password.
 const TELLING_TEXT: [&str; 6] = [".auth(", "createuser", "updateuser", "passw", "pwd", "identified by"];
 
-/// Whether to keep a line: not if it says a password, or means to.
+/// Whether to add a line to the history. Empty lines and lines that may contain a secret are excluded.
 pub fn is_worth_keeping(typed: &str) -> bool {
     if typed.to_ascii_uppercase().contains("AGE-SECRET-KEY-") {
         return false;
@@ -26,7 +26,7 @@ fn tells_password(statement: &Statement) -> bool {
     let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
     let words = parse::without_repeat(&words);
     let is_password = |word: &&str| word.to_lowercase().starts_with("password=");
-    // It asks for them.
+    // `change password` prompts for the passwords, so an argument may be a password typed by mistake.
     let says_passwords = matches!(words[..], [first, second, _, ..] if first.eq_ignore_ascii_case("change") && second.eq_ignore_ascii_case("password"));
     begins_like_login(words)
         || says_passwords
@@ -39,12 +39,12 @@ fn is_telling_text(word: &Word) -> bool {
     word.is_text() && (syntax::has_password(&word.text) || TELLING_TEXT.iter().any(|telling| text.contains(telling)))
 }
 
-/// `user:password@host`, a URL whose scheme was left out.
+/// Whether a word looks like `user:password@host`, a URL without its scheme.
 fn is_user_and_host(word: &Word) -> bool {
     !word.is_data() && word.text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'))
 }
 
-/// `JETTRA_HISTORY`, or a file in the user's state directory (XDG), or none.
+/// The path of the history file: `JETTRA_HISTORY`, or else a file in the user's state directory, if there is one.
 pub fn file() -> Option<PathBuf> {
     platform::path_in("JETTRA_HISTORY").or_else(|| Some(platform::state_directory()?.join("jettra/history")))
 }

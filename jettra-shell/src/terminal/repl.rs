@@ -1,4 +1,4 @@
-//! Commands from a terminal: prompt, history, completion.
+//! The interactive loop, with its prompt, history and completion.
 
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
@@ -19,19 +19,19 @@ use crate::shell::Shell;
 use crate::signals::Signal;
 use crate::text;
 
-/// How many lines the history keeps.
+/// The maximum number of history entries.
 const HISTORY: usize = 1000;
 
-/// What is told of a line that cannot be read.
+/// The error message for input that is not UTF-8.
 const NOT_TEXT: &str = "the input is not UTF-8, so the line and any text pasted with it were not run; \
                         set the terminal's encoding to UTF-8";
 
-/// Whether a person types.
+/// Whether standard input and standard output are both terminals.
 pub fn at_terminal() -> bool {
     io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 
-/// Reads and runs lines until `exit` or Ctrl-D. With `connect`, begins by connecting.
+/// Reads and runs lines until `exit` or Ctrl-D. If `connect` is set, first runs the `connect` command.
 ///
 /// # Errors
 /// If the terminal cannot be read or written.
@@ -41,7 +41,7 @@ pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Fai
     editor.set_helper(Some(LineHelper::new(runtime.handle().clone(), shell.client.clone(), shell.settings.has_colors)));
     let history = history::file();
     if let Some(file) = &history {
-        // The first time there is none.
+        // The file does not exist on the first run.
         editor.load_history(file).unwrap_or_default();
     }
     greet();
@@ -102,7 +102,7 @@ async fn leave(shell: &mut Shell) {
     script::end(shell).await;
 }
 
-/// Lets a person write in an editor, beginning with `text`: in a file that nobody else reads, and that goes.
+/// Opens `text` in the user's editor and returns the result. The temporary file is private, and is deleted afterwards.
 fn edited(text: &str) -> Result<String, Failure> {
     let set = |name: &str| std::env::var(name).ok().filter(|value| !value.trim().is_empty());
     let editor = set("VISUAL").or_else(|| set("EDITOR")).unwrap_or_else(|| platform::DEFAULT_EDITOR.into());
@@ -122,16 +122,16 @@ fn edited(text: &str) -> Result<String, Failure> {
     Ok(written)
 }
 
-/// Whether what was typed or pasted is no UTF-8.
+/// Whether the error means that the typed or pasted input is not UTF-8.
 fn is_not_text(error: &ReadlineError) -> bool {
     matches!(error, ReadlineError::Io(error) if error.kind() == io::ErrorKind::InvalidData)
 }
 
-/// Drops what was pasted after a line that could not be read: half of it must not run as a whole.
+/// Discards the pending input after an unreadable line, so that the rest of a pasted script does not run on its own.
 #[cfg(unix)]
 fn forget_typed_ahead() {
     use nix::sys::termios::{FlushArg, tcflush};
-    // What cannot be dropped is read as it came.
+    // If this fails, the pending input is read as usual.
     tcflush(io::stdin(), FlushArg::TCIFLUSH).unwrap_or_default();
 }
 
@@ -162,19 +162,19 @@ fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure
     Ok(())
 }
 
-/// The node that the shell asks.
+/// The node that the shell is connected to, for the prompt.
 #[derive(Default)]
 struct NodeStatus {
-    /// Where the shell was told to connect to.
+    /// The URLs that the shell was given.
     url: String,
-    /// Who answered there last.
+    /// The node that responded last.
     node: Option<String>,
-    /// Whether it still does.
+    /// Whether that node is still reachable.
     is_there: bool,
 }
 
 impl NodeStatus {
-    /// Looks who is asked now; where that is another node than before, a person is told.
+    /// Updates the status from the shell's client, and prints a note if the client has switched to another node.
     fn follow(&mut self, shell: &Shell) {
         if self.url != shell.settings.url {
             *self = NodeStatus { url: shell.settings.url.clone(), ..NodeStatus::default() };
@@ -190,7 +190,7 @@ impl NodeStatus {
     }
 }
 
-/// `jettra node2:shop> `, and `jettra> ` until a database is in use.
+/// The prompt, such as `jettra node2:shop> `. It is `jettra> ` until a database is selected.
 fn prompt(shell: &Shell, asked: &NodeStatus) -> String {
     let node = match &asked.node {
         Some(node) if !asked.is_there => format!(" {} (unreachable)", text::plain(node)),
@@ -206,10 +206,10 @@ fn prompt(shell: &Shell, asked: &NodeStatus) -> String {
     format!("jettra{node}{database}{within}> ")
 }
 
-/// Adds what is new to the history file, as far as that can be written.
+/// Appends the new entries to the history file.
 fn keep(editor: &mut Editor<LineHelper, DefaultHistory>, file: Option<&Path>) {
     if let Some(file) = file {
-        // A history that cannot be kept is no reason to fail.
+        // A history file that cannot be written must not end the session.
         file.parent().map_or(Ok(()), std::fs::create_dir_all).unwrap_or_default();
         editor.append_history(file).unwrap_or_default();
     }
@@ -219,9 +219,9 @@ fn broken(error: ReadlineError) -> Failure {
     Failure::Message(format!("cannot use the terminal: {error}"))
 }
 
-/// Welcomes a person.
+/// Prints the welcome message.
 fn greet() {
     let version = env!("CARGO_PKG_VERSION");
-    // If the terminal is closed, the first prompt will say so.
+    // If the terminal is closed, the first prompt reports the error.
     writeln!(io::stdout(), "JettraDB shell {version}. Type \"help\" to list the commands.").unwrap_or_default();
 }

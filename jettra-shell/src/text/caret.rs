@@ -1,12 +1,12 @@
-//! Where in a text something is wrong, shown under it.
+//! Excerpts of an input, with a caret under the position of an error.
 
 use crate::text;
 
-/// Characters of the line that are shown before the place, and from it on.
+/// The number of characters shown before the error position, and from it onwards.
 const BEFORE: usize = 40;
 const FROM: usize = 34;
 
-/// The line of a text with a caret under one of its characters, both counted from 1.
+/// An excerpt of `line` with a caret under `column`. Both are counted from 1.
 pub fn at_column(text: &str, line: usize, column: usize) -> Option<String> {
     let line: Vec<char> = text.lines().nth(line.checked_sub(1)?)?.chars().collect();
     let at = column.checked_sub(1)?.min(line.len());
@@ -18,7 +18,7 @@ pub fn at_column(text: &str, line: usize, column: usize) -> Option<String> {
     Some(format!("  {before}{behind}\n  {}^", " ".repeat(before.chars().count())))
 }
 
-/// The same for a place in a JSON text that is given as the names and numbers on the way there, `$or.1.age`.
+/// An excerpt of a JSON text with a caret at a path of keys and array indexes, such as `$or.1.age`.
 pub fn at_path(json: &str, path: &str) -> Option<String> {
     let found = find(json, 0, path)?;
     let before = &json[..found];
@@ -26,7 +26,8 @@ pub fn at_path(json: &str, path: &str) -> Option<String> {
     at_column(json, before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)
 }
 
-/// Where the value at a path begins, or its name, looking from the value at `start` on; bytes.
+/// The byte offset of the key or array element at `path`, within the value at `start`. If only a prefix of the path exists,
+/// returns the offset of that prefix.
 fn find(json: &str, start: usize, path: &str) -> Option<usize> {
     let start = start + blanks(&json[start..]);
     let bracket = json[start..].chars().next().filter(|c| matches!(c, '{' | '['))?;
@@ -46,7 +47,7 @@ fn find(json: &str, start: usize, path: &str) -> Option<usize> {
         if path == name {
             return Some(member);
         }
-        // A name may have dots in it.
+        // Match by prefix instead of splitting the path, because a key may contain dots.
         if let Some(rest) = path.strip_prefix(&name).and_then(|rest| rest.strip_prefix('.')) {
             return find(json, at, rest).or(Some(member));
         }
@@ -65,7 +66,7 @@ fn blanks(json: &str) -> usize {
     json.len() - json.trim_start().len()
 }
 
-/// The length of the JSON value that a text begins with.
+/// The length in bytes of the JSON value at the start of `json`.
 fn value(json: &str) -> Option<usize> {
     let mut values = serde_json::Deserializer::from_str(json).into_iter::<serde::de::IgnoredAny>();
     values.next()?.ok()?;

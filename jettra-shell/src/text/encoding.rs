@@ -130,9 +130,6 @@ fn detect(start: &[u8]) -> Encoding {
 }
 
 /// The whole text of a small file.
-///
-/// # Errors
-/// As [`Decoder::next`].
 pub fn read_to_string(path: &Path) -> io::Result<String> {
     decode_all(BufReader::new(std::fs::File::open(path)?))
 }

@@ -1,7 +1,7 @@
 //! Text that is safe to print.
 //!
-//! Names and documents come from whoever may write to the database; a terminal obeys control
-//! characters in them. Here they are replaced by what they are called.
+//! Anyone with write access chooses names and documents, and a terminal would interpret control characters in them. The
+//! functions here replace those characters with escape sequences.
 
 pub mod caret;
 pub mod colour;
@@ -14,13 +14,13 @@ use std::fmt::Write;
 
 pub use width::{truncated, width};
 
-/// Characters that move the cursor, colour, or turn the direction of text.
+/// Whether a character is a control character, is invisible, or changes the direction of text.
 fn drives_terminal(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
-/// A name or message with control characters written out.
+/// Escapes the control characters in a name or message.
 pub fn plain(text: &str) -> String {
     if is_printable_ascii(text) {
         return text.to_owned();
@@ -48,7 +48,8 @@ pub fn is_identifier(name: &str) -> bool {
     name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(|c| c.is_alphanumeric() || c == '_')
 }
 
-/// Words on lines of up to `width` characters, all but the first of them indented by `indent` blanks.
+/// Wraps text at `width` characters and indents continuation lines by `indent` spaces. The first line is assumed to start
+/// at column `indent`.
 pub fn wrapped(words: &str, width: usize, indent: usize) -> String {
     let mut out = String::new();
     let mut column = indent;
@@ -68,13 +69,13 @@ pub fn wrapped(words: &str, width: usize, indent: usize) -> String {
     out
 }
 
-/// Where what stands before the `@` of the first URL in a text begins and ends.
+/// The byte range of the credentials in the first URL that has any: the text between `://` and `@`.
 fn credentials(text: &str) -> Option<std::ops::Range<usize>> {
     let mut from = 0;
     while let Some(at) = text[from..].find("://") {
         let start = from + at + "://".len();
         let rest = &text[start..];
-        // A password may hold what ends a URL's authority, but neither blanks nor quotes.
+        // A password may contain `/`, `?` or `#`, so only whitespace or a quote ends the search.
         let end = rest.find(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`')).unwrap_or(rest.len());
         if let Some(before) = rest[..end].rfind('@') {
             return Some(start..start + before);
@@ -84,12 +85,12 @@ fn credentials(text: &str) -> Option<std::ops::Range<usize>> {
     None
 }
 
-/// Whether a URL in a text names a user.
+/// Whether the text contains a URL with credentials.
 pub fn has_credentials(text: &str) -> bool {
     credentials(text).is_some()
 }
 
-/// A text in which nothing stands before the `@` of a URL.
+/// Replaces the credentials of each URL in the text with `…`.
 pub fn without_credentials(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     let mut rest = text;
@@ -103,8 +104,7 @@ pub fn without_credentials(text: &str) -> String {
     shown
 }
 
-/// A JSON text on one line: blanks between its parts left out, control characters in its strings escaped.
-/// It means the same JSON.
+/// Formats JSON on one line, without whitespace between tokens and with control characters escaped. The value is unchanged.
 pub fn compact(json: &str) -> String {
     if is_compact(json) { json.to_owned() } else { layout(json, None) }
 }
@@ -126,8 +126,8 @@ fn is_compact(json: &str) -> bool {
     true
 }
 
-/// A JSON text indented by two blanks, with control characters escaped. It means the same JSON, with
-/// numbers as they were written.
+/// Formats JSON with an indent of two spaces and with control characters escaped. The value is unchanged, and numbers keep
+/// their spelling.
 pub fn indented(json: &str) -> String {
     layout(json, Some(0))
 }
@@ -165,13 +165,13 @@ fn layout(json: &str, mut depth: Option<usize>) -> String {
     out
 }
 
-/// Copies a string of JSON whose opening quote was read.
+/// Copies a JSON string, whose opening quote has been consumed, and escapes its control characters.
 fn string(out: &mut String, chars: &mut impl Iterator<Item = char>) {
     out.push('"');
     let mut escaped = false;
     for c in chars {
         if drives_terminal(c) {
-            // All of them are one UTF-16 unit. Writing to a string does not fail.
+            // Each such character fits in one UTF-16 code unit. Writing to a string cannot fail.
             write!(out, "\\u{:04x}", u32::from(c)).unwrap_or_default();
         } else {
             out.push(c);

@@ -1,4 +1,4 @@
-//! Times as people read them.
+//! Parsing and formatting of periods and timestamps.
 
 const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
@@ -13,8 +13,7 @@ pub fn period(millis: u64) -> String {
     format!("{}{unit}", millis / ms)
 }
 
-/// Milliseconds since 1970 as a date and time. The days are counted as in Howard Hinnant's
-/// `civil_from_days`.
+/// Formats milliseconds since 1970 as a UTC date and time, using Howard Hinnant's `civil_from_days` algorithm.
 pub fn utc(millis: u64) -> String {
     let (days, second) = (millis / 86_400_000, millis / 1000 % 86_400);
     let days = days + 719_468;

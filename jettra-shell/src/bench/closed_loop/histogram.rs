@@ -1,12 +1,12 @@
-//! Latencies in a space that does not grow with their number.
+//! A latency histogram of constant size.
 
-/// Buckets to a power of two: 32, so a value is kept within about 3 %.
+/// Buckets per power of two, for an error of about 3 % at most.
 const PARTS: u32 = 32;
 const PART_BITS: u32 = PARTS.trailing_zeros();
-/// Microseconds up to 2^32, more than an hour.
+/// Enough buckets for 2^32 microseconds, which is more than an hour.
 const BUCKETS: usize = ((32 - PART_BITS + 1) * PARTS) as usize;
 
-/// How many requests took how long.
+/// Request counts by latency, in logarithmic buckets.
 #[derive(Debug, Clone)]
 pub struct Histogram {
     buckets: Vec<u64>,
@@ -21,14 +21,14 @@ impl Default for Histogram {
 }
 
 impl Histogram {
-    /// Counts one that took this many microseconds.
+    /// Records one latency, in microseconds.
     pub fn add(&mut self, micros: u32) {
         self.buckets[bucket(micros)] += 1;
         self.count += 1;
         self.longest = self.longest.max(micros);
     }
 
-    /// Counts all of another one.
+    /// Adds the counts of another histogram.
     pub fn merge(&mut self, other: &Histogram) {
         for (sum, count) in self.buckets.iter_mut().zip(&other.buckets) {
             *sum += count;
@@ -37,13 +37,13 @@ impl Histogram {
         self.longest = self.longest.max(other.longest);
     }
 
-    /// How many were counted.
+    /// The number of recorded latencies.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// The time, in microseconds, within which this share (0 to 1) of them was done; 0 if there are none. All of them
-    /// were done within the longest, exactly.
+    /// The latency in microseconds at the quantile `share` (0 to 1), or 0 if the histogram is empty. The result is rounded
+    /// up to its bucket's upper bound, but the maximum is exact.
     pub fn quantile(&self, share: f64) -> u32 {
         let rank = ((self.count as f64 * share).ceil() as u64).max(1);
         let mut seen = 0;
@@ -57,7 +57,7 @@ impl Histogram {
     }
 }
 
-/// Up to `PARTS` one bucket a value; above, `PARTS` buckets to each power of two.
+/// The bucket of a latency. Values below `PARTS` have a bucket each; above that, each power of two has `PARTS` buckets.
 fn bucket(micros: u32) -> usize {
     let power = micros.max(1).ilog2();
     if power < PART_BITS {

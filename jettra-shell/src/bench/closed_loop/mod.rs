@@ -1,7 +1,7 @@
-//! A closed loop: each client sends its next request when it has the answer to the one before.
+//! A closed-loop benchmark: each client sends its next request when it has received the previous response.
 //!
-//! It knows nothing of the shell, nor of what is measured: the program in the repository's `bench/` measures etcd with
-//! these same files, so that the figures of both mean the same.
+//! This module depends neither on the shell nor on the measured database. The program in the repository's `bench/` uses
+//! the same files to measure etcd, so that the results are comparable.
 
 mod histogram;
 mod progress;
@@ -16,7 +16,7 @@ use tokio::task::{JoinError, JoinHandle};
 
 pub use tally::{Row, Tally};
 
-/// After an error a client rests, so that a node that is down is not asked without end.
+/// A client's pause after an error, so that it does not retry a failed node in a tight loop.
 pub const REST: Duration = Duration::from_millis(50);
 
 /// What the clients do.
@@ -30,33 +30,30 @@ pub enum Mode {
     Mixed,
 }
 
-/// Sends one request at a time and waits for its answer; connects when it has to.
+/// A benchmark client, which has one request in flight and connects on demand.
 pub trait Client: Send + 'static {
-    /// Saves document number `number`. An error says what went wrong, as an example for people.
+    /// Saves the document with this number. The error is a message that the report may show as an example.
     fn put(&mut self, number: u32) -> impl Future<Output = Result<(), String>> + Send;
 
-    /// Reads it.
+    /// Reads the document with this number.
     fn get(&mut self, number: u32) -> impl Future<Output = Result<(), String>> + Send;
 }
 
 /// One measurement.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// What it is, for people: `puts`, `local gets`.
+    /// The label in progress messages, such as `puts` or `local gets`.
     pub what: String,
     pub mode: Mode,
-    /// How many different documents there are.
+    /// The number of distinct documents.
     pub keys: u32,
-    /// For how many seconds the load runs before anything counts: connections are made, caches fill.
+    /// The seconds of unmeasured load, in which connections are opened and caches fill.
     pub warm_up: u64,
-    /// For how many seconds requests that begin are counted.
+    /// The length of the measurement in seconds. A request counts if it starts within that time.
     pub seconds: u64,
 }
 
-/// Lets clients work, and gives a row for each kind of request.
-///
-/// # Errors
-/// If a client's task failed.
+/// Runs the clients and returns one row per operation. Fails if a client's task panics.
 pub async fn measure<C: Client>(plan: &Plan, clients: Vec<C>) -> Result<Vec<Row>, JoinError> {
     let count = clients.len();
     let from = Instant::now() + Duration::from_secs(plan.warm_up);
@@ -65,7 +62,7 @@ pub async fn measure<C: Client>(plan: &Plan, clients: Vec<C>) -> Result<Vec<Row>
         .into_iter()
         .enumerate()
         .map(|(place, client)| {
-            // Clients begin apart, so that they rarely write the same document at once.
+            // Clients start at different keys, so that they rarely write the same document concurrently.
             let key = (place as u64 * u64::from(plan.keys) / count as u64) as u32;
             let worker = Worker { client, key, done: Arc::clone(&done), tallies: Tallies::default() };
             tokio::spawn(worker.work(plan.mode, plan.keys, from, from + Duration::from_secs(plan.seconds)))
@@ -94,15 +91,15 @@ struct Tallies {
 
 struct Worker<C> {
     client: C,
-    /// The document of the next request.
+    /// The number of the document for the next request.
     key: u32,
-    /// Requests that all clients have done, for who watches.
+    /// The number of requests that all clients have completed, for the progress display.
     done: Arc<AtomicU64>,
     tallies: Tallies,
 }
 
 impl<C: Client> Worker<C> {
-    /// Requests that begin between the two times count, however long they take: what stalls is not left out.
+    /// Records every request that starts between `from` and `until`, however late it ends, so that stalls are measured too.
     async fn work(mut self, mode: Mode, keys: u32, from: Instant, until: Instant) -> Tallies {
         let mut writes = mode == Mode::Put;
         let mut began = Instant::now();

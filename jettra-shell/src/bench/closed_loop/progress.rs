@@ -1,4 +1,4 @@
-//! What is told on the standard error while a load runs. If nobody is left to read it, the load goes on.
+//! Progress messages on standard error. Write errors are ignored, so that the benchmark continues without a reader.
 
 use std::io::{IsTerminal, Write, stderr};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use super::Plan;
 
-/// Says when the measurement begins, and at a terminal how it goes, until requests no longer count.
+/// Announces the start of the measurement, and updates a progress line on a terminal. Returns when the measurement ends.
 pub async fn follow(plan: &Plan, clients: usize, from: Instant, done: &AtomicU64) {
     rewrite("warming up");
     tokio::time::sleep_until(from.into()).await;
     rewrite("");
-    // `bench/run` takes this line for the beginning.
+    // The scripts in `bench/` detect the start of the measurement by this line.
     writeln!(stderr(), "measuring {} for {} s, clients: {clients}", plan.what, plan.seconds).unwrap_or_default();
     let mut before = done.load(Ordering::Relaxed);
     for second in 1..=plan.seconds {
@@ -23,10 +23,10 @@ pub async fn follow(plan: &Plan, clients: usize, from: Instant, done: &AtomicU64
     rewrite("");
 }
 
-/// Puts this in the place of a line that a terminal shows last.
+/// Replaces the terminal's current line. Does nothing if standard error is not a terminal.
 fn rewrite(line: &str) {
     if stderr().is_terminal() {
-        // To the line's beginning, and away with what stands there.
+        // Move to the start of the line and erase it.
         write!(stderr(), "\r\x1b[K{line}").unwrap_or_default();
     }
 }

@@ -1,4 +1,4 @@
-//! What requests came to.
+//! The results of benchmark requests.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::histogram::Histogram;
 
-/// What one kind of request came to.
+/// The latencies and errors of one kind of request.
 #[derive(Debug, Default, Clone)]
 pub struct Tally {
     pub latencies: Histogram,
@@ -16,14 +16,14 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Adds what another client came to.
+    /// Adds the results of another client.
     pub fn merge(&mut self, other: Tally) {
         self.latencies.merge(&other.latencies);
         self.errors += other.errors;
         self.example = self.example.take().or(other.example);
     }
 
-    /// Adds a request that has ended.
+    /// Records a completed request. Only a successful one contributes its latency.
     pub fn add(&mut self, took: Duration, outcome: Result<(), String>) {
         match outcome {
             Ok(()) => self.latencies.add(u32::try_from(took.as_micros()).unwrap_or(u32::MAX)),
@@ -34,13 +34,13 @@ impl Tally {
         }
     }
 
-    /// The time in milliseconds within which this share (0 to 1) of those that succeeded was done.
+    /// The latency of successful requests at the quantile `share` (0 to 1), in milliseconds.
     pub fn millis(&self, share: f64) -> f64 {
         f64::from(self.latencies.quantile(share)) / 1000.0
     }
 }
 
-/// One line of the result.
+/// One row of the benchmark's report.
 #[derive(Debug)]
 pub struct Row {
     pub operation: &'static str,
@@ -50,12 +50,12 @@ pub struct Row {
 }
 
 impl Row {
-    /// How many succeeded in a second.
+    /// The number of successful requests per second.
     pub fn per_second(&self) -> f64 {
         self.tally.latencies.count() as f64 / self.seconds as f64
     }
 
-    /// The same for programs; `bench/run` reads it.
+    /// The row as JSON, which the scripts in `bench/` parse.
     pub fn json(&self) -> Value {
         json!({
             "operation": self.operation,

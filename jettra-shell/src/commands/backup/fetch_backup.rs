@@ -15,7 +15,7 @@ use crate::output::{Report, note};
 use crate::shell::Shell;
 use crate::text;
 
-/// How often a download goes on by itself where it broke off.
+/// The maximum number of attempts at a download that is interrupted. Each attempt resumes the previous one.
 const ATTEMPTS: u32 = 5;
 
 /// Copies a backup to this machine.
@@ -48,7 +48,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         attempts += 1;
         match receive(shell, file, from, &mut out, &tell).await {
             Ok(bytes) => break bytes,
-            // It is longer than the backup, so it is none of it.
+            // The partial file is longer than the backup, so it cannot be a prefix of it. Start again.
             Err(Failure::Client(Error::Server { code: ErrorCode::BadRequest, .. })) if from > 0 => {
                 std::fs::remove_file(&part).map_err(failed)?;
             }
@@ -70,7 +70,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     ))
 }
 
-/// Writes what comes from this byte on behind what is there. Gives how much there is then.
+/// Downloads the backup from the offset `from` and appends it to `out`. Returns the total size of the file.
 async fn receive(shell: &Shell, name: &str, from: u64, out: &mut File, tell: impl Fn(u64)) -> Result<u64, Failure> {
     let mut download = shell.client.download_backup_from(name, from).await?;
     let mut bytes = from;

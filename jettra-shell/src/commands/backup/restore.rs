@@ -1,4 +1,4 @@
-//! `restore <file> <db> [from=…] [col=…] [as=…] [at=…]`
+//! `restore <file>|archive|<folder> <db> [options]`
 
 use std::path::Path;
 

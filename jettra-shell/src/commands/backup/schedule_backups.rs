@@ -1,4 +1,4 @@
-//! `schedule backups <time> [keep] [s3://bucket/folder]`
+//! `schedule backups <time>|never [keep] [s3://bucket/folder] [continuous] [remove-uploaded]`
 
 use jettra_client::wire::BackupPolicy;
 
@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
 
-/// Has backups made by themselves.
+/// Schedules automatic backups.
 pub const COMMAND: Command = Command {
     name: "schedule backups",
     aliases: &[],

@@ -9,7 +9,7 @@ use crate::output::{Report, note};
 use crate::shell::Shell;
 use crate::text::{counted, time};
 
-/// Tells when backups are made by themselves.
+/// Shows the schedule of automatic backups.
 pub const COMMAND: Command = Command {
     name: "show backup schedule",
     aliases: &[],
@@ -38,7 +38,7 @@ pub fn warn(schedule: &BackupReport) {
     }
 }
 
-/// A schedule as a sentence.
+/// Describes a schedule in one sentence.
 fn said(status: &BackupStatus) -> String {
     let schedule = &status.schedule;
     let Some(every) = &schedule.every else {

@@ -20,7 +20,7 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
-/// Events that are shown unless a limit is given.
+/// The default number of events to show.
 const LIMIT: u64 = 20;
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {

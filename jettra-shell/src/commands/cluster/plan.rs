@@ -1,4 +1,4 @@
-//! Changes of membership: what they would do comes first.
+//! Previews of membership changes, for `--dry-run` and for confirmation.
 
 use jettra_client::wire::{ChangePlan, Quorum};
 use serde_json::json;
@@ -8,10 +8,11 @@ use crate::output::{self, Report};
 use crate::shell::Shell;
 use crate::text;
 
-/// With `--dry-run`, what a change would do, which is all then. A person is shown it and asked; scripts go on.
+/// With `--dry-run`, returns the plan as the command's result. Otherwise returns `None` if the change should proceed. An
+/// interactive user first sees the plan and must confirm it, unless `--yes` was given.
 ///
 /// # Errors
-/// What the cluster says, or that a person does not want it.
+/// If the plan cannot be fetched, or the user declines.
 pub async fn review(
     shell: &Shell,
     dry_run: bool,
@@ -32,13 +33,13 @@ pub async fn review(
     Ok(None)
 }
 
-/// What a membership change would do, where it is not made.
+/// The result of a dry run.
 fn planned(plan: &ChangePlan) -> Report {
     let verdict = if plan.allowed { "Allowed" } else { "Rejected" };
     Report::Message(format!("{verdict} (dry run): nothing was changed\n{}", describe(plan)), json!(plan))
 }
 
-/// The votes before and after a membership change, and why it is allowed or not.
+/// Describes the quorum before and after a membership change, and why the change is allowed or rejected.
 fn describe(plan: &ChangePlan) -> String {
     let votes = |votes: Option<Quorum>| match votes {
         Some(Quorum { voters, active, majority, failure_tolerance }) => {

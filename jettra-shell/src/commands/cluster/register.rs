@@ -24,10 +24,10 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
-/// Between two looks at a node that joins.
+/// The interval between checks of a joining node's progress.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// How far a node has come; nothing once it has joined.
+/// The progress of a joining node, or `None` once it has joined.
 async fn progress_of(client: &JettraClient, node: &str) -> jettra_client::Result<Option<JoinProgress>> {
     let cluster = client.get_cluster().await?;
     Ok(cluster.nodes.into_iter().find(|member| member.id == node).and_then(|member| member.joining))
@@ -53,7 +53,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         shell.client.register_as(&at, description).await?
     };
     let node = answer.node.as_ref().map_or(url, |node| node.id.as_str());
-    // A person sees it catch up; Ctrl-C ends the looking, and not the joining.
+    // Show an interactive user the progress. Ctrl-C stops only the display; the node continues to join.
     if answer.status == "joining" && shell.is_interactive {
         let caught_up = async {
             while progress_of(client, node).await?.is_some() {

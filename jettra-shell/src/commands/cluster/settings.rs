@@ -43,7 +43,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     Ok(Report::Table { header: &["Setting", "Value"], rows, json: json!(settings) })
 }
 
-/// A key is longer than any terminal is wide; `--format json` has all of it.
+/// Truncates a long value, such as a key, so that the table fits the terminal. `--format json` prints it in full.
 fn short(value: &str) -> String {
     const SHOWN: usize = 48;
     match value.char_indices().nth(SHOWN) {

@@ -22,7 +22,7 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
-/// How often it is looked again.
+/// The refresh interval of `--watch`.
 const EVERY: Duration = Duration::from_secs(1);
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
@@ -34,7 +34,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let mut tick = tokio::time::interval(EVERY);
     loop {
         tick.tick().await;
-        // What cannot be reached now may be in a moment: that is what one watches for.
+        // Show the error and keep polling: the user may be waiting for the cluster to recover.
         let seen =
             status(shell).await.unwrap_or_else(|failure| Report::status(format!("error: {failure}"), "unreachable"));
         output::print_in_place(&seen, shell.result_format())?;
@@ -77,7 +77,7 @@ async fn status(shell: &Shell) -> Result<Report, Failure> {
             known(node.last_contact_ms),
         ]
     };
-    // What Raft calls a learner may be a read replica.
+    // Raft reports a read replica as a learner, so prefer the member's role.
     let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
     let state = own.map(|node| node.role).filter(|role| *role == Role::Replica).or(view.state);
     let summary = format!(

@@ -9,7 +9,7 @@ use crate::output::Report;
 use crate::shell::Shell;
 use crate::text;
 
-/// Hands leadership over.
+/// Transfers leadership.
 pub const COMMAND: Command = Command {
     name: "cluster transfer",
     aliases: &[],

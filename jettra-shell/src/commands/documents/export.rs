@@ -1,4 +1,4 @@
-//! `export <col> <file> [format=…] [filter=…] [sort=…] [fields=…]`
+//! `export <col> <file> [options]`
 
 use std::borrow::Cow;
 use std::io::{IsTerminal as _, Write as _};
@@ -15,7 +15,7 @@ use crate::read_ahead::Source;
 use crate::shell::Shell;
 use crate::text;
 
-/// Writes a collection into a file.
+/// Exports a collection to a file.
 pub const COMMAND: Command = Command {
     name: "export",
     aliases: &[],
@@ -31,7 +31,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let path = &*expand_home(path);
     // Standard output has no extension; it gets NDJSON by default.
     let parameters = with_endings(named(more, COMMAND.usage)?, if path == "-" { ".ndjson" } else { path })?;
-    // As people type it.
+    // Values such as the filter may be relaxed JSON.
     let written: Vec<(&str, Cow<'_, str>)> =
         parameters.into_iter().map(|(name, value)| (name, relaxed::json(value))).collect();
     let parameters: Vec<(&str, &str)> = written.iter().map(|(name, value)| (*name, &**value)).collect();

@@ -8,7 +8,7 @@ use crate::output::Report;
 use crate::shell::Shell;
 use crate::text::time::utc;
 
-/// Lists the states of a document.
+/// Lists the previous versions of a document.
 pub const COMMAND: Command = Command {
     name: "history",
     aliases: &[],

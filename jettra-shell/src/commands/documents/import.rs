@@ -20,7 +20,7 @@ use crate::text::{self, counted};
 const TABLE_EXTENSIONS: [&str; 7] = [".tsv", ".tsv.gz", ".tsv.zst", ".tab", ".xlsx", ".xls", ".ods"];
 const GEOJSON_EXTENSIONS: [&str; 3] = [".geojson", ".geojson.gz", ".geojson.zst"];
 
-/// Writes the documents of a file.
+/// Imports documents from a file or from another server.
 pub const COMMAND: Command = Command {
     name: "import",
     aliases: &[],

@@ -1,4 +1,4 @@
-//! `import --from-url <url> [db]`: what another server has, taken over by HTTP.
+//! `import --from-url <url> [db]`: copies the databases of another server over HTTP.
 
 use jettra_client::{Error, ErrorCode, IndexSpec, JettraClient};
 use serde_json::json;
@@ -12,16 +12,16 @@ use crate::output::{self, Report};
 use crate::shell::{self, Settings, Shell, credentials, full_urls};
 use crate::text::{self, counted};
 
-/// Collections of a database that the old product keeps for itself.
+/// The internal collections of JettraDBVM, which are not copied.
 const OWN: [&str; 2] = ["_engine", "_info"];
-/// The rules of a database come last: what they refer to is there then.
+/// The collection of validation rules. It is copied last, so that the documents which the rules refer to already exist.
 const RULES: &str = "_rules";
 
-/// What is told of a server that wants to know who asks.
+/// The error message for a source server that requires authentication.
 const LOGIN: &str = "requires authentication; add a named connection with its url, user and password to config.toml \
                      (jettra-shell config prints an example), then run: import --from-url <name>";
 
-/// What has come over.
+/// The totals of an import.
 #[derive(Default)]
 struct Copied {
     databases: u64,
@@ -30,8 +30,8 @@ struct Copied {
     failed: u64,
 }
 
-/// Copies the databases of the server at `url`, or one of them, with their indexes and rules. It may be a server of
-/// JettraDBVM: only what that knows is asked for.
+/// Copies all databases of the server at `url`, or only one, with their indexes and rules. The source may run JettraDBVM,
+/// so only requests that JettraDBVM supports are used.
 pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report, Failure> {
     if url.starts_with("mongodb://") || url.starts_with("mongodb+srv://") {
         return Err(Failure::Message("to copy from MongoDB, run: jettra-shell migrate <SOURCE> --to <TARGET>".into()));
@@ -134,7 +134,7 @@ async fn copy(
     for error in &done.errors {
         output::note(&format!("{place}: {}", text::plain(&error.message)));
     }
-    // Each database has collections of its own, most of them empty.
+    // Every database has reserved collections. Do not report the empty ones.
     if !is_reserved(collection) || done.count + done.failed > 0 {
         output::print_progress(&format!("{place}: {}", counted(done.count, "document")));
         copied.collections += 1;

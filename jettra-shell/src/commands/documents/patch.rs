@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::output::{Report, written_at};
 use crate::shell::Shell;
 
-/// Changes parts of a document.
+/// Applies a JSON merge patch to a document.
 pub const COMMAND: Command = Command {
     name: "patch",
     aliases: &[],

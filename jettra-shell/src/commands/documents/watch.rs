@@ -106,7 +106,7 @@ fn line(change: &Change, shell: &Shell, is_typed: bool) -> String {
             let before = change.before().map(|document| text::compact(document.as_str()));
             for (name, document) in [("doc", document), ("before", before)] {
                 let Some(document) = document else { continue };
-                // Not through a value: its numbers stay as they are.
+                // Splice in the document's text, because parsing it into a `Value` could change its numbers.
                 line.truncate(line.len() - 1);
                 line = format!("{line},\"{name}\":{document}}}");
             }

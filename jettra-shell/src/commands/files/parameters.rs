@@ -7,7 +7,7 @@ pub fn named<'a>(arguments: &[&'a str], usage: &'static str) -> Result<Vec<(&'a 
     arguments.iter().map(|argument| argument.split_once('=').ok_or(Failure::Usage(usage))).collect()
 }
 
-/// Adds what the endings of a file's name say, as in `a.csv.gz`: how it is packed, and its format unless that is named.
+/// Adds the parameters that a file's extensions imply, as in `a.csv.gz`: the compression, and the format unless it is given.
 pub fn with_endings<'a>(
     mut parameters: Vec<(&'a str, &'a str)>,
     path: &str,

@@ -6,7 +6,7 @@ use crate::commands::relaxed;
 use crate::failure::Failure;
 use crate::shell::Shell;
 
-/// What may follow the filter. The dashes may be left out.
+/// The options that may follow the filter, for completion. Their dashes are optional.
 pub const OPTIONS: &[&str] = &[
     "--collation",
     "--explain",
@@ -22,27 +22,24 @@ pub const OPTIONS: &[&str] = &[
     "sort",
 ];
 
-/// A query as it is typed after `find` and `explain`.
+/// The parsed arguments of `find` and `explain`.
 pub struct Query<'a> {
     /// The collection.
     pub collection: &'a str,
-    /// The filter as it is sent.
+    /// The filter as strict JSON, or an empty string if none was given.
     pub filter: String,
-    /// All that is asked for, with the filter.
+    /// All options of the query, including the filter.
     pub options: QueryOptions,
-    /// Whether it says how many documents it wants.
+    /// Whether the query has an explicit limit.
     pub has_limit: bool,
-    /// How many it passes over.
+    /// The number of documents to skip.
     pub offset: u64,
     /// The projection as it was typed.
     pub fields: Option<&'a str>,
 }
 
 impl<'a> Query<'a> {
-    /// Reads the words after a command's name.
-    ///
-    /// # Errors
-    /// If they are none.
+    /// Parses the words after the command's name.
     pub fn read(words: &[&'a str], usage: &'static str) -> Result<Query<'a>, Failure> {
         let (collection, mut words) = words.split_first().ok_or(Failure::Usage(usage))?;
         let mut options = QueryOptions::new();

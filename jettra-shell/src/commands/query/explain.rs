@@ -12,7 +12,7 @@ use crate::output::{Report, table};
 use crate::shell::Shell;
 use crate::text::{self, counted};
 
-/// Shows how a query is answered.
+/// Shows a query's plan.
 pub const COMMAND: Command = Command {
     name: "explain",
     aliases: &[],
@@ -22,12 +22,12 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
-/// Explains what `find` would do with the same words, or a text of a query language.
+/// Explains either the arguments of `find` or a statement in a query language.
 pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let database = shell.database()?;
     let mut warning = None;
     let (report, collections) = match arguments {
-        // No collection has such a name.
+        // Whitespace or a parenthesis marks a statement rather than a collection name.
         [query] if query.contains(char::is_whitespace) || query.contains('(') => {
             let output = of_text(shell, database, query).await?;
             warning = output.warning().map(str::to_owned);
@@ -131,7 +131,7 @@ fn outline(response: &Value) -> String {
     out
 }
 
-/// Draws a step of a plan, and below it what it works on.
+/// Draws a plan stage and its inputs as a tree. `first` prefixes the stage's own line, and `others` the lines below it.
 fn stage(step: &Value, first: &str, others: &str, out: &mut String) {
     let mut line = step["stage"].as_str().unwrap_or("?").to_owned();
     for (name, value) in step.as_object().into_iter().flatten() {
@@ -155,7 +155,7 @@ fn stage(step: &Value, first: &str, others: &str, out: &mut String) {
     }
 }
 
-/// `["[10","∞)"]` as `in [10, ∞)`, and `["[10","10]"]` as `= 10`.
+/// Formats `["[10","∞)"]` as `in [10, ∞)`, and `["[10","10]"]` as `= 10`.
 fn range(range: &Value) -> String {
     let [low, high] = [0, 1].map(|end| range[end].as_str().unwrap_or_default());
     match (low.strip_prefix('['), high.strip_suffix(']')) {
@@ -164,7 +164,7 @@ fn range(range: &Value) -> String {
     }
 }
 
-/// The ranges of each path of an index; of many, the first.
+/// Formats the scanned ranges of each index path, up to three per path.
 fn ranges(paths: &Value) -> String {
     const SHOWN: usize = 3;
     let one = |(path, all): (&String, &Value)| {
@@ -175,7 +175,7 @@ fn ranges(paths: &Value) -> String {
     paths.as_object().into_iter().flatten().map(one).collect::<Vec<_>>().join(", ")
 }
 
-/// The node's codes in words; it says some reasons in words itself.
+/// Translates the node's reason code into text. A reason that is not a known code is returned unchanged.
 fn reason(why: &str) -> &str {
     match why {
         "no_condition" => "the query has no condition on its fields",

@@ -38,7 +38,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         !query.has_limit && !shell.is_at_prompt() && shell.layout().is_none() && !shell.prints_only_results();
     let mut options = query.options.read(shell.reading());
     if !query.has_limit {
-        // One more tells whether there are more.
+        // Fetch one extra document to detect whether the result is truncated.
         options = options.limit(if is_capped { SHOWN + 1 } else { 0 });
     }
 

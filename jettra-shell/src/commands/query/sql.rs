@@ -1,4 +1,4 @@
-//! `sql <query>`, and the query alone
+//! `[sql] <query>`
 
 use jettra_client::wire::{CommandAnswer, PlanReport};
 use jettra_client::{CommandOutput, Document, StatementOutput};
@@ -16,7 +16,7 @@ use crate::results::Columns;
 use crate::shell::Shell;
 use crate::text::{self, counted};
 
-/// Runs a text of a query language.
+/// Runs an SQL, JQL or mongosh statement.
 pub const COMMAND: Command = Command {
     name: "sql",
     aliases: &[],

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
 
-/// Looks which documents break rules.
+/// Lists the documents that violate validation rules.
 pub const COMMAND: Command = Command {
     name: "check rules",
     aliases: &[],

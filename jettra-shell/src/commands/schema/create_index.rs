@@ -14,7 +14,7 @@ use crate::output::progress::{Progress, with_progress};
 use crate::shell::Shell;
 use crate::text;
 
-/// Makes an index.
+/// Creates an index.
 pub const COMMAND: Command = Command {
     name: "create index",
     aliases: &[],
@@ -29,7 +29,7 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
-/// Between two looks at an index that is built.
+/// The interval between checks of an index build.
 const LOOK: Duration = Duration::from_millis(500);
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
@@ -70,11 +70,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let made = async {
         let mut answer = client.create_index_with_report(database, collection, paths, &options).await?;
-        // A person waits for the end of it; Ctrl-C ends the waiting, and not the building.
+        // An interactive user waits for the build. Ctrl-C stops only the wait; the build continues.
         while shell.is_interactive && answer.status == "building" {
             tokio::time::sleep(LOOK).await;
             if building().await?.is_none() {
-                // The same once more says how it ended.
+                // Repeating the request returns the outcome of the build.
                 answer.status = client.create_index(database, collection, paths, &options).await?.status;
             }
         }

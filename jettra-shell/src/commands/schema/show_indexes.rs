@@ -76,7 +76,7 @@ fn kind(IndexDetails { index, options, .. }: &IndexDetails) -> String {
     kind.join(", ")
 }
 
-/// `██████░░░░ 62 %`; 100 % only where all is done.
+/// A progress bar such as `██████░░░░ 62 %`. It rounds down, so that 100 % means complete.
 fn bar(done: f64) -> String {
     const CELLS: usize = 10;
     let full = (done.clamp(0.0, 1.0) * CELLS as f64) as usize;

@@ -19,6 +19,6 @@ pub const COMMAND: Command = Command {
 
 async fn run(_shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    // Programs and files have no screen.
+    // Do not write escape sequences to a pipe or a file.
     Ok(if stdout().is_terminal() { Report::ClearScreen } else { Report::Nothing })
 }

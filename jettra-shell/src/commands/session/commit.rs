@@ -36,7 +36,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
             ))
         }
         Err(error) => {
-            // Where a node has decided, it is over; else it can be asked again.
+            // A definite rejection ends the transaction. After any other error, the user can retry the commit.
             let is_over = |code| {
                 matches!(
                     code,

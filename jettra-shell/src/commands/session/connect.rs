@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::output::{self, Report};
 use crate::shell::{self, Settings, Shell, credentials, full_urls};
 
-/// How long to try: a wrong URL is to be told soon.
+/// The timeout of the first request. It is short, so that a wrong URL is reported quickly.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Connects to a node.
@@ -39,7 +39,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         settings.credentials = credentials(named.user.as_deref(), named.password)?;
         settings.tls = TlsFiles::new(named.cacert, named.cert, named.key).read()?;
     }
-    // A password belongs to one cluster and is not shown to another.
+    // Never send one cluster's password to another cluster.
     let stranger = !has_own && settings.credentials.is_some() && !is_member(shell, &settings).await?;
     settings.credentials = settings.credentials.filter(|_| !stranger);
     let found = shell::client(&settings, TIMEOUT)?.get_cluster().await;
@@ -47,7 +47,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let report = Report::SessionChange(said, json!({"status": "connected", "url": settings.url}));
     match found {
         Ok(_) => {}
-        // A node that says who may not, or not yet, is a node.
+        // These errors prove that a node is listening, so the connection counts as established.
         Err(Error::Server {
             code: ErrorCode::Unauthorized | ErrorCode::Forbidden | ErrorCode::Unavailable,
             message,
@@ -67,7 +67,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     shell.client = shell::client(&settings, settings.timeout)?;
     shell.settings = settings;
     if shell.is_interactive {
-        // The prompt names who answers.
+        // This request lets the client learn the node's name for the prompt.
         shell.client.get_cluster().await.map(drop).unwrap_or_default();
     }
     Ok(report)

@@ -19,7 +19,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    // Within a transaction nobody else may ask.
+    // A transaction belongs to its user, so it cannot continue after the logout.
     if let Ok(transaction) = shell.transaction() {
         shell.leave();
         transaction.rollback().await.ok();
@@ -29,7 +29,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let before = std::mem::replace(&mut shell.client, client);
     shell.settings = settings;
     match before.logout().await {
-        // Without a session there is nothing to end.
+        // `InvalidInput` means that the client was not logged in.
         Ok(()) | Err(jettra_client::Error::InvalidInput { .. }) => {}
         Err(e) => return Err(e.into()),
     }

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
 
-/// Ends a transaction without a trace.
+/// Aborts the transaction and discards its writes.
 pub const COMMAND: Command = Command {
     name: "rollback",
     aliases: &["rollback transaction", "rollback work"],

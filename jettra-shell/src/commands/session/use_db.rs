@@ -25,7 +25,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     shell.database = Some(checked_name(database)?.to_owned());
     shell.advise_on_database(database).await;
 
-    // A program that reads documents or rows would take it for the first one.
+    // A program that reads the output would mistake the confirmation for the first document or row.
     if matches!(shell.settings.format, None | Some(Format::Ndjson | Format::Csv | Format::CsvRaw))
         && !std::io::stdout().is_terminal()
     {

@@ -10,7 +10,7 @@ use crate::output::Report;
 use crate::shell::{Shell, new_password_for};
 use crate::text;
 
-/// Makes a user.
+/// Creates a user.
 pub const COMMAND: Command = Command {
     name: "create user",
     aliases: &[],
@@ -37,7 +37,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     Ok(Report::status(format!("Created user {}", text::plain(name)), "created"))
 }
 
-/// The password that a user is to have: from `JETTRA_NEW_PASSWORD`, or asked for.
+/// Reads a user's new password from `JETTRA_NEW_PASSWORD`, or else prompts for it.
 pub fn new_password(name: &str) -> Result<String, Failure> {
     secrets::from_environment("JETTRA_NEW_PASSWORD")?.map_or_else(|| new_password_for(name), Ok)
 }

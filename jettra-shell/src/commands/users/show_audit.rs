@@ -25,7 +25,7 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
-/// Entries that are shown unless a limit is given.
+/// The default number of entries to show.
 const LIMIT: u64 = 20;
 
 #[derive(Deserialize, Serialize)]

@@ -9,7 +9,7 @@ use crate::output::Report;
 use crate::shell::Shell;
 use crate::text::time::utc;
 
-/// Shows who is logged in.
+/// Lists the active login tokens.
 pub const COMMAND: Command = Command {
     name: "show tokens",
     aliases: &["tokens", "logins"],
