@@ -9,7 +9,7 @@ use expectrl::{ControlCode, Eof, Expect, Session};
 use jettra_client::testing::FakeNode;
 
 /// The timeout for expected output. It allows for a busy machine, and a passing test never reaches it.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const EXPECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The line editor turns bracketed paste on before each prompt, and off after the input.
 const INPUT_BEGINS: &str = "\u{1b}[?2004h";
@@ -48,7 +48,7 @@ impl Person {
         command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", &config);
         command.envs(variables.iter().copied()).current_dir(&directory);
         let mut session = Session::spawn(command).unwrap();
-        session.set_expect_timeout(Some(PATIENCE));
+        session.set_expect_timeout(Some(EXPECT_TIMEOUT));
         Person { session, directory, _default_node: default_node }
     }
 

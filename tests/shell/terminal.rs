@@ -4,7 +4,7 @@
 use expectrl::{ControlCode, Eof, Expect};
 use jettra_client::testing::{FakeCluster, FakeNode};
 
-use crate::person::{PATIENCE, Person};
+use crate::person::{EXPECT_TIMEOUT, Person};
 
 #[test]
 fn connecting_and_listing_the_nodes() {
@@ -99,13 +99,13 @@ fn tab_completes_commands_databases_and_collections() {
     person.sees("jettra node1:shop> ");
     // Completion fetches the names with a short timeout, so press Tab again if it expires.
     person.types("get c");
-    person.session.set_expect_timeout(Some(PATIENCE / 10));
+    person.session.set_expect_timeout(Some(EXPECT_TIMEOUT / 10));
     let is_completed = (0..10).any(|_| {
         person.types("\t");
         person.session.expect("customers ").is_ok()
     });
     assert!(is_completed);
-    person.session.set_expect_timeout(Some(PATIENCE));
+    person.session.set_expect_timeout(Some(EXPECT_TIMEOUT));
     person.types(" ada\r");
     person.sees("\"_id\": \"ada\"");
     person.sees("jettra node1:shop> ");

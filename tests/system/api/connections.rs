@@ -14,7 +14,7 @@ use serde_json::json;
 use socket2::{Domain, Socket, Type};
 
 /// Connects with a 4 KiB receive buffer, so that unread data soon blocks the node's writes.
-fn narrow(node: &Node) -> TcpStream {
+fn connect_with_small_buffer(node: &Node) -> TcpStream {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.set_recv_buffer_size(4096).unwrap();
     socket.connect(&std::net::SocketAddr::from(([127, 0, 0, 1], node.port)).into()).unwrap();
@@ -50,7 +50,7 @@ async fn an_unread_result_is_aborted_and_never_looks_complete() {
     let whole = node.get("/api/query?db=t&col=c&limit=0").await.ok();
     assert_eq!(whole.as_array().unwrap().len(), 7000);
 
-    let mut connection = narrow(&node);
+    let mut connection = connect_with_small_buffer(&node);
     ask(&mut connection, "/api/query?db=t&col=c&limit=0");
     // Read nothing for longer than the node's send timeout.
     tokio::time::sleep(Duration::from_millis(3000)).await;
@@ -70,7 +70,7 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
     node.post("/api/doc?db=t&col=c", &small).await.ok();
 
     // This client reads in small chunks, and takes longer in total than the send timeout.
-    let mut slow = narrow(&node);
+    let mut slow = connect_with_small_buffer(&node);
     ask(&mut slow, "/api/doc?db=t&col=c&id=small");
     let slow = tokio::task::spawn_blocking(move || {
         let (mut all, mut piece) = (Vec::new(), [0; 8192]);
@@ -84,7 +84,7 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
     });
 
     let before = resident_bytes(&node).await;
-    let mut idle: Vec<TcpStream> = (0..40).map(|_| narrow(&node)).collect();
+    let mut idle: Vec<TcpStream> = (0..40).map(|_| connect_with_small_buffer(&node)).collect();
     idle.iter_mut().for_each(|connection| ask(connection, "/api/doc?db=t&col=c&id=large"));
     let served = node.get("/api/doc?db=t&col=c&id=large&timeout=30s").await;
     assert!(served.status == 200 && served.body.len() > 15_000_000, "{}", served.shown());
@@ -215,7 +215,7 @@ async fn a_stream_that_nobody_takes_ends_its_connection() {
     let node = Node::standalone(json!({ "SendTimeoutMs": 1000 })).await;
     node.post("/api/doc?db=t&col=c", json!({ "_id": "a", "text": "z".repeat(100_000) })).await.ok();
     let head = get_frame(1, "/api/doc?db=t&col=c&id=a");
-    let mut connection = narrow(&node);
+    let mut connection = connect_with_small_buffer(&node);
     connection.write_all(PREFACE).unwrap();
     // SETTINGS: an initial window of 1 byte.
     connection.write_all(&frame(4, 0, 0, &[0, 4, 0, 0, 0, 1])).unwrap();

@@ -19,7 +19,7 @@ async fn index(node: &Node, col: &str, name: &str) -> Result<Value, String> {
 }
 
 /// Asserts that each query has the same result on every running node, with indexes and with a full scan.
-async fn all_answer_alike(cluster: &Cluster, col: &str, queries: &str) {
+async fn assert_same_results(cluster: &Cluster, col: &str, queries: &str) {
     let leader = &cluster.nodes[cluster.leader().await];
     let newest = leader.put("/api/doc?db=proof&col=marks&id=now", "{}").await.number("x-jettra-index").to_string();
     let running: Vec<&Node> = cluster.nodes.iter().filter(|node| node.is_running()).collect();
@@ -54,10 +54,10 @@ const CLIENTS: usize = 64;
 const VALUES: usize = 12;
 
 /// The outcome of claiming a value: `Ok` with the id of the inserted document, or `Err` with that of the conflicting one.
-type Got = (usize, Result<String, String>);
+type Claim = (usize, Result<String, String>);
 
 /// Tries to claim every unique value, retrying on the next node until each insert succeeds or conflicts.
-async fn want_all(urls: Vec<String>, client: usize, done: Arc<AtomicU64>) -> Vec<Got> {
+async fn claim_all_values(urls: Vec<String>, client: usize, done: Arc<AtomicU64>) -> Vec<Claim> {
     let http = Http::new(2 * SECOND);
     let (mut got, mut next) = (Vec::new(), client);
     for n in 0..VALUES {
@@ -88,7 +88,7 @@ async fn want_all(urls: Vec<String>, client: usize, done: Arc<AtomicU64>) -> Vec
 }
 
 /// Asserts that exactly one claim of each value succeeded, and returns the owning document ids by value.
-fn each_has_one_owner(got: &[Got]) -> BTreeMap<usize, &String> {
+fn each_has_one_owner(got: &[Claim]) -> BTreeMap<usize, &String> {
     let mut owners: BTreeMap<usize, &String> = BTreeMap::new();
     for (value, id) in got.iter().filter_map(|(value, got)| Some((*value, got.as_ref().ok()?))) {
         let before = owners.insert(value, id);
@@ -119,7 +119,8 @@ async fn a_unique_index_built_during_writes_is_enforced_or_fails() {
     };
     state(|state| !state.is_null()).await;
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
-    let got = join_all((0..CLIENTS).map(|client| want_all(urls.clone(), client, Arc::default()))).await.concat();
+    let got =
+        join_all((0..CLIENTS).map(|client| claim_all_values(urls.clone(), client, Arc::default()))).await.concat();
     made.await.unwrap().unwrap();
 
     let built = state(|state| state != "building").await;
@@ -162,8 +163,8 @@ async fn a_unique_index_is_enforced_across_node_failures() {
     let began = std::time::Instant::now();
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let done = Arc::new(AtomicU64::new(0));
-    let clients: Vec<JoinHandle<Vec<Got>>> =
-        (0..CLIENTS).map(|client| tokio::spawn(want_all(urls.clone(), client, done.clone()))).collect();
+    let clients: Vec<JoinHandle<Vec<Claim>>> =
+        (0..CLIENTS).map(|client| tokio::spawn(claim_all_values(urls.clone(), client, done.clone()))).collect();
     let some = (CLIENTS * VALUES / 4) as u64;
     eventually(LIMIT, "the race is on", async || match done.load(Ordering::Relaxed) {
         count if count >= some => Ok(()),
@@ -172,7 +173,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
     .await;
     let killed = cluster.leader().await;
     cluster.nodes[killed].kill();
-    let got: Vec<Got> = join_all(clients).await.into_iter().flat_map(Result::unwrap).collect();
+    let got: Vec<Claim> = join_all(clients).await.into_iter().flat_map(Result::unwrap).collect();
     println!("the race took {:?}", began.elapsed());
 
     let owners = each_has_one_owner(&got);
@@ -219,7 +220,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
     cluster.settled().await;
     let away = &cluster.nodes[killed];
     assert!(away.log().contains("receiving a snapshot"), "it came another way: {}", away.log_tail(20));
-    all_answer_alike(&cluster, "users", USERS).await;
+    assert_same_results(&cluster, "users", USERS).await;
     cluster.digests_agree().await;
     println!("all were alike after {:?}", began.elapsed());
 
@@ -229,7 +230,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
         node.start().await;
     }
     cluster.settled().await;
-    all_answer_alike(&cluster, "users", USERS).await;
+    assert_same_results(&cluster, "users", USERS).await;
     for (place, node) in cluster.nodes.iter().enumerate() {
         let body = json!({ "email": format!("v{place:02}@example") });
         let error = node.post("/api/doc?db=proof&col=users", body).await.error("conflict");
@@ -378,18 +379,18 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
 
     let acknowledged = writers.stop().await;
     Acknowledged::all_on_every_node(&acknowledged, &cluster).await;
-    all_answer_alike(&cluster, "writes", WRITES).await;
+    assert_same_results(&cluster, "writes", WRITES).await;
     for node in &cluster.nodes {
         assert_eq!(index(node, "writes", "gone").await.unwrap(), Value::Null, "{}", node.id);
     }
     cluster.digests_agree().await;
     println!("alike after {:?}", began.elapsed());
-    documents_end_by_themselves(&cluster).await;
+    check_ttl_expiry(&cluster).await;
     println!("all in all {:?}", began.elapsed());
 }
 
 /// Checks that a TTL index deletes expired documents on all nodes, and that the change feed gives the reason.
-async fn documents_end_by_themselves(cluster: &Cluster) {
+async fn check_ttl_expiry(cluster: &Cluster) {
     let body = json!({ "database": "proof", "collection": "sessions", "field": "until", "expireAfterSeconds": 1 });
     cluster.nodes[1].post("/api/index", body).await.ok();
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_millis() as u64;

@@ -10,7 +10,7 @@ async fn node() -> Node {
 }
 
 /// Asserts that the node still serves writes and reads.
-async fn serves_on(node: &Node) {
+async fn assert_still_serving(node: &Node) {
     let saved = node.post(THINGS, r#"{"_id":"proof","ok":true}"#).await;
     saved.ok();
     assert_eq!(node.get(&format!("{THINGS}&id=proof")).await.ok()["ok"], true);
@@ -52,7 +52,7 @@ async fn documents_that_are_no_json_objects() {
         node.send(node.request("POST", THINGS).body(bytes)).await.error("bad_request");
     }
     assert_eq!(node.get("/api/count?db=db1&col=things").await.ok()["count"], 0);
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,7 +71,7 @@ async fn bodies_of_the_wrong_shape() {
     ] {
         node.post(path, body).await.error("bad_request");
     }
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     for patch in ["7", "[]", "null"] {
         node.patch(&format!("{THINGS}&id=proof"), patch).await.error("bad_request");
     }
@@ -80,7 +80,7 @@ async fn bodies_of_the_wrong_shape() {
 #[tokio::test(flavor = "multi_thread")]
 async fn parameters_that_are_missing_or_wrong_are_named() {
     let node = node().await;
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     for (path, name) in [
         ("/api/doc?col=things&id=x", "db"),
         ("/api/doc?db=db1&id=x", "col"),
@@ -108,7 +108,7 @@ async fn parameters_that_are_missing_or_wrong_are_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_parameters_are_rejected_with_a_suggestion() {
     let node = node().await;
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     for (path, nearest) in [
         ("/api/query?db=db1&col=things&limt=5", "did you mean limit?"),
         ("/api/query?db=db1&col=things&order=a", "it takes db, col, filter"),
@@ -132,13 +132,13 @@ async fn unknown_parameters_are_rejected_with_a_suggestion() {
     for path in ["/api/doc?db=db1&col=things&id=proof&forward=perhaps", "/api/dbs?forward="] {
         assert!(message(&node.get(path).await.error("bad_request")).contains("forward"), "{path}");
     }
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_in_an_unknown_transaction_is_rejected() {
     let node = node().await;
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     for (method, path) in [
         ("POST", THINGS.to_owned()),
         ("PUT", format!("{THINGS}&id=proof")),
@@ -153,14 +153,14 @@ async fn a_write_in_an_unknown_transaction_is_rejected() {
         let error = node.send(request).await.error("not_found");
         assert!(message(&error).contains("transaction \"7d3c\""), "{method} {path} said: {error}");
     }
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     assert_eq!(node.get(&format!("{THINGS}&id=proof&tx=")).await.ok()["ok"], true, "no transaction is meant");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn encodings_and_preconditions_are_fully_parsed_or_rejected() {
     let node = node().await;
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     let send = async |method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]| {
         let request = node.request(method, path).body(body.to_vec());
         node.send(headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))).await
@@ -179,7 +179,7 @@ async fn encodings_and_preconditions_are_fully_parsed_or_rejected() {
         let error = send(method, path, headers, br#"{"_id":"proof"}"#).await.error("bad_request");
         assert!(message(&error).contains(named), "{method} {path} {headers:?} said: {error}");
     }
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
     send("POST", THINGS, &[("Content-Encoding", "identity")], br#"{"_id":"plain"}"#).await.ok();
     // A full response is a valid reply to a conditional GET.
     assert_eq!(send("GET", &doc, &[("If-None-Match", "\"1\"")], b"").await.ok()["ok"], true);
@@ -227,7 +227,7 @@ async fn names_that_are_none() {
     }
     node.put(&format!("{THINGS}&id={}", "x".repeat(513)), "{}").await.error("bad_request");
     node.put(&format!("{THINGS}&id="), "{}").await.error("bad_request");
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -257,7 +257,7 @@ async fn nesting_without_end() {
     let filter = format!("/api/query?db=db1&col=things&filter={}", "%5B".repeat(5_000));
     let answer = node.get(&filter).await;
     assert!((400..500).contains(&answer.status), "{}", answer.shown());
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -278,7 +278,7 @@ async fn bodies_beyond_the_limit() {
     let from_file = format!("@{}", just_beyond.display());
     assert_eq!(curl(&[&chunked[..], &["--data-binary", &from_file]].concat()).await, "413");
     assert_eq!(node.get("/api/count?db=db1&col=things").await.ok()["count"], 0);
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -294,7 +294,7 @@ async fn unknown_routes_and_methods() {
         assert_eq!(answer.status, 405, "{method} {path}: {}", answer.shown());
         answer.error("unsupported");
     }
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -340,7 +340,7 @@ async fn headers_that_make_no_sense() {
     let answer = node.send(put).await;
     assert!(matches!(answer.status, 400 | 409), "{}", answer.shown());
     assert_eq!(node.get("/api/count?db=db1&col=things").await.ok()["count"], 0);
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -356,7 +356,7 @@ async fn bytes_that_are_no_http() {
         stream.read_to_end(&mut answer).await.ok();
         assert!(!answer.starts_with(b"HTTP/1.1 5"), "{}", String::from_utf8_lossy(&answer));
     }
-    serves_on(&node).await;
+    assert_still_serving(&node).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

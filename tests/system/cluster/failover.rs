@@ -12,7 +12,7 @@ const CLIENTS: usize = 8;
 const WRITES: u64 = 80;
 
 /// The maximum duration of a failover, even on a busy machine.
-const BOUND: Duration = Duration::from_secs(10);
+const MAX_FAILOVER: Duration = Duration::from_secs(10);
 
 /// Waits until `at_least` documents exist, so that the fault hits a cluster under load. Returns the count.
 async fn under_load(node: &Node, at_least: u64) -> u64 {
@@ -74,7 +74,7 @@ async fn leader_killed(times: usize) {
     }
     println!("no acknowledgement for {outages:?}; median {:?}; {} writes", median(outages.clone()), all.len());
     Acknowledged::all_on_every_node(&all, &cluster).await;
-    assert!(median(outages) < BOUND / 2, "writing took too long to go on");
+    assert!(median(outages) < MAX_FAILOVER / 2, "writing took too long to go on");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,7 +141,7 @@ async fn sigterm_of_the_leader_hands_over() {
     }
     println!("no acknowledgement for {outages:?}; {} writes", all.len());
     Acknowledged::all_on_every_node(&all, &cluster).await;
-    assert!(median(outages) < BOUND / 2, "the hand-over took too long");
+    assert!(median(outages) < MAX_FAILOVER / 2, "the hand-over took too long");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@ use crate::common::{Cluster, LIMIT, Node, eventually};
 use serde_json::{Value, json};
 
 /// Returns the node's cluster event log, oldest first.
-async fn journal(node: &Node) -> Vec<Value> {
+async fn cluster_events(node: &Node) -> Vec<Value> {
     node.get("/api/cluster/events?limit=0").await.ok().as_array().unwrap().clone()
 }
 
@@ -30,7 +30,7 @@ async fn digests_are_compared_after_a_start_and_are_the_same() {
     let text = cluster.nodes[leader].get("/metrics").await.body;
     assert!(text.contains(r#"jettra_digest_checks_total{result="same"}"#), "{text}");
     assert!(!text.contains(r#"result="different""#), "{text}");
-    assert!(!journal(&cluster.nodes[leader]).await.iter().any(|event| event["kind"] == "alarm"));
+    assert!(!cluster_events(&cluster.nodes[leader]).await.iter().any(|event| event["kind"] == "alarm"));
 
     // The check also runs periodically, every `digestCheckMs`.
     cluster.nodes[0].put("/api/cluster/settings", json!({ "digestCheckMs": 1000 })).await.ok();
@@ -42,7 +42,7 @@ async fn digests_are_compared_after_a_start_and_are_the_same() {
         })
         .await;
     }
-    let changed = journal(&cluster.nodes[0]).await;
+    let changed = cluster_events(&cluster.nodes[0]).await;
     let changed = changed.iter().find(|event| event["kind"] == "settings").unwrap();
     assert_eq!(changed["changed"], json!({"digestCheckMs": 1000}));
 }

@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use serde_json::{Value, json};
 
 /// The timeout for a dead member to appear as INACTIVE: `InactiveAfterMs` (3 s) and a margin for a busy machine.
-const SHOWN: Duration = Duration::from_secs(15);
+const INACTIVE_TIMEOUT: Duration = Duration::from_secs(15);
 
 fn now_ms() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis()).unwrap()
@@ -19,7 +19,7 @@ async fn documents(node: &Node) -> Result<Value, String> {
 }
 
 /// Returns the ids of the members whose field `key` equals `value`.
-fn who(members: &Value, key: &str, value: &str) -> Vec<String> {
+fn member_ids(members: &Value, key: &str, value: &str) -> Vec<String> {
     let members = members.as_array().unwrap().iter().filter(|member| member[key] == value);
     members.map(|member| member["_id"].as_str().or(member["id"].as_str()).unwrap().to_owned()).collect()
 }
@@ -46,9 +46,9 @@ async fn streamed(node: &Node) -> Result<Value, String> {
 async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
     let ids: Vec<String> = dead.iter().map(|node| node.id.clone()).collect();
     let voters = dead.len() + 1;
-    eventually(SHOWN, &format!("{} shows no leader, and {ids:?} silent", node.id), async || {
+    eventually(INACTIVE_TIMEOUT, &format!("{} shows no leader, and {ids:?} silent", node.id), async || {
         let view = node.try_get("/api/cluster").await?.success()?;
-        let silent = who(&view["nodes"], "status", "INACTIVE");
+        let silent = member_ids(&view["nodes"], "status", "INACTIVE");
         if silent == ids && view["leaderId"].is_null() { Ok(()) } else { Err(view.to_string()) }
     })
     .await;
@@ -62,9 +62,9 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
         assert!(view["leaderId"].is_null() && view["leaderUrl"].is_null(), "{view}");
         assert_ne!(view["state"], "LEADER", "{view}");
         assert_eq!((&view["failureTolerance"], &view["quorum"]), (&json!(0), &votes), "{view}");
-        assert_eq!(who(&view["nodes"], "status", "INACTIVE"), ids, "{view}");
-        assert_eq!(who(&view["nodes"], "status", "ACTIVE"), [node.id.as_str()], "{view}");
-        assert_eq!(who(&view["nodes"], "role", "LEADER"), [""; 0], "{view}");
+        assert_eq!(member_ids(&view["nodes"], "status", "INACTIVE"), ids, "{view}");
+        assert_eq!(member_ids(&view["nodes"], "status", "ACTIVE"), [node.id.as_str()], "{view}");
+        assert_eq!(member_ids(&view["nodes"], "role", "LEADER"), [""; 0], "{view}");
     }
 
     // Check the legacy endpoints. A script searches their responses for this exact text.
@@ -79,7 +79,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
         assert!(told["raftLeaderUrl"].is_null() && told["isFederatedLeader"] == false, "{told}");
         assert_ne!(told["raftState"], "LEADER", "{told}");
         assert_eq!((&told["raftActivePeers"], &told["raftQuorum"]), (&json!(1), &json!(voters / 2 + 1)), "{told}");
-        assert_eq!(who(&told["nodes"], "role", "LEADER"), [""; 0], "{told}");
+        assert_eq!(member_ids(&told["nodes"], "role", "LEADER"), [""; 0], "{told}");
         for dead in dead {
             let entry = told["nodes"].as_array().unwrap().iter().find(|entry| entry["id"] == dead.id.as_str()).unwrap();
             let seen = entry["lastSeen"].as_u64().unwrap();
@@ -97,8 +97,8 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
     // Check the member documents through each endpoint that returns them.
     let stored = documents(node).await.unwrap();
     for docs in [&stored, &node.get("/raft/rpc/status").await.ok()] {
-        assert_eq!(who(docs, "status", "INACTIVE"), ids, "{docs}");
-        assert_eq!(who(docs, "role", "LEADER"), [""; 0], "{docs}");
+        assert_eq!(member_ids(docs, "status", "INACTIVE"), ids, "{docs}");
+        assert_eq!(member_ids(docs, "role", "LEADER"), [""; 0], "{docs}");
     }
     for dead in dead {
         let path = format!("/api/doc?db=_system&col=_clusternodes&consistency=local&id={}", dead.id);
@@ -133,9 +133,9 @@ async fn shows_all_well(cluster: &Cluster) {
             let leader = node.try_get("/federated/node-leader").await?.success()?;
             let all = cluster.nodes.len();
             let well = ready.status == 200
-                && who(&told["nodes"], "status", "ACTIVE").len() == all
-                && who(&docs, "status", "ACTIVE").len() == all
-                && who(&docs, "role", "LEADER") == [leader["id"].as_str().unwrap()]
+                && member_ids(&told["nodes"], "status", "ACTIVE").len() == all
+                && member_ids(&docs, "status", "ACTIVE").len() == all
+                && member_ids(&docs, "role", "LEADER") == [leader["id"].as_str().unwrap()]
                 && told["isFederatedLeader"] == (told["raftSelfId"] == leader["id"])
                 && told["raftActivePeers"] == all;
             if well { Ok(()) } else { Err(format!("{} {told} {docs}", ready.shown())) }
@@ -162,7 +162,7 @@ async fn two_of_three_die_and_the_one_that_is_left_says_so() {
         for place in [survivor, dead[0]] {
             eventually(LIMIT, "there is a leader again, and one is silent", async || {
                 let view = cluster.nodes[place].try_get("/api/cluster").await?.success()?;
-                let silent = who(&view["nodes"], "status", "INACTIVE");
+                let silent = member_ids(&view["nodes"], "status", "INACTIVE");
                 let well = silent == [third.as_str()] && view["leaderId"].is_string() && view["failureTolerance"] == 0;
                 if well { Ok(()) } else { Err(view.to_string()) }
             })
@@ -218,7 +218,7 @@ async fn one_of_two_is_killed_and_an_old_script_finds_it_inactive() {
         cluster.nodes[victim].kill();
         // Poll for the exact text that the legacy script searches for.
         let expected = format!(r#""url":"{url}","status":"INACTIVE""#);
-        eventually(SHOWN, "the script finds the node INACTIVE", async || {
+        eventually(INACTIVE_TIMEOUT, "the script finds the node INACTIVE", async || {
             let told = cluster.nodes[1 - victim].try_get("/api/federated").await?;
             if told.body.contains(&expected) { Ok(()) } else { Err(told.shown()) }
         })
@@ -237,7 +237,11 @@ async fn a_paused_voter_counts_everywhere() {
     for node in &cluster.nodes {
         eventually(LIMIT, "it is shown as paused", async || {
             let view = node.try_get("/api/cluster").await?.success()?;
-            if who(&view["nodes"], "status", "PAUSED") == [paused.as_str()] { Ok(()) } else { Err(view.to_string()) }
+            if member_ids(&view["nodes"], "status", "PAUSED") == [paused.as_str()] {
+                Ok(())
+            } else {
+                Err(view.to_string())
+            }
         })
         .await;
         let (view, told) = (node.get("/api/cluster").await.ok(), node.get("/api/federated").await.ok());

@@ -14,7 +14,7 @@ pub const PASSWORD: &str = "a password of the fixture";
 
 /// The requests whose responses a fixture records. Append new ones at the end, because older fixtures have responses
 /// only for a prefix of this list.
-const QUESTIONS: [&str; 10] = [
+const RECORDED_REQUESTS: [&str; 10] = [
     "/api/dbs",
     "/api/dbs/shop/cols",
     "/api/doc?db=shop&col=users&id=ann",
@@ -93,7 +93,7 @@ async fn every_kept_data_directory_opens_as_it_was_left() {
         let mut node = node(root.path());
         let noted = unpack(&fixture, &node);
         node.start().await;
-        for (now, then) in answers(&node, &QUESTIONS[..noted.len()]).await.iter().zip(&noted) {
+        for (now, then) in answers(&node, &RECORDED_REQUESTS[..noted.len()]).await.iter().zip(&noted) {
             if then["ask"] == "/api/cluster/settings" {
                 // Later versions may add settings.
                 let body = |answer: &Value| serde_json::from_str::<Value>(answer["body"].as_str().unwrap()).unwrap();

@@ -11,7 +11,7 @@ fn basic(name: &str, password: &str) -> String {
 }
 
 /// Routes that access no database, or only data visible to all users. A new route must be listed here or name a database.
-const OF_NO_DATABASE: [&str; 20] = [
+const ROUTES_WITHOUT_DATABASE: [&str; 20] = [
     "DELETE /api/cursor",
     "DELETE /api/operations",
     "GET /api/cluster",
@@ -89,7 +89,7 @@ async fn every_route_restricts_every_role_to_its_databases() {
         let touches = !operation["x-jettra-database"].is_null();
         let is_for_admins = wanted == 3;
         assert!(
-            touches || is_for_admins || OF_NO_DATABASE.contains(&&*route),
+            touches || is_for_admins || ROUTES_WITHOUT_DATABASE.contains(&&*route),
             "{route}: which database does it touch?"
         );
         let (query, body) = filled(operation, path);

@@ -19,13 +19,13 @@ async fn filled_node() -> Node {
     node
 }
 
-fn shelf(node: &Node) -> PathBuf {
+fn backup_dir(node: &Node) -> PathBuf {
     node.dir().join("data/backups")
 }
 
 /// Lists the backup directory, including incomplete files.
 fn files(node: &Node) -> Vec<String> {
-    let entries = std::fs::read_dir(shelf(node)).into_iter().flatten().flatten();
+    let entries = std::fs::read_dir(backup_dir(node)).into_iter().flatten().flatten();
     entries.map(|entry| entry.file_name().into_string().unwrap()).collect()
 }
 
@@ -37,7 +37,7 @@ async fn back_up(node: &Node) -> (String, u64) {
 
 /// Reads each collection's document count, size and digest from a backup's manifest.
 fn digests(node: &Node, file: &str) -> Value {
-    let mut zip = zip::ZipArchive::new(std::fs::File::open(shelf(node).join(file)).unwrap()).unwrap();
+    let mut zip = zip::ZipArchive::new(std::fs::File::open(backup_dir(node).join(file)).unwrap()).unwrap();
     let mut manifest: Value = serde_json::from_reader(zip.by_name("manifest.json").unwrap()).unwrap();
     manifest["collections"].take()
 }
@@ -57,7 +57,7 @@ async fn a_backup_beside_sixteen_writers_becomes_a_cluster_of_three_as_it_was_at
     writers.go_on(100).await;
     let (before, after): (Vec<_>, Vec<_>) = writers.stop().await.into_iter().partition(|write| write.rev <= rev);
     let held = digests(follower, &file);
-    std::fs::copy(shelf(follower).join(&file), elsewhere.path().join(&file)).unwrap();
+    std::fs::copy(backup_dir(follower).join(&file), elsewhere.path().join(&file)).unwrap();
     drop(old);
 
     let mut new = Cluster::unregistered(|n| (n <= 3).then(|| member_config(&format!("node{n}"), n == 1))).await;
@@ -142,7 +142,7 @@ async fn a_restore_that_is_killed_leaves_the_old_database_or_the_new_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_node_starts_on_a_restore_that_was_killed_and_the_next_one_finishes_it() {
     let old = filled_node().await;
-    let file = shelf(&old).join(back_up(&old).await.0);
+    let file = backup_dir(&old).join(back_up(&old).await.0);
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
     let (workshop, identity) = (data.join(".restoring"), data.join("node.json"));

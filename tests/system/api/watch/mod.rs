@@ -108,13 +108,13 @@ fn watch_until(
 
 /// One write of [`churn`].
 #[derive(Debug, PartialEq)]
-enum Did {
+enum ChurnWrite {
     Saved { id: String, rev: u64, number: u64 },
     Deleted { id: String },
 }
 
 /// Repeatedly inserts, replaces and deletes five documents, and returns the effective writes in order.
-async fn churn(client: JettraClient, stop: Arc<AtomicBool>) -> Vec<Did> {
+async fn churn(client: JettraClient, stop: Arc<AtomicBool>) -> Vec<ChurnWrite> {
     let mut done = Vec::new();
     for number in 0.. {
         if stop.load(Ordering::Relaxed) {
@@ -125,15 +125,15 @@ async fn churn(client: JettraClient, stop: Arc<AtomicBool>) -> Vec<Did> {
             client.delete_document("proof", "writes", &id).await.unwrap();
             // Deleting a missing document produces no change event.
             let exists = done.iter().rev().find_map(|did| match did {
-                Did::Saved { id: saved, .. } => (*saved == id).then_some(true),
-                Did::Deleted { id: deleted } => (*deleted == id).then_some(false),
+                ChurnWrite::Saved { id: saved, .. } => (*saved == id).then_some(true),
+                ChurnWrite::Deleted { id: deleted } => (*deleted == id).then_some(false),
             });
             if exists == Some(true) {
-                done.push(Did::Deleted { id });
+                done.push(ChurnWrite::Deleted { id });
             }
         } else {
             let rev = client.update("proof", "writes", &id, &json!({ "number": number })).await.unwrap();
-            done.push(Did::Saved { id, rev, number });
+            done.push(ChurnWrite::Saved { id, rev, number });
         }
     }
     done
@@ -279,17 +279,17 @@ async fn every_change_is_delivered_once_and_in_order_across_node_failures() {
 }
 
 /// Asserts that the feed contains each acknowledged write once, and no write that was never sent.
-fn check_history(told: &[Change], acknowledged: &[Acknowledged], churned: &[Did]) {
-    let of_churn: Vec<Did> = told
+fn check_history(told: &[Change], acknowledged: &[Acknowledged], churned: &[ChurnWrite]) {
+    let of_churn: Vec<ChurnWrite> = told
         .iter()
         .filter(|change| change.id.as_deref().is_some_and(|id| id.starts_with("churn-")))
         .map(|change| match (change.op, &change.document) {
-            (ChangeOp::Save, Some(document)) => Did::Saved {
+            (ChangeOp::Save, Some(document)) => ChurnWrite::Saved {
                 id: change.id.clone().unwrap(),
                 rev: change.rev(),
                 number: document.parse::<Value>().unwrap()["number"].as_u64().unwrap(),
             },
-            (ChangeOp::Delete, None) => Did::Deleted { id: change.id.clone().unwrap() },
+            (ChangeOp::Delete, None) => ChurnWrite::Deleted { id: change.id.clone().unwrap() },
             _ => panic!("{}", shown(change)),
         })
         .collect();

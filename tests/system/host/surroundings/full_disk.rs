@@ -8,7 +8,7 @@ use crate::common::{LIMIT, Node, SmallDisk, eventually};
 
 /// Asserts that the message reports a full disk at `dir`, and contains no claim of corruption or raw library error.
 #[track_caller]
-fn tells_of_the_disk(said: &str, dir: &Path) {
+fn assert_reports_full_disk(said: &str, dir: &Path) {
     assert!(
         said.contains("is full") && said.contains(&dir.display().to_string()) && said.contains("free disk space"),
         "{said}"
@@ -54,7 +54,7 @@ async fn a_disk_that_is_full_to_the_last_byte_ends_the_node_with_its_name_and_lo
             assert!(!message.contains(['{', '(']) || message.contains("may or may not"), "{message}");
             assert!(!message.contains("LogId") && !message.contains("leader_id"), "{message}");
         }
-        tells_of_the_disk(node.log().trim_end().lines().last().unwrap(), &data);
+        assert_reports_full_disk(node.log().trim_end().lines().last().unwrap(), &data);
         assert!(!node.log().contains("LogId"), "{}", node.log_tail(20));
         // The disk is still full, so a restart must either report that or serve.
         node.launch();
@@ -65,7 +65,7 @@ async fn a_disk_that_is_full_to_the_last_byte_ends_the_node_with_its_name_and_lo
             node.try_get("/livez").await.map(|_| true)
         });
         if !started.await {
-            tells_of_the_disk(node.log().trim_end().lines().last().unwrap(), &data);
+            assert_reports_full_disk(node.log().trim_end().lines().last().unwrap(), &data);
         }
         node.kill();
         disk.empty();

@@ -10,7 +10,7 @@ pub async fn findings(node: &Node) -> Result<String, String> {
 }
 
 /// Deregisters and registers the member at `url`, as the doctor advises for a member that has lost its data.
-async fn register_anew(at: &Node, url: &str) {
+async fn reregister(at: &Node, url: &str) {
     for call in ["deregister", "register"] {
         at.post(&format!("/api/cluster/{call}"), json!({ "url": url })).await.ok();
     }
@@ -41,7 +41,7 @@ async fn a_bootstrap_node_that_lost_its_disk_creates_no_second_cluster() {
                 .and_then(|said| if said.contains("no data and belongs to no cluster") { Ok(()) } else { Err(said) })
         })
         .await;
-        register_anew(second, &first.url()).await;
+        reregister(second, &first.url()).await;
         cluster.settled().await;
         cluster.nodes[0].get("/api/doc?db=t&col=c&id=old").await.ok();
     }
@@ -91,7 +91,7 @@ async fn a_second_cluster_takes_no_writes_once_the_first_one_calls_its_node() {
     cluster.nodes[0].configure("Bootstrap", false);
     std::fs::rename(&data, data.with_extension("second")).unwrap();
     cluster.nodes[0].start().await;
-    register_anew(&cluster.nodes[1], &cluster.nodes[0].url()).await;
+    reregister(&cluster.nodes[1], &cluster.nodes[0].url()).await;
     cluster.settled().await;
     cluster.nodes[0].get("/api/doc?db=t&col=c&id=old").await.ok();
 }

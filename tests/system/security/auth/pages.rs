@@ -21,7 +21,7 @@ async fn called(node: &Node, name: &str, path: &str, header: Option<&str>) -> An
 }
 
 /// Asserts that the response has no header that describes the node or its cluster.
-fn tells_nothing(answer: &Answer, path: &str) {
+fn assert_no_node_headers(answer: &Answer, path: &str) {
     for name in ["x-jettra-node", "x-jettra-role", "x-jettra-leader", "x-jettra-index"] {
         assert_eq!(answer.header(name), None, "{path}: {}", answer.shown());
     }
@@ -36,7 +36,7 @@ async fn names_count_until_there_is_a_password_and_for_what_is_given_without_one
         for name in ["evil.example", "192.0.2.1:8080"] {
             let answer = called(node, name, path, None).await;
             assert!(answer.error("forbidden")["message"].as_str().unwrap().contains("AllowedHosts"), "{path}");
-            tells_nothing(&answer, path);
+            assert_no_node_headers(&answer, path);
         }
         for name in ["localhost", "127.0.0.1:8080", "db.example.org", "DB.example.org:80"] {
             assert_eq!(called(node, name, path, None).await.status, 200, "{path} at {name}");
@@ -123,10 +123,10 @@ async fn strangers_are_told_nothing_of_the_node() {
             ("POST", "/api/dbs"),
             ("PUT", "/api/dbs"),
         ] {
-            tells_nothing(&ask(node, method, path, header).await, path);
+            assert_no_node_headers(&ask(node, method, path, header).await, path);
         }
     }
-    tells_nothing(&login(node, "admin", "guess").await, "/api/login");
+    assert_no_node_headers(&login(node, "admin", "guess").await, "/api/login");
     for (method, path) in [("GET", "/api/dbs"), ("GET", "/nothing"), ("PUT", "/api/dbs"), ("GET", "/api/doc")] {
         let answer = node.send(node.request(method, path)).await;
         assert_eq!(answer.header("x-jettra-node").as_deref(), Some("node-seven"), "{method} {path}");
