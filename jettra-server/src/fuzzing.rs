@@ -21,7 +21,7 @@ use crate::raft::fuzzed;
 use crate::state::Command;
 
 /// The maximum size of a document, in bytes.
-const MOST: usize = 1 << 20;
+const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 
 /// A fuzz target, which parses its input as one format.
 pub type Target = fn(&[u8]);
@@ -46,19 +46,21 @@ pub const TARGETS: &[(&str, Target)] = &[
 ];
 
 /// Splits the input into its first line and the JSON document after it. Returns `None` if the document is invalid.
-fn halves(input: &[u8]) -> Option<(&[u8], Bytes)> {
+fn split_line_and_document(input: &[u8]) -> Option<(&[u8], Bytes)> {
     let at = input.iter().position(|byte| *byte == b'\n')?;
     let document = Bytes::copy_from_slice(&input[at + 1..]);
-    Document::parse(&document, MOST, ValueModel::Json).ok()?;
+    Document::parse(&document, MAX_DOCUMENT_BYTES, ValueModel::Json).ok()?;
     Some((&input[..at], document))
 }
 
 fn document(input: &[u8]) {
-    Document::parse(&Bytes::copy_from_slice(input), MOST, ValueModel::Json).ok();
+    Document::parse(&Bytes::copy_from_slice(input), MAX_DOCUMENT_BYTES, ValueModel::Json).ok();
 }
 
 fn filter(input: &[u8]) {
-    let Some((first, document)) = halves(input) else { return drop(Filter::parse(input, ValueModel::Json)) };
+    let Some((first, document)) = split_line_and_document(input) else {
+        return drop(Filter::parse(input, ValueModel::Json));
+    };
     Filter::parse(first, ValueModel::Json).and_then(|filter| filter.matches(&document)).ok();
     if let Ok(text) = std::str::from_utf8(first) {
         Sort::parse(text, ValueModel::Json).ok();
@@ -67,7 +69,7 @@ fn filter(input: &[u8]) {
 }
 
 fn update(input: &[u8]) {
-    if let Some((first, document)) = halves(input)
+    if let Some((first, document)) = split_line_and_document(input)
         && let Ok(updated) = Update::parse(first, ValueModel::Json).and_then(|update| update.apply(&document, 0))
     {
         let updated = Bytes::from(updated);
@@ -83,7 +85,7 @@ fn pipeline(input: &[u8]) {
 }
 
 fn rules(input: &[u8]) {
-    let Some((first, document)) = halves(input) else { return };
+    let Some((first, document)) = split_line_and_document(input) else { return };
     if let Ok(rules) = Rules::parse(first) {
         rules.all().for_each(|(_, rule)| drop(rule.check(&document, &mut Work::bounded())));
     }
@@ -111,7 +113,7 @@ fn snapshot(input: &[u8]) {
 fn import(input: &[u8]) {
     let Some((kind, rest)) = input.split_first() else { return };
     let format = [Format::Json, Format::Lines, Format::Csv][usize::from(*kind % 3)];
-    if let Ok(pieces) = documents(rest, format, "", MOST) {
+    if let Ok(pieces) = documents(rest, format, "", MAX_DOCUMENT_BYTES) {
         pieces.take(10_000).for_each(drop);
     }
 }

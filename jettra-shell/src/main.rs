@@ -69,7 +69,7 @@ use shell::{Interruption, Shell};
 use signals::Signal;
 
 /// The exit code for a closed output pipe. By shell convention, it is 128 plus the number of SIGPIPE.
-const HUNG_UP: u8 = 141;
+const BROKEN_PIPE_EXIT_CODE: u8 = 141;
 
 fn main() -> ExitCode {
     let matches = match cli::matches() {
@@ -96,7 +96,7 @@ fn main() -> ExitCode {
     let format = cli.format();
     match run(cli, &matches, parameters) {
         Ok(code) => code.into(),
-        Err(failure) if failure.is_hang_up() => HUNG_UP.into(),
+        Err(failure) if failure.is_hang_up() => BROKEN_PIPE_EXIT_CODE.into(),
         Err(failure) => {
             output::print_error(&failure, format);
             failure.class(ExitCodes::Basic).exit_code().into()
@@ -113,7 +113,7 @@ fn tell(told: &clap::Error) -> ExitCode {
     }
     match told.print().and_then(|()| std::io::stdout().flush()).map_err(Failure::Output) {
         Ok(()) => u8::try_from(told.exit_code()).unwrap_or(1).into(),
-        Err(failure) if failure.is_hang_up() => HUNG_UP.into(),
+        Err(failure) if failure.is_hang_up() => BROKEN_PIPE_EXIT_CODE.into(),
         Err(failure) => {
             output::print_error(&failure, output::Format::Table);
             ExitCode::FAILURE
@@ -204,7 +204,7 @@ async fn run_scripts(cli: &Cli, shell: &mut Shell, scripts: &[Script]) -> Result
     };
 
     let code = match result {
-        Err(failure) if failure.is_hang_up() => HUNG_UP,
+        Err(failure) if failure.is_hang_up() => BROKEN_PIPE_EXIT_CODE,
         Err(failure) => shell.report(&failure),
         Ok(code) => code,
     };

@@ -15,7 +15,7 @@ use serde_json::Value;
 /// The name of the checksum field in a JSON object.
 const FIELD: &str = "checksum";
 /// Checksummed files are small, so a larger file is treated as corrupt.
-const MOST_BYTES: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The first 8 bytes of the BLAKE3 hash, in hexadecimal.
 fn checksum(content: &[u8]) -> String {
@@ -78,7 +78,7 @@ pub fn with_one_bit_mended(bytes: &[u8], is_whole: impl Fn(&[u8]) -> bool) -> Op
 /// If the file cannot be read, or is larger than 1 MiB and therefore corrupt.
 pub fn bytes_of(path: &Path) -> io::Result<Option<Vec<u8>>> {
     match std::fs::metadata(path) {
-        Ok(data) if data.len() > MOST_BYTES => Err(damaged(path)),
+        Ok(data) if data.len() > MAX_FILE_BYTES => Err(damaged(path)),
         Ok(_) => std::fs::read(path).map(Some),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(e),

@@ -13,11 +13,11 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 /// The descriptors reserved for the node itself: the store (82), a second store, log segments (32, and four times as many
 /// while a snapshot is sent), connections to other nodes, and the connection slots reserved for when all others are taken.
-const OWN: usize = 352;
-/// The open table files of a store that [`OWN`] includes.
+const RESERVED_DESCRIPTORS: usize = 352;
+/// The open table files of a store that [`RESERVED_DESCRIPTORS`] includes.
 const MIN_TABLE_FILES: usize = 48;
 /// The minimum number of client connections. A node does not start if its limit allows fewer.
-const FEWEST: usize = 64;
+const MIN_CONNECTIONS: usize = 64;
 /// The descriptors that stay free for files. An accepted connection that would leave fewer is closed immediately.
 pub const SPARE: usize = 128;
 
@@ -43,7 +43,7 @@ pub fn default_connections(memory: usize, limit: usize) -> usize {
     /// Several times the buffers and the task of a connection, which leaves most of the memory for other uses.
     const MEMORY_PER_CONNECTION: usize = 160 << 10;
 
-    let descriptors = (limit - limit / 4).saturating_sub(OWN);
+    let descriptors = (limit - limit / 4).saturating_sub(RESERVED_DESCRIPTORS);
     (memory / MEMORY_PER_CONNECTION).min(descriptors).clamp(1_000, 50_000)
 }
 
@@ -52,12 +52,12 @@ pub fn default_connections(memory: usize, limit: usize) -> usize {
 /// # Errors
 /// If the limit is too low to run a node. The message explains how to raise it.
 pub fn fit(wanted: usize, limit: usize) -> Result<usize, String> {
-    let room = limit.saturating_sub(OWN + 2 * (table_files(limit) - MIN_TABLE_FILES));
-    if room < FEWEST {
+    let room = limit.saturating_sub(RESERVED_DESCRIPTORS + 2 * (table_files(limit) - MIN_TABLE_FILES));
+    if room < MIN_CONNECTIONS {
         return Err(format!(
             "this process may open only {limit} files, but a node needs {}: raise the limit with ulimit -n 4096, or \
              with LimitNOFILE= in the systemd unit",
-            OWN + FEWEST
+            RESERVED_DESCRIPTORS + MIN_CONNECTIONS
         ));
     }
     Ok(wanted.min(room))
@@ -151,8 +151,8 @@ mod tests {
         assert_eq!(fit(1_000, usize::MAX), Ok(1_000));
         assert_eq!(fit(1_000, 20_000), Ok(1_000));
         assert_eq!(fit(1_000, 1_024), Ok(672));
-        assert_eq!(fit(1_000, OWN + FEWEST), Ok(FEWEST));
-        for limit in [0, 256, OWN + FEWEST - 1] {
+        assert_eq!(fit(1_000, RESERVED_DESCRIPTORS + MIN_CONNECTIONS), Ok(MIN_CONNECTIONS));
+        for limit in [0, 256, RESERVED_DESCRIPTORS + MIN_CONNECTIONS - 1] {
             assert!(fit(16, limit).unwrap_err().contains("ulimit -n"));
         }
     }

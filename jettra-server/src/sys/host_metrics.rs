@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
 /// How long a sample is cached. CPU usage is the average between two samples.
-const FRESH: Duration = Duration::from_secs(1);
+const SAMPLE_TTL: Duration = Duration::from_secs(1);
 
 /// Samples the machine's metrics at most once per second.
 pub struct HostMetrics {
@@ -42,7 +42,7 @@ impl HostMetrics {
     pub fn sample(&self) -> MachineMetrics {
         let mut state = self.state.lock();
         if let Some((taken, metrics)) = &state.last
-            && taken.elapsed() < FRESH
+            && taken.elapsed() < SAMPLE_TTL
         {
             return metrics.clone();
         }
@@ -72,12 +72,12 @@ impl HostMetrics {
         }
         metrics.ram_usage = percent(metrics.ram_used, metrics.ram_total);
         metrics.disk_usage = percent(metrics.disk_used, metrics.disk_total);
-        metrics.ram_total_str = for_people(metrics.ram_total);
-        metrics.ram_used_str = for_people(metrics.ram_used);
-        metrics.ram_free_str = for_people(metrics.ram_free);
-        metrics.disk_total_str = for_people(metrics.disk_total);
-        metrics.disk_used_str = for_people(metrics.disk_used);
-        metrics.disk_free_str = for_people(metrics.disk_free);
+        metrics.ram_total_str = format_size(metrics.ram_total);
+        metrics.ram_used_str = format_size(metrics.ram_used);
+        metrics.ram_free_str = format_size(metrics.ram_free);
+        metrics.disk_total_str = format_size(metrics.disk_total);
+        metrics.disk_used_str = format_size(metrics.disk_used);
+        metrics.disk_free_str = format_size(metrics.disk_free);
         metrics
     }
 }
@@ -117,7 +117,7 @@ fn one_decimal(number: f64) -> f64 {
 }
 
 /// Formats a size as JettraDBVM's clients expect it, such as `5.3 GB`. The units are powers of 1024.
-fn for_people(bytes: u64) -> String {
+fn format_size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["KB", "MB", "GB", "TB", "PB"];
     if bytes < 1024 {
         return format!("{bytes} B");
@@ -152,9 +152,9 @@ mod tests {
         let said =
             [(0, "0 B"), (1023, "1023 B"), (1024, "1.0 KB"), (5_690_831_668, "5.3 GB"), ((1 << 30) - 1, "1.0 GB")];
         for (bytes, text) in said {
-            assert_eq!(for_people(bytes), text);
+            assert_eq!(format_size(bytes), text);
         }
-        assert!(for_people(u64::MAX).ends_with(" PB"));
+        assert!(format_size(u64::MAX).ends_with(" PB"));
         assert_eq!((percent(1, 3), percent(2, 3), percent(1, 0)), (33.3, 66.7, 0.0));
     }
 

@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The default minimum interval between two log lines about the same event.
-pub const APART: Duration = Duration::from_secs(10);
+pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Logs the first occurrence of an event immediately, and then at most one line per [`APART`] with the number of
+/// Logs the first occurrence of an event immediately, and then at most one line per [`DEFAULT_INTERVAL`] with the number of
 /// occurrences since the previous line. A timer logs the last ones even if the event does not recur.
 ///
 /// ```text
@@ -32,7 +32,7 @@ struct Counted {
 
 impl Default for LogLimiter {
     fn default() -> Self {
-        Self::every(APART)
+        Self::every(DEFAULT_INTERVAL)
     }
 }
 

@@ -16,9 +16,9 @@ use nix::unistd::geteuid;
 use crate::sys::fatal::shell_word;
 
 /// The permission bits of the group and of other users.
-const OTHERS: u32 = 0o077;
+const GROUP_AND_OTHER_BITS: u32 = 0o077;
 /// The sticky bit, which marks a directory that all users share, such as `/tmp`.
-const SHARED: u32 = 0o1000;
+const STICKY_BIT: u32 = 0o1000;
 
 /// Sets the umask so that only this process's user can open new files and directories. Call it before creating any.
 pub fn from_now_on() {
@@ -46,10 +46,10 @@ pub fn directory(dir: &Path) -> Result<(), String> {
         return Err(format!("the data directory {shown} is a file: choose another with --data-dir"));
     }
     if !is_open(&found) {
-        return close_within(dir).map_err(|e| unusable(&e));
+        return restrict_contents(dir).map_err(|e| unusable(&e));
     }
     let word = shell_word(&shown.to_string());
-    if found.mode() & SHARED != 0 {
+    if found.mode() & STICKY_BIT != 0 {
         return Err(format!(
             "{shown} is shared by all users of this machine, but a data directory must be private: choose a \
              dedicated directory, such as --data-dir {}",
@@ -77,7 +77,7 @@ pub fn directory(dir: &Path) -> Result<(), String> {
                 directory = %shown,
                 "other users could access the data directory; restricted it to its owner"
             );
-            close_within(dir).map_err(|e| unusable(&e))
+            restrict_contents(dir).map_err(|e| unusable(&e))
         }
         // Some file systems accept the permission change but ignore it.
         Ok(_) => Err(format!(
@@ -99,12 +99,12 @@ pub fn closed(dir: &Path) -> io::Result<()> {
     if is_open(&found) {
         close(dir, &found)?;
     }
-    close_within(dir)
+    restrict_contents(dir)
 }
 
 /// Removes group and other access from everything below `dir`. An entry that cannot be changed, such as another user's,
 /// is only logged, because `dir` itself protects it.
-fn close_within(dir: &Path) -> io::Result<()> {
+fn restrict_contents(dir: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
         let found = match entry.metadata() {
@@ -125,7 +125,7 @@ fn close_within(dir: &Path) -> io::Result<()> {
             continue;
         }
         if found.is_dir() && (found.uid() == geteuid().as_raw() || geteuid().is_root()) {
-            close_within(&path)?;
+            restrict_contents(&path)?;
         }
     }
     Ok(())
@@ -153,11 +153,11 @@ fn give(dir: &Path, owner: (u32, u32)) -> io::Result<()> {
 }
 
 fn close(path: &Path, found: &Metadata) -> io::Result<()> {
-    std::fs::set_permissions(path, Permissions::from_mode(found.mode() & 0o7777 & !OTHERS))
+    std::fs::set_permissions(path, Permissions::from_mode(found.mode() & 0o7777 & !GROUP_AND_OTHER_BITS))
 }
 
 fn is_open(found: &Metadata) -> bool {
-    found.mode() & OTHERS != 0
+    found.mode() & GROUP_AND_OTHER_BITS != 0
 }
 
 /// Whether `dir` is a data directory, or contains only entries that may precede a node's first start.

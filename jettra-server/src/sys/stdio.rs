@@ -17,9 +17,9 @@ use parking_lot::RwLock;
 use tracing_subscriber::fmt::MakeWriter;
 
 /// The maximum number of queued lines.
-const LINES: usize = 8 << 10;
+const MAX_QUEUED_LINES: usize = 8 << 10;
 /// The maximum number of queued bytes.
-const BYTES: usize = 4 << 20;
+const MAX_QUEUED_BYTES: usize = 4 << 20;
 
 /// Whether log lines are discarded. It is locked while one is queued, so that none follows [`final_error`].
 static IS_LOG_CLOSED: RwLock<bool> = RwLock::new(false);
@@ -44,7 +44,7 @@ fn queue() -> Option<&'static Queue> {
     static QUEUE: OnceLock<Option<Queue>> = OnceLock::new();
     QUEUE
         .get_or_init(|| {
-            let (lines, waiting) = sync_channel(LINES);
+            let (lines, waiting) = sync_channel(MAX_QUEUED_LINES);
             let (bytes, dropped) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicU64::new(0)));
             let (taken, lost) = (bytes.clone(), dropped.clone());
             let writer = std::thread::Builder::new().name("stderr".to_owned());
@@ -80,7 +80,7 @@ fn write_all(waiting: &Receiver<Entry>, bytes: &AtomicUsize, dropped: &AtomicU64
 /// Queues complete lines for standard error. Never blocks.
 fn enqueue(line: &[u8]) {
     let Some(queue) = queue() else { return };
-    let fits = queue.bytes.fetch_add(line.len(), Ordering::Relaxed) + line.len() <= BYTES;
+    let fits = queue.bytes.fetch_add(line.len(), Ordering::Relaxed) + line.len() <= MAX_QUEUED_BYTES;
     if !fits || queue.lines.try_send(Entry::Line(line.to_vec())).is_err() {
         queue.bytes.fetch_sub(line.len(), Ordering::Relaxed);
         queue.dropped.fetch_add(1, Ordering::Relaxed);

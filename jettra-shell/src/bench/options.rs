@@ -92,14 +92,14 @@ pub struct BenchOptions {
 }
 
 /// The name prefix of the collections that the benchmark creates.
-pub const OWN: &str = "load-";
+pub const COLLECTION_PREFIX: &str = "load-";
 
 /// Accepts only a benchmark collection, so that a typo cannot overwrite real documents.
 fn own_collection(name: &str) -> Result<String, String> {
-    if name.starts_with(OWN) {
+    if name.starts_with(COLLECTION_PREFIX) {
         return Ok(name.to_owned());
     }
-    Err(format!("expected the collection of an earlier run, whose name starts with {OWN}"))
+    Err(format!("expected the collection of an earlier run, whose name starts with {COLLECTION_PREFIX}"))
 }
 
 /// What a stream of bulk writes writes.

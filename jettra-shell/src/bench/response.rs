@@ -1,7 +1,7 @@
 //! An incremental HTTP response parser, which determines only the status and where the response ends.
 
 /// The number of bytes retained from the start of a response: enough for the headers and an excerpt of an error.
-const KEPT: usize = 8 << 10;
+const RETAINED_BYTES: usize = 8 << 10;
 
 /// A response buffer that is reused for successive responses.
 pub struct Response {
@@ -26,7 +26,7 @@ struct Head {
 
 impl Default for Response {
     fn default() -> Self {
-        Response { buffer: vec![0; 2 * KEPT].into(), filled: 0, head: None, missing: 0 }
+        Response { buffer: vec![0; 2 * RETAINED_BYTES].into(), filled: 0, head: None, missing: 0 }
     }
 }
 
@@ -56,10 +56,10 @@ impl Response {
         } else if let Some(head) = Head::parse(&self.buffer[..pieces])? {
             self.missing = (head.length + head.body).checked_sub(pieces).ok_or(beyond)?;
             self.head = Some(head);
-        } else if pieces >= KEPT {
-            return Err(format!("the response headers are longer than {KEPT} bytes"));
+        } else if pieces >= RETAINED_BYTES {
+            return Err(format!("the response headers are longer than {RETAINED_BYTES} bytes"));
         }
-        self.filled = pieces.min(KEPT);
+        self.filled = pieces.min(RETAINED_BYTES);
         Ok(self.head.is_some() && self.missing == 0)
     }
 
@@ -129,11 +129,11 @@ mod tests {
 
     #[test]
     fn an_answer_ends_where_its_length_says_however_it_is_cut() {
-        let long = "x".repeat(5 * KEPT);
+        let long = "x".repeat(5 * RETAINED_BYTES);
         let mut answer = Response::default();
         for body in ["", r#"{"id":"a","rev":17}"#, &long] {
             let text = format!("HTTP/1.1 200 OK\r\netag: \"1\"\r\nContent-length: {}\r\n\r\n{body}", body.len());
-            for piece in [1, 7, 100, KEPT, usize::MAX] {
+            for piece in [1, 7, 100, RETAINED_BYTES, usize::MAX] {
                 assert_eq!(take(&mut answer, &text, piece), Ok(true), "{piece}");
                 assert_eq!((answer.outcome(), answer.keeps_connection()), (Ok(()), true));
                 assert_eq!(take(&mut answer, &text[..text.len() - 1], piece), Ok(false), "{piece}");
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn an_error_is_told_by_its_status_and_the_beginning_of_what_it_says() {
-        let body = format!("{{\"error\":\"busy\"}}{}", " ".repeat(3 * KEPT));
+        let body = format!("{{\"error\":\"busy\"}}{}", " ".repeat(3 * RETAINED_BYTES));
         let length = body.len();
         let text = format!("HTTP/1.1 503 Busy\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");
         let mut answer = Response::default();
@@ -161,7 +161,7 @@ mod tests {
         assert!(refused("HTTP/1.1 200 OK\r\n\r\n").contains("no Content-Length"));
         assert!(refused("SSH-2.0-OpenSSH_9.2\r\n\r\n").contains("not HTTP/1.1"));
         assert!(refused("HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nabc").contains("exceeds its Content-Length"));
-        assert!(refused(&format!("HTTP/1.1 200 OK\r\nx: {}", "x".repeat(KEPT))).contains("longer than"));
+        assert!(refused(&format!("HTTP/1.1 200 OK\r\nx: {}", "x".repeat(RETAINED_BYTES))).contains("longer than"));
         assert!(answer.came(0).unwrap_err().contains("closed"));
     }
 }

@@ -10,7 +10,7 @@ use tokio_rustls::rustls::ClientConfig;
 
 use super::closed_loop::{Mode, Plan, Row, measure};
 use super::connection::Connection;
-use super::options::{BenchOptions, OWN};
+use super::options::{BenchOptions, COLLECTION_PREFIX};
 use super::target::{Filling, Target, http, key, send};
 use super::workload;
 use crate::config::DEFAULT_URL;
@@ -139,7 +139,10 @@ fn target(
     let mut target = Target {
         urls: options.url.iter().map(parse).collect::<Result<_, _>>()?,
         database: options.db.clone(),
-        collection: options.again.clone().unwrap_or_else(|| format!("{OWN}{:08x}", uuid::Uuid::new_v4().as_fields().0)),
+        collection: options
+            .again
+            .clone()
+            .unwrap_or_else(|| format!("{COLLECTION_PREFIX}{:08x}", uuid::Uuid::new_v4().as_fields().0)),
         keys: options.keys,
         filling: Filling::default(),
         authorization,

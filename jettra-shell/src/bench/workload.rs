@@ -8,7 +8,7 @@ use reqwest::{Client, Method, Request};
 use serde_json::json;
 use tokio::time::MissedTickBehavior;
 
-use super::closed_loop::{REST, Tally};
+use super::closed_loop::{ERROR_BACKOFF, Tally};
 use super::options::{BenchOptions, Workload};
 use super::sizes::{Size, sizes};
 use super::target::{Target, key, scatter, send};
@@ -185,7 +185,7 @@ impl Stream {
                 Ok(()) => return Ok(()),
                 Err(error) => said = error,
             }
-            tokio::time::sleep(REST).await;
+            tokio::time::sleep(ERROR_BACKOFF).await;
         }
         Err(Failure::Message(format!("cannot save the documents: {said}")))
     }

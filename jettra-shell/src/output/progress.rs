@@ -12,11 +12,11 @@ use super::messages::print_progress;
 use crate::failure::Failure;
 
 /// The interval between progress lines if standard error is not a terminal.
-const LINE: Duration = Duration::from_secs(10);
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval between polls of a node's progress.
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// An operation that finishes within this time gets no progress bar.
-const SOON: Duration = Duration::from_millis(500);
+const BAR_DELAY: Duration = Duration::from_millis(500);
 
 /// The progress of an operation.
 #[derive(Debug, Clone, PartialEq)]
@@ -52,7 +52,7 @@ pub fn transferred(verb: &'static str, length: u64) -> impl Fn(u64) + Clone + Se
     let told = Arc::new(AtomicU64::new(0));
     move |bytes| {
         bar.set_position(bytes);
-        let now = begun.elapsed().as_secs() / LINE.as_secs();
+        let now = begun.elapsed().as_secs() / LINE_INTERVAL.as_secs();
         if !is_watched && told.swap(now, Ordering::Relaxed) < now {
             let mib = bytes as f64 / f64::from(1 << 20);
             print_progress(&format!("{verb} {mib:.1} MiB in {} s", begun.elapsed().as_secs()));
@@ -69,7 +69,7 @@ pub async fn with_progress<T>(
     let (mut call, what, begun) = (std::pin::pin!(call), what.into(), Instant::now());
     if !std::io::stderr().is_terminal() {
         loop {
-            if let Ok(done) = tokio::time::timeout(LINE, &mut call).await {
+            if let Ok(done) = tokio::time::timeout(LINE_INTERVAL, &mut call).await {
                 return Ok(done?);
             }
             let far = match look().await {
@@ -80,14 +80,14 @@ pub async fn with_progress<T>(
             print_progress(&format!("{what}: {far}{} s", begun.elapsed().as_secs()));
         }
     }
-    if let Ok(soon) = tokio::time::timeout(SOON, &mut call).await {
+    if let Ok(soon) = tokio::time::timeout(BAR_DELAY, &mut call).await {
         return Ok(soon?);
     }
     let bar = bar(COUNT).with_message(crate::text::plain(&what));
     loop {
         tokio::select! {
             done = &mut call => return Ok(done?),
-            seen = async { let seen = look().await; tokio::time::sleep(LOOK).await; seen } => match seen {
+            seen = async { let seen = look().await; tokio::time::sleep(POLL_INTERVAL).await; seen } => match seen {
                 Some(Progress::Fraction(done, all)) => {
                     bar.set_style(style(WORK).unwrap_or_else(|_| ProgressStyle::default_bar()));
                     bar.set_length(all);

@@ -20,9 +20,9 @@ use crate::{parse, text};
 /// How long completion may wait for the cluster.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the names from the cluster are cached.
-const FRESH: Duration = Duration::from_secs(5);
+const CACHE_TTL: Duration = Duration::from_secs(5);
 /// How long a failed lookup is cached, so that not every key press waits for the cluster.
-const REST: Duration = Duration::from_secs(1);
+const FAILURE_CACHE_TTL: Duration = Duration::from_secs(1);
 
 /// The callbacks that rustyline invokes while the user types.
 pub struct LineHelper {
@@ -65,8 +65,8 @@ impl LineHelper {
         let asked = self.runtime.block_on(async { tokio::time::timeout(self.patience, ask).await });
         // Printing an error would disrupt the line being edited, so a failure only yields no completions.
         let (names, fresh) = match asked {
-            Ok(Ok(names)) => (names, FRESH),
-            Ok(Err(_)) | Err(_) => (Vec::new(), REST),
+            Ok(Ok(names)) => (names, CACHE_TTL),
+            Ok(Err(_)) | Err(_) => (Vec::new(), FAILURE_CACHE_TTL),
         };
         self.cache.borrow_mut().insert(key, (Instant::now() + fresh, names.clone()));
         names

@@ -8,7 +8,7 @@ use crate::parse::{self, Kind};
 use crate::text::colour::{self, NUMBER, STRING};
 
 /// Longer input is not highlighted, because each key press highlights all of it again.
-const LONGEST: usize = 16 * 1024;
+const MAX_INPUT_BYTES: usize = 16 * 1024;
 
 const COMMAND: &str = colour::BOLD;
 const COMMENT: &str = colour::DIM;
@@ -20,7 +20,7 @@ const FILE: &str = "4";
 
 /// Adds ANSI colour codes to the input, and changes nothing else.
 pub fn highlighted(input: &str) -> String {
-    if input.len() > LONGEST {
+    if input.len() > MAX_INPUT_BYTES {
         return input.to_owned();
     }
     let mut out = String::with_capacity(input.len() * 2);

@@ -10,7 +10,7 @@ use crate::platform;
 use crate::text;
 
 /// Lowercase fragments which suggest that a query contains a password.
-const TELLING_TEXT: [&str; 6] = [".auth(", "createuser", "updateuser", "passw", "pwd", "identified by"];
+const PASSWORD_MARKERS: [&str; 6] = [".auth(", "createuser", "updateuser", "passw", "pwd", "identified by"];
 
 /// Whether to add a line to the history. Empty lines and lines that may contain a secret are excluded.
 pub fn is_worth_keeping(typed: &str) -> bool {
@@ -19,10 +19,10 @@ pub fn is_worth_keeping(typed: &str) -> bool {
     }
 
     let statements = parse::read(typed).statements;
-    !typed.trim().is_empty() && !text::has_credentials(typed) && !statements.iter().any(tells_password)
+    !typed.trim().is_empty() && !text::has_credentials(typed) && !statements.iter().any(may_contain_password)
 }
 
-fn tells_password(statement: &Statement) -> bool {
+fn may_contain_password(statement: &Statement) -> bool {
     let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
     let words = parse::without_repeat(&words);
     let is_password = |word: &&str| word.to_lowercase().starts_with("password=");
@@ -31,12 +31,13 @@ fn tells_password(statement: &Statement) -> bool {
     begins_like_login(words)
         || says_passwords
         || words.iter().any(is_password)
-        || statement.iter().any(|word| is_user_and_host(word) || is_telling_text(word))
+        || statement.iter().any(|word| is_user_and_host(word) || is_query_with_password(word))
 }
 
-fn is_telling_text(word: &Word) -> bool {
+fn is_query_with_password(word: &Word) -> bool {
     let text = word.text.to_lowercase();
-    word.is_text() && (syntax::has_password(&word.text) || TELLING_TEXT.iter().any(|telling| text.contains(telling)))
+    word.is_text()
+        && (syntax::has_password(&word.text) || PASSWORD_MARKERS.iter().any(|telling| text.contains(telling)))
 }
 
 /// Whether a word looks like `user:password@host`, a URL without its scheme.

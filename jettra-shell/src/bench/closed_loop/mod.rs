@@ -17,7 +17,7 @@ use tokio::task::{JoinError, JoinHandle};
 pub use tally::{Row, Tally};
 
 /// A client's pause after an error, so that it does not retry a failed node in a tight loop.
-pub const REST: Duration = Duration::from_millis(50);
+pub const ERROR_BACKOFF: Duration = Duration::from_millis(50);
 
 /// What the clients do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -115,7 +115,7 @@ impl<C: Client> Worker<C> {
                 tally.add(ended - began, outcome);
             }
             if failed {
-                tokio::time::sleep(REST).await;
+                tokio::time::sleep(ERROR_BACKOFF).await;
                 ended = Instant::now();
             }
             self.done.fetch_add(1, Ordering::Relaxed);

@@ -25,7 +25,7 @@ pub const COMMAND: Command = Command {
 };
 
 /// The interval between checks of a joining node's progress.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The progress of a joining node, or `None` once it has joined.
 async fn progress_of(client: &JettraClient, node: &str) -> jettra_client::Result<Option<JoinProgress>> {
@@ -57,7 +57,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if answer.status == "joining" && shell.is_interactive {
         let caught_up = async {
             while progress_of(client, node).await?.is_some() {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Ok(())
         };

@@ -23,7 +23,7 @@ pub const COMMAND: Command = Command {
 };
 
 /// The refresh interval of `--watch`.
-const EVERY: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     match arguments {
@@ -31,7 +31,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         ["--watch"] => {}
         _ => return Err(Failure::Usage(COMMAND.usage)),
     }
-    let mut tick = tokio::time::interval(EVERY);
+    let mut tick = tokio::time::interval(REFRESH_INTERVAL);
     loop {
         tick.tick().await;
         // Show the error and keep polling: the user may be waiting for the cluster to recover.

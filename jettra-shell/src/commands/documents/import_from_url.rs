@@ -13,7 +13,7 @@ use crate::shell::{self, Settings, Shell, credentials, full_urls};
 use crate::text::{self, counted};
 
 /// The internal collections of JettraDBVM, which are not copied.
-const OWN: [&str; 2] = ["_engine", "_info"];
+const INTERNAL_COLLECTIONS: [&str; 2] = ["_engine", "_info"];
 /// The collection of validation rules. It is copied last, so that the documents which the rules refer to already exist.
 const RULES: &str = "_rules";
 
@@ -95,7 +95,7 @@ async fn copy_database(
     copied.databases += 1;
 
     let mut collections = there.list_collections(database).await?;
-    collections.retain(|name| !OWN.contains(&name.as_str()));
+    collections.retain(|name| !INTERNAL_COLLECTIONS.contains(&name.as_str()));
     collections.sort_by_key(|name| name == RULES);
     for collection in &collections {
         copy(shell, there, (database, collection), copied).await?;

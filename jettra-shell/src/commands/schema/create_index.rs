@@ -30,7 +30,7 @@ pub const COMMAND: Command = Command {
 };
 
 /// The interval between checks of an index build.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (words, [unique, sparse]) = flags(arguments, ["--unique", "--sparse"]);
@@ -72,7 +72,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         let mut answer = client.create_index_with_report(database, collection, paths, &options).await?;
         // An interactive user waits for the build. Ctrl-C stops only the wait; the build continues.
         while shell.is_interactive && answer.status == "building" {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             if building().await?.is_none() {
                 // Repeating the request returns the outcome of the build.
                 answer.status = client.create_index(database, collection, paths, &options).await?.status;
