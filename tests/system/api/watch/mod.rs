@@ -88,7 +88,7 @@ fn watch_until(
             tokio::select! {
                 next = watch.next_or_progress() => match next {
                     Ok(change) => told.extend(change),
-                    // Only compaction is fatal. After other errors, such as a long outage, the watch resumes at its position.
+                    // Only compaction is fatal. After any other error the watch resumes at its position.
                     Err(error) if error.code() == Some(ErrorCode::Compacted) => panic!("{error}"),
                     Err(_) => {}
                 },
