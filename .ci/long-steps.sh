@@ -1,72 +1,26 @@
-# shellcheck shell=bash disable=SC2034,SC2154 # .ci/long reads the lists, and sets `seed` and `target`
-# The steps of .ci/long and their inputs. The step NAME:PART is the function step_NAME with the argument PART.
-
-fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
-    guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak
-    shipped)
-random_steps=(properties tree simulation determinism system-soak service-soak power-soak
-    faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} bit-flips differential released openapi mongodb
-    migrate)
-# Their results depend on a corpus or a database outside the checkout, so they are not gates.
-exploring_steps=(fuzz advisories)
-
-suites=(applications artifacts deployment differential faults migrate mongodb openapi outside platforms power released shell
-    simulation system)
-
-# Prints the suites of tests/ whose files a step reads.
-suites_of() {
-    case $1 in
-        dependencies | rustdoc | tree | bench) ;;
-        simulation | determinism | injected-bugs:simulation) echo simulation ;;
-        power-soak | injected-bugs:power) echo power ;;
-        faults:* | bit-flips | injected-bugs:faults | sled:faults) echo faults ;;
-        system-soak | unattended | rolling-upgrade | sled:system | shipped) echo system faults released ;;
-        service-soak) echo outside ;;
-        shell-soak) echo shell ;;
-        properties) echo faults shell ;;
-        released-tests:*) echo released ;;
-        differential | released | mongodb | application) echo differential mongodb released ;;
-        mongodb-applications) echo applications differential mongodb ;;
-        migrate) echo migrate differential mongodb ;;
-        artifacts | guest) echo artifacts mongodb released ;;
-        deployment | openapi) echo "$1" ;;
-        platforms:aarch64 | platforms:windows) echo platforms ;;
-        *) echo "${suites[@]}" ;;
-    esac
-}
-
-# Prints the paths that a step does not read. Everything else is an input, so a new file or step errs towards a rerun.
-unread_paths() {
-    local prose=(docs README.md CHANGELOG.md CONTRIBUTING.md .github .codespellrc .ci/run '.ci/lint*')
-    local suite used
-    used=" $(suites_of "$1") "
-    for suite in "${suites[@]}"; do
-        [[ $used == *" $suite "* ]] || echo "tests/$suite"
-    done
-
-    case $1 in
-        dependencies | rustdoc | tree)
-            printf '%s\n' "${prose[@]}" packaging bench tests ;;
-        simulation | determinism | injected-bugs:* | power-soak | faults:* | sled:faults | bit-flips | system-soak | service-soak | \
-            unattended | rolling-upgrade | released-tests:* | differential | released | openapi | mongodb | mongodb-applications)
-            printf '%s\n' "${prose[@]}" packaging bench ;;
-        bench | application)
-            printf '%s\n' "${prose[@]}" packaging ;;
-        migrate | platforms:aarch64 | platforms:macos | platforms:windows)
-            printf '%s\n' "${prose[@]}" bench ;;
-    esac
-}
+# shellcheck shell=bash disable=SC2154 # .ci/long sets `seed` and `target`
+# The steps of .ci/long. The step NAME:PART is the function step_NAME with the argument PART, and can call every function
+# here but another step. .ci/long-inputs.sh lists the steps and their inputs.
 
 # Every step that needs a test server uses this one, which .ci/run builds too.
-programs=$target/optimized/debug
-
 build() {
     tests/build
-    export JETTRA_SERVER=${JETTRA_SERVER:-$programs/jettra-server}
+    export JETTRA_SERVER=${JETTRA_SERVER:-$target/optimized/debug/jettra-server}
 }
 
 # soak SUITE ARGUMENT...
 soak() { tests/run "$1" --ignored --nocapture "${@:2}"; }
+
+# without_manual COMMAND...
+# Runs Rust tests, except those that read the manual or run its examples. .ci/run has these.
+without_manual() {
+    local names=(
+        manual:: reference:: conventions:: client::examples:: golden::guide:: the_reference_page_is_current
+        the_examples_of_the_guide_run every_report_of_the_manual the_manual_leads only_unknown_variables_get_a_warning
+        every_method_and_operator_of_the_reference
+    )
+    "$@" "${names[@]/#/--skip=}"
+}
 
 # use_tools NAME PACKAGE...
 use_tools() { PATH=$(.ci/conda-tools "$@"):$PATH; }
@@ -98,7 +52,7 @@ step_rustdoc() { RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --lo
 
 step_properties() {
     export PROPTEST_THOROUGH=1
-    cargo test --workspace --locked --lib --bins
+    without_manual cargo test --workspace --locked --lib --bins --
     tests/run faults checks::
     tests/run shell scripting::parameters::
 }
@@ -128,19 +82,21 @@ step_power_soak() {
     TESTS_NEED_ROOT=1 POWER_EVERY=${POWER_EVERY:-25} soak power --test-threads=1 soak_ --skip planted::
 }
 
-step_faults() {
+fault_run() {
     use_rclone
     export FAULTS_ENVIRONMENT=$1 FAULTS_MINUTES=${FAULTS_MINUTES:-10}
-    export FAULTS_NEXT_PROGRAM=$programs/examples/next_level
+    export FAULTS_NEXT_PROGRAM=$target/optimized/debug/examples/next_level
 
     # Some faults occur only with half of the seeds, so each environment derives its own.
     FAULTS_SEED=$((FAULTS_SEED + $(cksum <<<"$1" | cut -d ' ' -f 1)))
     TESTS_NEED_ROOT=1 soak faults --exact soak_run
 }
 
+step_faults() { fault_run "$1"; }
+
 step_sled() {
     export JETTRA_TEST_ENGINE=sled
-    if [ "$1" = system ]; then tests/run system; else step_faults local; fi
+    if [ "$1" = system ]; then without_manual tests/run system; else fault_run local; fi
 }
 
 step_bit_flips() { TESTS_NEED_ROOT=1 soak faults --exact soak_bit_flips; }
@@ -169,9 +125,9 @@ step_shipped() {
 
     rm -rf "$shipped"
     mkdir -p "$shipped/optimized"
-    cp -al "$programs" "$shipped/optimized/debug"
+    cp -al "$target/optimized/debug" "$shipped/optimized/debug"
     ln -f "$target"/ship/programs/* "$shipped/optimized/debug/"
-    CARGO_TARGET_DIR=$shipped tests/run --no-build system
+    CARGO_TARGET_DIR=$shipped without_manual tests/run --no-build system
 }
 
 step_guest() {
@@ -196,7 +152,7 @@ step_platforms() {
         windows) .ci/prerequisites gcc-mingw-w64-x86-64 nasm wine wine64 ;;
     esac
     [[ $1 == macos || $1 == portable ]] || build
-    tests/platforms/run "$1"
+    if [ "$1" = portable ]; then without_manual tests/platforms/run portable; else tests/platforms/run "$1"; fi
 }
 
 step_differential() {
@@ -208,9 +164,8 @@ step_differential() {
         python3 "tests/differential/$script.py" --seed "$seed" --server "$JETTRA_SERVER" || status=1
     done
 
-    use_tools sql postgresql=17 python=3.11 psycopg pandas python-duckdb
+    use_tools sql postgresql=17 python=3.11 psycopg
     python3 tests/differential/sql_postgresql.py --seed "$seed" --server "$JETTRA_SERVER" || status=1
-    python3 tests/differential/data_frames.py --server "$JETTRA_SERVER" || status=1
     return "$status"
 }
 
@@ -237,7 +192,7 @@ step_openapi() {
 step_mongodb() {
     use_mongodb
     build
-    tests/mongodb/run --seed "$seed"
+    tests/mongodb/run --seed "$seed" pymongo mongoose mongosh restarts tools differential recognizers
 }
 
 step_mongodb_applications() {

@@ -42,14 +42,14 @@ expect_document() {
 
 # manual_line PREFIX
 # Prints the line of the installation page that starts with PREFIX.
-manual_line() { grep --max-count 1 "^$1" /mnt/install.md; }
+manual_line() { grep --max-count 1 "^$1" /mnt/guest/manual.txt; }
 
 # remedy STEP service|container
 # Prints a command from the runbook's tables.
 remedy() {
     local column=2
     [ "$2" = service ] || column=4
-    grep --max-count 1 "^| $1 | " /mnt/runbook.md | cut --delimiter '`' --fields "$column"
+    grep --max-count 1 "^| $1 | " /mnt/guest/manual.txt | cut --delimiter '`' --fields "$column"
 }
 
 # apply_remedy STEP service|container [SOURCE]

@@ -58,7 +58,7 @@ check_remedies() {
     say "the runbook's remedies, with certificates and a backup volume"
     jettra-server certs db1 127.0.0.1 >/dev/null
     cp certs/127.0.0.1/* certs/db1/
-    sed -n 's/^sudo \(install .*\)/\1/p' /mnt/install.md | sh -e
+    sed -n 's/^sudo \(install .*\)/\1/p' /mnt/guest/manual.txt | sh -e
     echo JETTRA_TLS_CERT=/etc/jettra/tls/cert.pem >>/etc/jettra/jettra.env
     sed -i 's|^JETTRA_ADVERTISE_URL=http:|JETTRA_ADVERTISE_URL=https:|' /etc/jettra/jettra.env
 

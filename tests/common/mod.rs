@@ -19,6 +19,7 @@
 #![allow(dead_code, unused_imports, clippy::unwrap_used, clippy::expect_used)]
 
 pub mod activity;
+mod checkout;
 mod cluster;
 pub mod contention;
 mod host;
@@ -35,6 +36,7 @@ mod tunnel;
 mod wait;
 mod writers;
 
+pub use checkout::{read_file, repository};
 pub use cluster::{Cluster, LIMIT};
 pub use host::{SmallDisk, faketime, require_root};
 pub use http::{Answer, Http, send};

@@ -4,11 +4,10 @@ use std::path::{Path, PathBuf};
 
 use tokio::process::{Child, Command};
 
+use super::checkout::read_file;
 use super::cluster::LIMIT;
 use super::node::{Node, free_ports, run_to_end};
 use super::wait::eventually;
-
-const MANUAL: &str = include_str!("../../docs/operate/proxy.md");
 
 /// A single process that writes only to its own directory. Like many sites, it compresses JSON unless told otherwise.
 const MAIN_CONFIG: &str = "
@@ -64,7 +63,8 @@ impl Drop for Nginx {
 }
 
 fn site_config(nodes: &[Node], port: u16, certificates: &Path, edits: &[(&str, &str)]) -> String {
-    let (_, block) = MANUAL.split_once("```nginx\n").unwrap();
+    let manual = read_file("docs/operate/proxy.md");
+    let (_, block) = manual.split_once("```nginx\n").unwrap();
     let mut config = block.split_once("```").unwrap().0.to_owned();
 
     let servers: Vec<String> = nodes.iter().map(|node| format!("server 127.0.0.1:{};", node.port)).collect();

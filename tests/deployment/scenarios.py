@@ -15,11 +15,10 @@ RELEASED_COMMIT = "b257d43f"
 FIRST_SECRET = "s" * 32
 
 
-def printed(page, start, word=""):
-    """The first command of a page of the manual that begins with `start` and contains `word`."""
-    text = (ROOT / "docs/operate" / page).read_text()
-    commands = re.findall(rf"(?:^ *|`)({re.escape(start)}[^`\n]*)", text, re.MULTILINE)
-    return next(command for command in commands if word in command)
+def printed(start, word=""):
+    """The command of the manual that begins with `start` and contains `word`."""
+    commands = (ROOT / "tests/deployment/manual.txt").read_text().splitlines()
+    return next(command for command in commands if command.startswith(start) and word in command)
 
 
 def upgrade_from_the_released_chart(release, directory):
@@ -75,7 +74,7 @@ def update_on_delete(release, _):
     before = release.uids()
     release.kubelet.crash(f"{RELEASE}-0")
     eventually("pod 0 is not ready", release.has_ready_pods, 2)
-    run("sh", "-c", printed("kubernetes.md", "kubectl patch", "OnDelete"))
+    run("sh", "-c", printed("kubectl patch", "OnDelete"))
     release.upgrade("--set=podAnnotations.changed=twice")
     release.delete_pod(0)
     release.kubelet.crashed.clear()
@@ -83,7 +82,7 @@ def update_on_delete(release, _):
     assert release.pod(0).metadata["annotations"]["changed"] == "twice"
     assert release.uids()[f"{RELEASE}-2"] == before[f"{RELEASE}-2"]
 
-    run("sh", "-c", printed("kubernetes.md", "kubectl patch", "RollingUpdate"))
+    run("sh", "-c", printed("kubectl patch", "RollingUpdate"))
     release.wait_until_healthy()
 
 
@@ -164,7 +163,7 @@ def repair_one_node(release, _):
     release.wait_for_maintenance(1)
     eventually("the others serve", lambda: release.call(0, "/api/count?db=shop&col=orders"))
     release.write(0)
-    repair = printed("runbook.md", "jettra-server repair --data-dir")
+    repair = printed("jettra-server repair --data-dir")
     release.execute(1, f"{repair}; {repair} --refetch", "maintenance")
     assert "jettra-2" in release.execute(1, "jettra-shell -c 'cluster status'", "maintenance")
 
@@ -184,7 +183,7 @@ def recover_from_two_lost_volumes(release, _):
     release.upgrade("--set=maintenance={jettra-0}")
     release.delete_pod(0)
     release.wait_for_maintenance(0)
-    plan = release.execute(0, printed("runbook.md", "jettra-server recover --plan"), "maintenance")
+    plan = release.execute(0, printed("jettra-server recover --plan"), "maintenance")
     release.execute(0, re.search(r"jettra-server recover --apply \S+", plan)[0], "maintenance")
     release.upgrade("--set=maintenance={}")
     release.wait_until_healthy()
@@ -247,7 +246,7 @@ def install_with_mutual_tls_and_own_values(release, directory):
     assert release.execute(0, "stat --format=%u /data/jettra/node.json") == "1000650000\n"
     assert release.pod(0).spec["serviceAccountName"] == RELEASE
     eventually("each zone has a voter", lambda: len(release.call(0, "/api/cluster/autopilot")["zones"]) == 3)
-    release.execute(1, printed("runbook.md", "jettra-shell --keep-going"))
+    release.execute(1, printed("jettra-shell --keep-going"))
     release.execute(1, "jettra-shell -c 'cluster safe-to-stop jettra-2; cluster report report.json'")
     release.upgrade_fails("pre-upgrade", "--set=replicas=2")
     assert "still members: jettra-2." in release.check_output()
@@ -284,7 +283,7 @@ def move_the_data_aside(release, _):
     release.upgrade("--set=maintenance={jettra-2}")
     release.delete_pod(2)
     release.wait_for_maintenance(2)
-    release.execute(2, printed("recovery.md", "mv /var/lib/jettra "), "maintenance")
+    release.execute(2, printed("mv /var/lib/jettra "), "maintenance")
     release.upgrade("--set=maintenance={}")
     release.wait_until_healthy()
     assert release.execute(2, "ls /data").split()[:2] == ["jettra", "jettra.damaged"]

@@ -1,18 +1,14 @@
-"""The options of a run, the comparison of results, and their tally against docs/differences.md."""
+"""The options of a run, the comparison of results, and their tally."""
 from __future__ import annotations
 
 import argparse
 import collections
 import math
-import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 from servers import Rejected
-
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "differences.md"
 
 
 def parse_options(description: str | None, unit: str, count: int, uses_mongod: bool = False) -> argparse.Namespace:
@@ -83,13 +79,9 @@ class Unordered:
 
 
 class Tally:
-    """Counts outcomes. `known` must be exactly the differences in one section of the page."""
+    """Counts outcomes, and fails on each difference that is not in the allow-list."""
 
-    def __init__(self, section: str, known: Collection[str]) -> None:
-        text = PAGE.read_text().split(f"\n## {section}\n")[1].split("\n## ")[0]
-        listed = set(re.findall(r"^\| `([a-z-]+)` \|", text, re.MULTILINE))
-        if listed != set(known):
-            raise SystemExit(f"{PAGE.name} and the allow-list disagree on: {sorted(listed ^ set(known))}")
+    def __init__(self) -> None:
         self.counts: collections.Counter[str] = collections.Counter()
         self.failures = 0
 

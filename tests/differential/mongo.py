@@ -179,7 +179,7 @@ def report(case: Case) -> str:
 
 def main() -> int:
     options = parse_options(__doc__, "--statements", 5000, uses_mongod=True)
-    tally = Tally("Corner cases in `json` databases", DIFFERENCES)
+    tally = Tally()
     generator = CommandsWithWindows(options.seed, "json")
     with servers.jettra(options.server) as node, servers.mongod(options.mongod) as port:
         pair = Pair(node, port)

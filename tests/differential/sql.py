@@ -333,7 +333,7 @@ def compare_in_both_models(
 
 def main() -> int:
     options = parse_options(__doc__, "--statements", 5000)
-    tally, generator = Tally("SQL", DIFFERENCES), Generator(options.seed)
+    tally, generator = Tally(), Generator(options.seed)
     print(f"SQLite {sqlite3.sqlite_version}", flush=True)
     with servers.jettra(options.server) as node:
         pair = Pair(node)

@@ -3,12 +3,13 @@
   pymongo        an application on pymongo
   mongoose       an application on mongoose
   mongosh        a script in mongosh
+  manual         the tutorial's program, and the parts of the manual of which other tests have a copy
   restarts       an application on pymongo during 30 graceful restarts (3 with --quick)
   tools          mongodump, mongorestore, mongoimport and mongoexport, including a migration from MongoDB
   differential   random operations on one node and on MongoDB, whose results must agree
   recognizers    the allow-lists of all comparisons, on recorded outcomes and on wrong ones; needs no server
 
-The first five run on three nodes: once without authentication, and once with authentication and TLS. `tools` and
+The first six run on three nodes: once without authentication, and once with authentication and TLS. `tools` and
 `differential` need MongoDB 7.0 and its database tools on PATH, such as conda-forge's mongodb=7.0 and mongo-tools.
 """
 from __future__ import annotations
@@ -38,13 +39,14 @@ PROGRAMS = {
     "pymongo": [],
     "mongoose": ["node", "npm"],
     "mongosh": ["node", "npm", "curl"],
+    "manual": [],
     "restarts": [],
     "tools": ["mongod", "mongodump", "mongorestore", "mongoimport", "mongoexport"],
     "differential": ["mongod"],
     "recognizers": [],
 }
-CLIENTS = ["pymongo", "mongoose", "mongosh", "tools"]
-QUICK = ["pymongo", "mongoose", "restarts", "recognizers"]
+CLIENTS = ["pymongo", "mongoose", "mongosh", "manual", "tools"]
+QUICK = ["pymongo", "mongoose", "manual", "restarts", "recognizers"]
 # By default, mongosh sends telemetry and looks for updates and snippets.
 MONGOSH_OFFLINE = {"enableTelemetry": False, "updateURL": "", "snippetIndexSourceURLs": "", "snippetAutoload": False}
 

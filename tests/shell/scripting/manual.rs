@@ -7,16 +7,23 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::{MODELS, Running, User};
-use crate::common::{Acknowledged, Cluster, LIMIT, Writers, eventually, member_config};
+use crate::common::{Acknowledged, Cluster, LIMIT, Writers, eventually, member_config, read_file};
 
-const PAGE: &str = include_str!("../../../docs/guide/scripts.md");
+const PAGE: &str = "docs/guide/scripts.md";
+/// The script of the soak test, which must not read the manual.
+const COPY: &str = "tests/shell/scripting/manual.txt";
 
 /// Saves a script of the page, unless it is there, and starts it.
 fn start(user: &User, name: &str, arguments: &[&str]) -> Running {
+    start_from(PAGE, user, name, arguments)
+}
+
+fn start_from(source: &str, user: &User, name: &str, arguments: &[&str]) -> Running {
     let path = user.directory.path().join(name);
     if !path.exists() {
         let header = format!("#!/usr/bin/env bash\n# {name} ");
-        let script = &PAGE[PAGE.find(&header).unwrap()..];
+        let text = read_file(source);
+        let script = &text[text.find(&header).unwrap()..];
 
         // Another process writes it. This one could pass an open descriptor to a child, which makes the file busy.
         user.write("staged", script.split("```").next().unwrap());
@@ -88,7 +95,7 @@ async fn one_of_three_machines_runs_the_nightly_job() {
     }
 }
 
-async fn transform(documents: u64) {
+async fn transform(source: &str, documents: u64) {
     let cluster = Cluster::start(3).await;
     let user = User::of_cluster(&cluster);
     for model in MODELS {
@@ -100,7 +107,7 @@ async fn transform(documents: u64) {
 
         // A shell that kept the 250 bytes of each document would exceed this limit at a million.
         let limited = "ulimit -d 150000 && exec ./anonymize.sh orders copy";
-        start(&user, "anonymize.sh", &["missing", "copy"]).end().await.fails(5, "no collection missing");
+        start_from(source, &user, "anonymize.sh", &["missing", "copy"]).end().await.fails(5, "no collection missing");
         user.start("sh", &["-c", limited]).end().await.ok();
 
         let totals = user.value("shop", "SELECT COUNT(*), SUM(n), COUNT(customer) FROM copy; drop db shop").await;
@@ -111,13 +118,13 @@ async fn transform(documents: u64) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs jq"]
 async fn a_collection_passes_through_jq() {
-    transform(2_000).await;
+    transform(PAGE, 2_000).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes, and needs jq"]
 async fn soak_a_million_documents_pass_through_jq() {
-    transform(1_000_000).await;
+    transform(COPY, 1_000_000).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! The code of the client's guides. `tests/outside` runs the parts that come from `examples/orders`.
 
-use crate::common::{Node, SECOND};
+use crate::common::{Node, SECOND, read_file};
 use serde_json::json;
 
 /// Runs one of the client's examples and returns its output. Cargo builds the examples with the tests.
@@ -17,15 +17,15 @@ async fn run(node: &Node, name: &str, home: &std::path::Path) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_code_in_the_guide_runs() {
     let without_spaces = |code: &str| code.split_whitespace().collect::<String>();
-    let sources = without_spaces(concat!(
-        include_str!("../../../jettra-client/examples/guide.rs"),
-        include_str!("../../../examples/orders/src/error.rs"),
-        include_str!("../../../examples/orders/src/shipping.rs"),
-        include_str!("../../../examples/orders/src/shop.rs"),
-        include_str!("../../../examples/orders/tests/api.rs"),
-    ));
-    let guides =
-        concat!(include_str!("../../../docs/guide/rust-client.md"), include_str!("../../../docs/guide/locks.md"));
+    let sources = [
+        "jettra-client/examples/guide.rs",
+        "examples/orders/src/error.rs",
+        "examples/orders/src/shipping.rs",
+        "examples/orders/src/shop.rs",
+        "examples/orders/tests/api.rs",
+    ];
+    let sources = without_spaces(&sources.map(read_file).concat());
+    let guides = ["docs/guide/rust-client.md", "docs/guide/locks.md"].map(read_file).concat();
 
     let blocks: Vec<&str> = guides.split("```rust").skip(1).collect();
     assert!(!blocks.is_empty());

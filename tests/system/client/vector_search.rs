@@ -165,7 +165,8 @@ async fn sql_takes_a_vector_as_a_parameter_and_rejects_an_invalid_one() {
 async fn the_examples_of_the_guide_run() {
     let node = Node::standalone(json!({})).await;
     let client = client_of(&node);
-    let blocks = include_str!("../../../docs/guide/vector-search.md").split("```");
+    let guide = crate::common::read_file("docs/guide/vector-search.md");
+    let blocks = guide.split("```");
     let blocks = blocks.filter_map(|block| block.strip_prefix("js\n").or(block.strip_prefix("sql\n")));
 
     let mut best = Vec::new();

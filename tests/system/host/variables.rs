@@ -61,7 +61,7 @@ fn an_unreadable_secret_file_stops_the_start_unless_the_variable_is_set() {
 
 #[test]
 fn only_unknown_variables_get_a_warning() {
-    let manual = include_str!("../../../docs/reference/shell.md");
+    let manual = crate::common::read_file("docs/reference/shell.md");
     let words = manual.split(|c: char| !c.is_ascii_uppercase() && c != '_');
     let mut variables: Vec<_> = words.filter(|word| word.starts_with("JETTRA_")).map(|name| (name, "hush")).collect();
     // The page also says how to regenerate it.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use regex::Regex;
 
-use super::{read, repository};
+use crate::common::{read_file, repository};
 
 /// The folders with the project's own files. The fixtures are frozen, so they are not checked.
 const FOLDERS: [&str; 10] = [
@@ -83,7 +83,7 @@ fn every_relative_link_resolves() {
         for link in relative_links(page) {
             let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
             let target = if file.is_empty() { path.clone() } else { path.with_file_name(file) };
-            if !target.exists() || !(anchor.is_empty() || anchors(&read(&target)).iter().any(|known| known == anchor)) {
+            if !target.exists() || !(anchor.is_empty() || anchors(&read_file(&target)).iter().any(|known| known == anchor)) {
                 broken.push(format!("{}: {link}", path.display()));
             }
             checked += 1;
@@ -95,7 +95,7 @@ fn every_relative_link_resolves() {
 
 #[test]
 fn the_readme_links_to_every_page() {
-    let links = relative_links(&read("README.md"));
+    let links = relative_links(&read_file("README.md"));
     for (path, _) in text_files() {
         let path = path.strip_prefix(repository()).unwrap();
         let is_page = path.starts_with("docs") && is_markdown(path);
@@ -124,12 +124,12 @@ fn every_guarantee_names_tests_that_exist() {
     let test = Regex::new(r"#\[(?:tokio::)?test\b.*\s+(?:#\[.*\s+)*(?:async )?fn (\w+)").unwrap();
     let files = text_files();
     let tests: Vec<_> = files.iter().flat_map(|(_, text)| test.captures_iter(text)).collect();
-    let page = read("docs/guarantees.md");
+    let page = read_file("docs/guarantees.md");
     let (promises, _) = page.split_once("\n## What is not guaranteed").unwrap();
     let guarantees: Vec<_> = promises.split("\n- ").skip(1).collect();
     assert!(guarantees.len() > 25, "only {} guarantees were found", guarantees.len());
 
-    let compatibility = read("docs/operate/compatibility.md");
+    let compatibility = read_file("docs/operate/compatibility.md");
     let of_upgrades = compatibility.match_indices("<sub>").map(|(at, _)| &compatibility[at..]);
     for guarantee in guarantees.into_iter().chain(of_upgrades) {
         let (_, named) = guarantee.split_once("<sub>").unwrap_or_else(|| panic!("no test is named for {guarantee}"));
@@ -145,7 +145,7 @@ fn the_source_files_that_the_developer_pages_name_exist() {
     let (root, mut checked) = (repository(), 0);
     let mut missing = Vec::new();
     for page in ["CONTRIBUTING.md", "docs/internals/architecture.md"] {
-        for found in path.captures_iter(&read(page)) {
+        for found in path.captures_iter(&read_file(page)) {
             if !root.join(&found[1]).exists() && !root.join("jettra-server/src").join(&found[1]).exists() {
                 missing.push(format!("{page}: {}", &found[1]));
             }
@@ -158,8 +158,8 @@ fn the_source_files_that_the_developer_pages_name_exist() {
 
 #[test]
 fn the_runbook_covers_every_alert() {
-    let runbook = read("docs/operate/runbook.md");
-    let rules = read("packaging/monitoring/alerts.yaml");
+    let runbook = read_file("docs/operate/runbook.md");
+    let rules = read_file("packaging/monitoring/alerts.yaml");
     let alerts: Vec<_> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
 
     assert!(alerts.len() > 10, "only {} alerts were found", alerts.len());

@@ -6,7 +6,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::read;
+use crate::common::read_file;
 use crate::common::{SECOND, free_ports, program};
 
 /// A `bash` block, and the `text` block after it if there is one.
@@ -39,7 +39,7 @@ fn is_match(expected: &str, actual: &str) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tutorial_works_as_written() {
     let first_port = free_ports(3);
-    let mut page = read("docs/tutorial.md");
+    let mut page = read_file("docs/tutorial.md");
     for node in 0..3 {
         page = page.replace(&format!("localhost:{}", 8080 + node), &format!("127.0.0.1:{}", first_port + node));
     }

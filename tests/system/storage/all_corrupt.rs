@@ -6,12 +6,12 @@ use super::bad_blocks::{ALL, COUNT, corrupt, fill, order, path};
 use super::corruption::read_through_repair;
 use crate::common::{Cluster, LIMIT, Node, eventually, program};
 
-const MANUAL: &str = include_str!("../../../docs/operate/recovery.md");
 const SECTION: &str = "Every member is corrupt";
 
 /// Runs a code block of the section on the machine of a node, whose root is that node's directory.
 async fn run_block(cluster: &Cluster, node: usize, block: usize) -> String {
-    let section = MANUAL.split_once(&format!("## {SECTION}")).unwrap().1;
+    let manual = crate::common::read_file("docs/operate/recovery.md");
+    let section = manual.split_once(&format!("## {SECTION}")).unwrap().1;
     let script = section.split("```bash").nth(block + 1).unwrap().split_once("```").unwrap().0;
     let mut script = script.replace("/var/lib/jettra", "data").replace("jettra-server", program().to_str().unwrap());
     for (number, node) in (1..).zip(&cluster.nodes) {

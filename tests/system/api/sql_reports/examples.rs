@@ -3,11 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::api::collections::{DATABASES, query, run, run_all, start};
-use crate::common::Node;
-
-fn read(path: &str) -> String {
-    std::fs::read_to_string(format!("../{path}")).unwrap()
-}
+use crate::common::{Node, read_file};
 
 /// A value in a form that both value models share. A time at midnight is its date.
 fn cell(value: &Value) -> String {
@@ -28,7 +24,7 @@ fn lines(rows: &Value) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_report_of_the_manual_returns_its_table() {
-    let page = read("docs/guide/sql-reports.md");
+    let page = read_file("docs/guide/sql-reports.md");
     let parts: Vec<&str> = page.split("```").skip(1).collect();
     assert!(parts.len() > 20);
 
@@ -55,7 +51,7 @@ async fn check_values(node: &Node, db: &str) {
     run_all(node, db, &[&format!("INSERT INTO t (k, n, s) VALUES {rows}")]).await;
 
     let mut wrong = Vec::new();
-    let cases = read("tests/system/api/sql_reports/values.txt");
+    let cases = read_file("tests/system/api/sql_reports/values.txt");
     for case in cases.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (columns, expected) = case.split_once(" → ").unwrap();
         let response = run(node, db, &format!("SELECT {columns}")).await;
