@@ -10,13 +10,14 @@ use crate::request::{Request, place};
 use crate::retry::Safety;
 
 impl JettraClient {
-    /// What a pipeline makes of a collection: an array of stages, such as `json!([{"$match":{"city":"Paris"}}])`.
+    /// Runs an aggregation pipeline on a collection and returns all results. The pipeline is an array of stages, such as
+    /// `json!([{"$match":{"city":"Paris"}}])`.
     ///
     /// Prefer [`Collection::aggregate`](crate::Collection::aggregate).
     ///
     /// # Errors
-    /// Code `bad_request` if a stage is wrong or not served, `too_large` if one needs more memory than there is; the
-    /// message names the stage. [`Error::Decode`](crate::Error::Decode) if a result has another shape than `R`.
+    /// Code `bad_request` if a stage is invalid or unsupported, or `too_large` if a stage exceeds its memory limit; the
+    /// message names the stage. [`Error::Decode`](crate::Error::Decode) if a result does not match `R`.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

@@ -10,11 +10,12 @@ use crate::settings::Identity;
 use crate::wire::{Login, LoginAnswer};
 
 impl JettraClient {
-    /// Exchanges the credentials for a token and uses that from now on. When it ends, the client goes
-    /// back to user and password by itself.
+    /// Exchanges the user name and password for a token, which this client and its clones send with later requests. When
+    /// the token expires or is revoked, the client automatically falls back to the user name and password.
     ///
     /// # Errors
-    /// Code `unauthorized` if user or password are wrong; [`Error::InvalidInput`] if the client has none.
+    /// Code `unauthorized` if the user name or the password is wrong; [`Error::InvalidInput`] if the client has no
+    /// credentials.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -43,11 +44,12 @@ impl JettraClient {
         Ok(answer)
     }
 
-    /// Ends the token of [`login`](JettraClient::login), on every node. The client keeps the user and password that it
-    /// was made with, if any, and goes back to them.
+    /// Revokes the token from [`login`](JettraClient::login) on every node. If the client has a user name and password,
+    /// later calls use them again.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if the client has no token; code `unauthorized` if it has ended already.
+    /// [`Error::InvalidInput`] if the client has no token; code `unauthorized` if the token has already expired or been
+    /// revoked, and the client has no password to fall back to.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -73,10 +75,10 @@ impl JettraClient {
         Ok(())
     }
 
-    /// Who is logged in, newest first, 10 000 at most. For administrators.
+    /// Lists up to 10,000 active logins, newest first.
     ///
     /// # Errors
-    /// Code `forbidden` for others.
+    /// Code `forbidden` unless the user is an administrator.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -98,20 +100,21 @@ impl JettraClient {
         self.call_json(Request::read("/api/tokens")).await
     }
 
-    /// Ends somebody's login, by the id that [`logins`](JettraClient::logins) gives. For administrators. The id `all` ends
-    /// everybody's, and replaces the key that signs tokens.
+    /// Revokes the token of one login, given by its id from [`logins`](JettraClient::logins). The id `all` revokes every
+    /// token and replaces the key that signs tokens.
     ///
     /// # Errors
-    /// Code `not_found` if nobody is logged in by it; `forbidden` for others than administrators.
+    /// Code `not_found` if no active login has this id; `forbidden` unless the user is an administrator.
     pub async fn end_login(&self, id: &str) -> Result<()> {
         self.call(Request::delete("/api/tokens", Safety::Idempotent).param("id", id)).await?;
         Ok(())
     }
 
-    /// Changes the password of the client's user, and uses the new one from now on.
+    /// Changes the password of the client's user and revokes the user's tokens. The client sends the new password with
+    /// later requests. It does not retry a request that may have reached a node.
     ///
     /// # Errors
-    /// Code `unauthorized` if `old` is wrong.
+    /// Code `unauthorized` if `old` is not the current password.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -138,7 +141,7 @@ impl JettraClient {
 
     async fn set_own_password(&self, body: serde_json::Value, new: &str) -> Result<()> {
         let known = self.inner()?.identity().credentials.clone().map(|(user, _)| user);
-        // A token alone does not say whose it is, and ends with the password.
+        // The change revokes the token, so the client needs the user name, which a token does not reveal.
         let user = match known {
             Some(user) => user,
             None => self.whoami().await?.username,

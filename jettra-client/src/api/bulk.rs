@@ -1,4 +1,4 @@
-//! Many documents in one request.
+//! Saving many documents in one request.
 
 use reqwest::Method;
 use serde::Serialize;
@@ -10,18 +10,18 @@ use crate::error::{Error, Result};
 use crate::request::{Request, place};
 use crate::wire::BulkSaved;
 
-/// How many documents a node takes in one request.
+/// The maximum number of documents that a node accepts in one request.
 const MOST: usize = 10_000;
 
 impl JettraClient {
-    /// Saves documents, all or none of them: at most 10 000 and 16 MiB. Of two with the same `_id`
-    /// the later one counts.
+    /// Atomically saves up to 10,000 documents. Their JSON must fit in the node's `MaxBodyBytes`, which is 16 MiB by
+    /// default. If two documents have the same `_id`, the later one is stored.
     ///
     /// Prefer [`Collection::save_many`](crate::Collection::save_many).
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if there are too many or one cannot be written as JSON, code
-    /// `too_large` if they are too long.
+    /// [`Error::InvalidInput`] if there are more than 10,000 documents, or one cannot be serialized as JSON. Code
+    /// `too_large` if a document or the request exceeds its size limit.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -51,12 +51,13 @@ impl JettraClient {
         self.save_bulk(database, collection, DocumentBody::of(documents)?).await
     }
 
-    /// Saves documents given as JSON text: an array, or one document a line (NDJSON).
+    /// Atomically saves documents that are given as JSON text: an array, or one document per line (NDJSON). The limits are
+    /// those of [`save_documents`](JettraClient::save_documents).
     ///
     /// Prefer [`Collection::save_many`](crate::Collection::save_many), unless the documents are already one text.
     ///
     /// # Errors
-    /// Code `bad_request` if it is neither, `too_large` if it is too much.
+    /// Code `bad_request` if the text has neither format; `too_large` if it exceeds a limit.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

@@ -1,4 +1,4 @@
-//! What the cluster looks like.
+//! Reading the cluster's members, leader and status.
 
 use serde::Deserialize;
 
@@ -12,7 +12,7 @@ use crate::wire::{
     ClusterHealth, ClusterView, ErrorCode, FederatedConfig, FederatedNode, FederatedView, MachineMetrics, NodeFault,
 };
 
-/// The parts of `GET /api/federated` that every node tells, however little it knows.
+/// The fields of `GET /api/federated` that the client can decode from any node, even one without a leader.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Federated {
@@ -23,7 +23,7 @@ struct Federated {
 }
 
 impl JettraClient {
-    /// The members of the cluster.
+    /// Lists the members of the cluster, with their URLs, roles and reachability.
     ///
     /// # Errors
     /// See [`Error`].
@@ -45,7 +45,7 @@ impl JettraClient {
         Ok(self.federated().await?.nodes)
     }
 
-    /// The leader as a member, or nothing while there is none.
+    /// Returns the member that is the leader, or `None` if the responding node knows no leader.
     ///
     /// # Errors
     /// See [`Error`].
@@ -69,7 +69,7 @@ impl JettraClient {
         Ok(Some(leader))
     }
 
-    /// The leader's `NodeID`, or nothing while there is none.
+    /// Returns the leader's `NodeID`, or `None` if the responding node knows no leader.
     ///
     /// # Errors
     /// See [`Error`].
@@ -87,7 +87,7 @@ impl JettraClient {
         Ok(self.federated().await?.leader_id)
     }
 
-    /// Everything that `GET /api/federated` tells, in the shape that old clients read.
+    /// Returns the complete response of `GET /api/federated`, which has the format that JettraDBVM clients expect.
     ///
     /// Prefer [`JettraClient::get_cluster`].
     ///
@@ -97,7 +97,7 @@ impl JettraClient {
         self.call_json(Request::read("/api/federated")).await
     }
 
-    /// The URLs of the members.
+    /// Returns the URLs of all members of the cluster.
     ///
     /// # Errors
     /// See [`Error`].
@@ -145,7 +145,8 @@ impl JettraClient {
         }
     }
 
-    /// The cluster as the asked node sees it: term, indexes, members and how far behind they are.
+    /// Returns the responding node's view of the cluster: the Raft term, the log indexes, and the members with their
+    /// replication lag.
     ///
     /// # Errors
     /// See [`Error`].
@@ -189,7 +190,7 @@ impl JettraClient {
         Ok(health)
     }
 
-    /// The machine that the asked node runs on.
+    /// Returns the CPU, memory and disk usage of the responding node's host.
     ///
     /// # Errors
     /// See [`Error`].
@@ -202,7 +203,7 @@ impl JettraClient {
     }
 }
 
-/// A 404 `not_found` as nothing, unless it is the transaction that is not there.
+/// Converts a `not_found` error to `None`. A missing transaction remains an error: it says nothing about the item.
 pub(super) fn found<T>(answer: Result<T>) -> Result<Option<T>> {
     match answer {
         Ok(answer) => Ok(Some(answer)),

@@ -1,4 +1,4 @@
-//! One collection, with documents of one type.
+//! The typed handle of a collection.
 
 use std::fmt;
 use std::marker::PhantomData;

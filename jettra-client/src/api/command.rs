@@ -1,4 +1,4 @@
-//! Commands as text: SQL, JQL, or as typed in mongosh.
+//! Text commands in SQL, JQL or mongosh syntax.
 
 use reqwest::Method;
 use serde::de::DeserializeOwned;
@@ -43,11 +43,11 @@ pub struct ResultColumn {
     pub type_name: Option<String>,
 }
 
-/// What a command answered: rows, one document, or what became of it.
+/// The result of a command: rows, a single document, or a summary such as the number of updated documents.
 #[derive(Debug, Clone)]
 pub struct CommandOutput {
     json: Box<RawValue>,
-    /// Whether the command may have written.
+    /// Whether the command was sent as a write. A decoding error reports this as its `written`.
     written: bool,
     warning: Option<String>,
 }
@@ -69,10 +69,10 @@ impl CommandOutput {
         self.warning.as_deref()
     }
 
-    /// The answer as a type of yours: rows as `Vec<T>`, the document of a `findOne` as `Option<T>`.
+    /// Deserializes the result. Use `Vec<T>` for rows, and `Option<T>` for the result of `findOne`.
     ///
     /// # Errors
-    /// [`Error::Decode`](crate::Error::Decode) if it has another shape.
+    /// [`Error::Decode`](crate::Error::Decode) if the result does not match `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         self.decode(Codec::Json)
     }
@@ -90,23 +90,23 @@ impl CommandOutput {
         codec.decode_response(&format!("POST {COMMAND}"), self.written, self.json.get().as_bytes())
     }
 
-    /// What became of the command, where it has neither rows nor a document to show.
+    /// Returns the summary of a command such as an update or a count, or `None` if the result is rows or a document.
     pub fn answer(&self) -> Option<CommandAnswer> {
-        // A document may have a field of that name, too, but then it has an `_id`.
+        // A stored document can also have a `message` field; its `_id` distinguishes it from a summary.
         let object: serde_json::Map<String, Value> = serde_json::from_str(self.json.get()).ok()?;
         if object.contains_key("_id") { None } else { serde_json::from_value(Value::Object(object)).ok() }
     }
 }
 
 impl JettraClient {
-    /// Runs a command in a database: SQL (`SELECT …`), JQL (`FIND IN …`) or what is typed in mongosh
-    /// (`db.users.find({…})`); one statement. SQL and JQL may have 64 KiB.
+    /// Runs one statement in a database. The statement is SQL (`SELECT …`), JQL (`FIND IN …`) or mongosh syntax
+    /// (`db.users.find({…})`). SQL and JQL statements are limited to 64 KiB.
     ///
     /// Prefer [`Database::command`](crate::Database::command).
     ///
     /// # Errors
-    /// Code `bad_request` if it cannot be read or is not served: the details have `line` and `column`. What the same
-    /// as a call of its own may say.
+    /// Code `bad_request` if the statement has a syntax error or is unsupported; the details `line` and `column` locate the
+    /// problem. A valid statement fails with the same codes as the equivalent method of the client.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -128,8 +128,8 @@ impl JettraClient {
         self.command_with(database, command, &[], &ReadOptions::new()).await
     }
 
-    /// As [`command`](JettraClient::command), with the values of `?` or `$1`, `$2`, … in it, and options. Of these,
-    /// a command that writes heeds only the timeout and [`strict`](ReadOptions::strict).
+    /// Like [`command`](JettraClient::command), with options and with `params` as the values of the placeholders `?` or
+    /// `$1`, `$2`, …. A command that writes ignores all options except the timeout and [`strict`](ReadOptions::strict).
     ///
     /// Prefer [`Database::command`](crate::Database::command) with [`Database::reading`](crate::Database::reading).
     ///
@@ -168,7 +168,7 @@ impl JettraClient {
         CommandOutput::of(&request, response)
     }
 
-    /// Calls a method of a collection as mongosh would. Its arguments are JSON.
+    /// Calls a mongosh method of a collection. Each argument is checked to be one JSON value, so it cannot inject syntax.
     pub(super) async fn method(
         &self,
         place: (&str, &str),
@@ -190,7 +190,7 @@ impl JettraClient {
         params: &[&RawValue],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
-        // A name with other characters than those of a word stands in quotes.
+        // Dot notation is safe only for a plain identifier; any other name needs `db["name"]`.
         let is_word = collection.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         let place = if is_word { format!(".{collection}") } else { format!("[{}]", Value::from(collection)) };
         let request = command_request(database, &format!("db{place}.{method}({arguments})"), params, options)?;
@@ -223,12 +223,12 @@ fn after_quoted_name(command: &str) -> &str {
     if matches!(strings.next(), Some(Ok(_))) { &rest[strings.byte_offset()..] } else { command }
 }
 
-/// Whether a command changes nothing, as its first words say. What is not known is taken for a write: that is done
-/// once, however often it has to be sent.
+/// Whether the keywords or the method name show that a command is read-only. An unrecognized command counts as a write,
+/// which is the safe choice: a numbered write is applied only once, even if it is retried.
 fn only_reads(command: &str) -> bool {
     let command = command.trim_start();
     if command.starts_with("db.") || command.starts_with("db[") {
-        // What stands before the first bracket is `db.<collection>.<method>`.
+        // The text before the first parenthesis is `db.<collection>.<method>`.
         let method = after_quoted_name(command)
             .split_once('(')
             .and_then(|(path, _)| path.rsplit_once('.'))

@@ -9,7 +9,7 @@ use crate::request::{Request, segment};
 use crate::wire::{DatabaseDetails, DatabaseInfo, DropReport};
 
 impl JettraClient {
-    /// The databases that the user may use, by name.
+    /// Lists the databases that the user may access, sorted by name.
     ///
     /// Prefer [`JettraClient::list_database_details`].
     ///
@@ -38,19 +38,19 @@ impl JettraClient {
         self.call_json(Request::read("/api/dbs")).await
     }
 
-    /// Creates a database. It may exist already.
+    /// Creates a database unless it already exists.
     ///
     /// Prefer [`Database::create`](crate::Database::create).
     ///
     /// # Errors
-    /// Code `invalid_name` if the name is none.
+    /// Code `invalid_name` if the name is invalid or reserved.
     pub async fn create_database(&self, name: &str) -> Result<()> {
         let request = Request::write(Method::POST, "/api/dbs").json(&json!({"name": name}));
         self.call(request).await.map(drop)
     }
 
-    /// As [`create_database`](JettraClient::create_database), naming the engine that is to be reported:
-    /// `JettraBasicStore` or `JettraEngineStore`.
+    /// Like [`create_database`](JettraClient::create_database), with the engine name that listings report:
+    /// `JettraBasicStore` or `JettraEngineStore`. The name has no effect on storage.
     ///
     /// Prefer [`Database::create`](crate::Database::create).
     ///
@@ -61,7 +61,7 @@ impl JettraClient {
         self.call(request).await.map(drop)
     }
 
-    /// Deletes a database and everything in it. It may be absent.
+    /// Drops a database with all its collections. The call also succeeds if the database does not exist.
     ///
     /// Prefer [`Database::drop`](crate::Database::drop).
     ///
@@ -82,13 +82,13 @@ impl JettraClient {
     /// Renames a database.
     ///
     /// # Errors
-    /// Code `not_found` if there is none of the old name, `conflict` if there is one of the new.
+    /// Code `not_found` if the database `old` does not exist; `conflict` if the database `new` already exists.
     pub async fn rename_database(&self, old: &str, new: &str) -> Result<()> {
         let request = Request::write(Method::POST, "/api/dbs/rename");
         self.call(request.json(&json!({"oldName": old, "newName": new}))).await.map(drop)
     }
 
-    /// The collections of a database, by name; none if there is no such database.
+    /// Returns the sorted names of a database's collections. The list is empty if the database does not exist.
     ///
     /// Prefer [`Database::collection_names`](crate::Database::collection_names).
     ///
@@ -110,16 +110,16 @@ impl JettraClient {
         self.call_json(Request::read(&format!("/api/dbs/{}/cols", segment(database)?))).await
     }
 
-    /// Creates a collection. It may exist already.
+    /// Creates a collection unless it already exists.
     ///
     /// # Errors
-    /// Code `invalid_name` if the name is none.
+    /// Code `invalid_name` if a name is invalid or reserved.
     pub async fn create_collection(&self, database: &str, collection: &str) -> Result<()> {
         let request = Request::write(Method::POST, "/api/cols");
         self.call(request.json(&json!({"database": database, "collection": collection}))).await.map(drop)
     }
 
-    /// Deletes a collection and its documents. It may be absent.
+    /// Drops a collection with its documents and indexes. The call also succeeds if the collection does not exist.
     ///
     /// Prefer [`Collection::drop`](crate::Collection::drop).
     ///
@@ -133,7 +133,7 @@ impl JettraClient {
     /// Renames a collection.
     ///
     /// # Errors
-    /// Code `not_found` if there is none of the old name, `conflict` if there is one of the new.
+    /// Code `not_found` if the collection `old` does not exist; `conflict` if the collection `new` already exists.
     pub async fn rename_collection(&self, database: &str, old: &str, new: &str) -> Result<()> {
         let request = Request::write(Method::POST, "/api/cols/rename");
         self.call(request.json(&json!({"database": database, "oldName": old, "newName": new}))).await.map(drop)

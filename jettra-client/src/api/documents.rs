@@ -16,13 +16,13 @@ use crate::wire::{CountAnswer, Saved, StatusAnswer};
 const DOC: &str = "/api/doc";
 
 impl JettraClient {
-    /// Saves a document: the one with its `_id` is replaced, or a new one made. Database and
-    /// collection come into being by it.
+    /// Inserts a document, or replaces the one with the same `_id`. The node generates an id if the document has none, and
+    /// creates the database and the collection if they do not exist.
     ///
     /// Prefer [`Collection::save`](crate::Collection::save).
     ///
     /// # Errors
-    /// Code `bad_request` if the body is no JSON object.
+    /// Code `bad_request` if `document` is not a JSON object.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -47,7 +47,7 @@ impl JettraClient {
         self.call_json(request.bytes(document.into().into_bytes())).await
     }
 
-    /// The document with this id, or nothing.
+    /// Returns the document with this id, or `None` if it does not exist.
     ///
     /// Prefer [`Collection::get`](crate::Collection::get).
     ///
@@ -88,12 +88,12 @@ impl JettraClient {
         self.document(request).await
     }
 
-    /// Replaces the document with this id, or makes it. Returns the revision of the write.
+    /// Replaces the entire document with this id, or inserts it if it does not exist. Returns the revision of the write.
     ///
     /// Prefer [`Collection::replace`](crate::Collection::replace).
     ///
     /// # Errors
-    /// Code `bad_request` if the body is no JSON object.
+    /// Code `bad_request` if `document` is not a JSON object.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -121,7 +121,7 @@ impl JettraClient {
     /// Prefer [`Collection::replace`](crate::Collection::replace).
     ///
     /// # Errors
-    /// Code `conflict` if the condition does not hold.
+    /// Code `conflict` if the condition in `options` fails.
     pub async fn update_with(
         &self,
         database: &str,
@@ -134,12 +134,13 @@ impl JettraClient {
         self.write(request.bytes(document.into().into_bytes())).await
     }
 
-    /// Changes parts of a document: a JSON merge patch (RFC 7396). Returns the revision of the write.
+    /// Applies a JSON merge patch (RFC 7396) to a document, and returns the revision of the write. A field that is `null`
+    /// in the patch is removed from the document.
     ///
     /// Prefer [`Collection::patch`](crate::Collection::patch).
     ///
     /// # Errors
-    /// Code `not_found` if there is no such document.
+    /// Code `not_found` if the document does not exist.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -167,7 +168,7 @@ impl JettraClient {
     /// As [`patch`](JettraClient::patch), with options.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such document, `conflict` if the condition does not hold.
+    /// Code `not_found` if the document does not exist; `conflict` if the condition in `options` fails.
     pub async fn patch_with(
         &self,
         database: &str,
@@ -180,7 +181,8 @@ impl JettraClient {
         self.write(request.bytes(patch.into().into_bytes())).await
     }
 
-    /// Deletes a document. It may be absent. Its states stay as versions.
+    /// Deletes a document. The call also succeeds if the document does not exist. Its previous
+    /// [versions](JettraClient::versions) remain available for as long as they are retained.
     ///
     /// Prefer [`Collection::delete`](crate::Collection::delete).
     ///
@@ -205,7 +207,7 @@ impl JettraClient {
     /// As [`delete_document`](JettraClient::delete_document), with options.
     ///
     /// # Errors
-    /// Code `conflict` if the condition does not hold.
+    /// Code `conflict` if the condition in `options` fails.
     pub async fn delete_document_with(
         &self,
         database: &str,
@@ -217,7 +219,8 @@ impl JettraClient {
         self.call(request.writing(options)).await.map(drop)
     }
 
-    /// Documents of a collection, in `_id` order; none if there is no such collection.
+    /// Returns one page of a query: by default the first 100 documents in `_id` order. The result is empty if the
+    /// collection does not exist.
     ///
     /// Prefer [`Collection::find`](crate::Collection::find).
     ///
@@ -248,7 +251,7 @@ impl JettraClient {
         self.call_json(query(database, collection, options, false)?).await
     }
 
-    /// How many documents a collection holds.
+    /// Returns the number of documents in a collection.
     ///
     /// Prefer [`Collection::count`](crate::Collection::count).
     ///
@@ -269,7 +272,7 @@ impl JettraClient {
         self.count_with(database, collection, None, &ReadOptions::new()).await
     }
 
-    /// As [`count`](JettraClient::count), of the documents that match a filter (JSON), with options.
+    /// Like [`count`](JettraClient::count), with options. With a `filter` (JSON), it counts only the matching documents.
     ///
     /// Prefer [`Collection::count`](crate::Collection::count) with [`Collection::reading`](crate::Collection::reading).
     ///
@@ -306,7 +309,7 @@ impl JettraClient {
         Ok(answer.count)
     }
 
-    /// The one document that a read answers with.
+    /// Sends a request that reads one document. Returns `None` if the document does not exist.
     pub(super) async fn document(&self, request: Request) -> Result<Option<Document>> {
         let name = request.name();
         let Some(answer) = found(self.call(request).await)? else { return Ok(None) };
@@ -314,7 +317,7 @@ impl JettraClient {
         Ok(Some(Document::from_raw(json, answer.rev)))
     }
 
-    /// The revision that a write of one document answers with.
+    /// Sends a request that writes one document, and returns the revision of the write.
     async fn write(&self, request: Request) -> Result<u64> {
         let name = request.name();
         let answer = self.call(request).await?;

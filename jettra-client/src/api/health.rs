@@ -1,4 +1,4 @@
-//! Whether the cluster is well: the doctor and the journal.
+//! The cluster's health check (the doctor) and its event log.
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -10,8 +10,8 @@ use crate::request::Request;
 use crate::wire::{ClusterEvent, Diagnosis, EventKind, HealthReport};
 
 impl JettraClient {
-    /// The journal of the cluster: elections and why, joins, promotions, removals, silence and return, alarms, who asked
-    /// for what; oldest first and 100 events unless the options say otherwise, as the asked node knows it.
+    /// Reads the responding node's copy of the cluster event log: elections, membership changes, lost and regained contact,
+    /// alarms and administrative requests. By default it returns the oldest 100 events, oldest first.
     ///
     /// Events of a kind that this version of the client does not know are skipped.
     ///
@@ -57,7 +57,7 @@ impl JettraClient {
         }
     }
 
-    /// What is wrong with the cluster, in plain sentences with the next step; any node tells it.
+    /// Runs the cluster's health check. Each finding describes a problem and its remedy. Any node can serve this call.
     ///
     /// Prefer [`JettraClient::get_health_report`].
     ///

@@ -15,21 +15,21 @@ use crate::spec::IndexSpec;
 use crate::wire::{IndexDetails, IndexReport, IndexView, StatusAnswer};
 
 const INDEX: &str = "/api/index";
-/// A node waits up to 30 s until the index is ready.
+/// The deadline for creating an index. It exceeds the 30 s for which a node waits for the build.
 const PATIENCE: Duration = Duration::from_secs(40);
 
 impl JettraClient {
-    /// Makes an index on these paths, such as `email` or `city,born:desc`. The same one again changes nothing.
+    /// Creates an index on `paths`, such as `email` or `city,born:desc`, unless the same index already exists.
     ///
     /// Prefer [`Collection::ensure_index`](crate::Collection::ensure_index).
     ///
-    /// The answer `created` comes when queries can use it, `building` after 30 s if they cannot yet: then that goes on
-    /// in the background, and [`get_indexes`](JettraClient::get_indexes) tells how far it is. The call may take 40 s in
-    /// all.
+    /// The status is `created` when queries can use the index. If the build takes more than 30 s, the status is `building`;
+    /// the build then continues in the background, and [`get_indexes`](JettraClient::get_indexes) reports its progress. The
+    /// call has a deadline of 40 s instead of the client's.
     ///
     /// # Errors
-    /// Code `conflict` if documents violate a unique index: the details have up to 10 of their `ids`; or if there is
-    /// another index of that name.
+    /// Code `conflict` if a different index has the same name, or if existing documents violate a unique index. In the
+    /// second case, the detail `ids` lists up to 10 of them. [`Error::InvalidInput`] if `paths` is empty.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -96,7 +96,7 @@ impl JettraClient {
         self.call_json(creation(database, collection, keys(paths)?, options)?.param("dry_run", "true")).await
     }
 
-    /// The indexes of a collection, beside that by `_id`, which every one has.
+    /// Lists the indexes of a collection, except the built-in one on `_id`.
     ///
     /// Prefer [`Collection::index_details`](crate::Collection::index_details).
     ///
@@ -116,7 +116,7 @@ impl JettraClient {
         self.call_json(place(Request::read(INDEX), database, collection)).await
     }
 
-    /// Deletes an index, given by its name. It may be absent.
+    /// Drops the index with this name. The call also succeeds if the index does not exist.
     ///
     /// Prefer [`Collection::drop_index`](crate::Collection::drop_index).
     ///
@@ -148,11 +148,11 @@ fn with_options(mut body: Value, options: &IndexOptions) -> Result<Request> {
     }
     let mut body = body.to_string();
     if let Some(filter) = &options.filter {
-        // Not through a value: its numbers stay as they are.
+        // Splice the filter in as text, because `serde_json::Value` would round long numbers.
         body.truncate(body.len() - 1);
         body = format!("{body},\"filter\":{}}}", checked("the filter", filter)?);
     }
-    // Not numbered: while it waits for the index, other writes go on. Asked for again, it changes nothing.
+    // The request is idempotent, so it needs no sequence number, which would stall its session's window during the build.
     Ok(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).patient(PATIENCE))
 }
 
@@ -162,7 +162,7 @@ fn keys(paths: &str) -> Result<Value> {
     let pair = |part: &str| match part.rsplit_once(':') {
         Some((path, "desc" | "-1")) => json!([path, -1]),
         Some((path, "asc" | "1")) => json!([path, 1]),
-        // A name may have a colon in it.
+        // Any other colon is part of the field name, as in `xml:lang`.
         _ => json!([part, 1]),
     };
     let keys: Vec<Value> = parts.map(pair).collect();

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, and who leads it.
+//! Membership changes, leadership transfer, and their dry runs.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::request::Request;
 use crate::retry::Safety;
 use crate::wire::{ChangePlan, ErrorCode, RegisterAnswer, StatusAnswer, StopCheck, TransferAnswer};
 
-/// A node waits up to 30 s for a new member to catch up.
+/// The deadline of a membership change. It exceeds the 30 s for which the leader waits for a new member to catch up.
 const PATIENCE: Duration = Duration::from_secs(40);
 
 impl JettraClient {
@@ -42,13 +42,15 @@ impl JettraClient {
         Ok(response.check)
     }
 
-    /// Adds the node at `url` to the cluster. Registering a member again changes nothing.
+    /// Adds the node at `url` to the cluster as a voter. Registering an existing member changes nothing.
     ///
-    /// The answer comes when the node has caught up and votes, or after 30 s with the status
-    /// `joining`: then that goes on in the background. The call may take 40 s in all.
+    /// The status is `registered` when the node has caught up and votes. If that takes more than 30 s, the status is
+    /// `joining` and the join continues in the background. The call has a deadline of 40 s instead of the client's.
     ///
     /// # Errors
-    /// The cluster says why it refuses: the node cannot be reached, is none, belongs elsewhere.
+    /// Code `bad_request` if `url` is invalid or unreachable, or does not lead to a JettraDB node. Code `conflict` if the
+    /// node is standalone, belongs to another cluster, runs an incompatible version, or has the `NodeID` of a member. Code
+    /// `forbidden` if it has a different cluster secret.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -65,7 +67,7 @@ impl JettraClient {
         self.register_as(url, None).await
     }
 
-    /// As [`register`](JettraClient::register), with a description of the node.
+    /// Like [`register`](JettraClient::register), and stores a description that the member list shows.
     ///
     /// # Errors
     /// As [`register`](JettraClient::register).
@@ -78,12 +80,13 @@ impl JettraClient {
         self.call_json(request).await
     }
 
-    /// Adds the node at `url` as a read replica: a member that never votes nor counts for the majority, gets
-    /// everything, serves reads and forwards writes. The answer comes when it has caught up, or after 30 s with the
-    /// status `joining`.
+    /// Adds the node at `url` as a read replica. A replica receives all data, serves reads and forwards writes, but does
+    /// not vote or count toward the majority.
+    ///
+    /// The status is `registered` when the node has caught up, or `joining` if that takes more than 30 s.
     ///
     /// # Errors
-    /// As [`register`](JettraClient::register); code `conflict` if it is a member that votes.
+    /// As [`register`](JettraClient::register); also code `conflict` if the node is already a voter.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -109,30 +112,34 @@ impl JettraClient {
         self.call_json(request).await
     }
 
-    /// Makes a read replica, given by its id or URL, a voter. The answer `promoted` comes when it has caught up and
-    /// votes, `joining` after 30 s if it has not yet: then that goes on in the background. Does nothing to one that
-    /// votes.
+    /// Promotes a read replica, given by its id or URL, to a voter. Promoting a voter changes nothing.
+    ///
+    /// The status is `promoted` when the member has caught up and votes. If that takes more than 30 s, the status is
+    /// `joining` and the promotion continues in the background.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member; `conflict` if it is not heard.
+    /// Code `not_found` if `node` is not a member; `conflict` if the replica is unreachable.
     pub async fn promote(&self, node: &str) -> Result<StatusAnswer> {
         let request = Request::post("/api/cluster/promote", Safety::Idempotent).json(&json!({"node": node}));
         self.call_json(request.patient(PATIENCE)).await
     }
 
-    /// Makes a voter, given by its id or URL, a read replica. A leader hands over first. Does nothing to one that is.
+    /// Demotes a voter, given by its id or URL, to a read replica. If it is the leader, it transfers leadership first.
+    /// Demoting a replica changes nothing.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member; `quorum_at_risk` if the other voters would have no majority.
+    /// Code `not_found` if `node` is not a member; `quorum_at_risk` if the remaining voters would have no working majority;
+    /// `conflict` if the member is the leader and no other voter can take over.
     pub async fn demote(&self, node: &str) -> Result<StatusAnswer> {
         let request = Request::post("/api/cluster/demote", Safety::Idempotent).json(&json!({"node": node}));
         self.call_json(request.patient(PATIENCE)).await
     }
 
-    /// Removes a member, given by its id or URL. The leader may be removed: it hands over first.
+    /// Removes a member, given by its id or URL, from the cluster. If it is the leader, it transfers leadership first.
     ///
     /// # Errors
-    /// Code `quorum_at_risk` if the rest would have no majority.
+    /// Code `not_found` if `node` is not a member; `quorum_at_risk` if the remaining voters would have no working majority;
+    /// `conflict` if the member is the leader and no other voter can take over.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -156,7 +163,7 @@ impl JettraClient {
         let request = Request::post("/api/cluster/deregister", Safety::Idempotent);
         let answer = self.call_json(request.json(&names(node, options)).patient(PATIENCE)).await;
         match answer {
-            // The answer to an earlier attempt was lost, and the member is gone.
+            // An earlier attempt probably removed the member, but its response was lost.
             Err(Error::Server { code: ErrorCode::NotFound, outcome_unknown: true, .. }) => {
                 Ok(StatusAnswer { status: "deregistered".into(), rev: None })
             }
@@ -164,11 +171,14 @@ impl JettraClient {
         }
     }
 
-    /// Stops a member, given by its id or URL: it finishes what it has, hands over if it leads, and
-    /// exits. It stays a member. Not repeated once it was sent.
+    /// Shuts down the process of a member, given by its id or URL. The node finishes its in-flight requests, transfers
+    /// leadership if it is the leader, and exits. It remains a member.
+    ///
+    /// The status is `stop_sent`, or `stopped_already` if the node is not running. The client does not retry a request
+    /// that may have been executed.
     ///
     /// # Errors
-    /// Code `quorum_at_risk` if the rest would have no majority.
+    /// Code `not_found` if `node` is not a member; `quorum_at_risk` if the remaining voters would have no working majority.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -192,26 +202,30 @@ impl JettraClient {
         self.call_json(request.patient(PATIENCE)).await
     }
 
-    /// Keeps a member from being sent requests and from being elected.
+    /// Excludes a member, given by its id or URL, from leadership, even after it restarts. A paused member still replicates
+    /// and votes. If it is the leader, it transfers leadership.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member; `quorum_at_risk` if no other voter could be elected; `conflict` if the
+    /// member is the leader and no other voter can take over.
     pub async fn pause(&self, node: &str) -> Result<StatusAnswer> {
         self.call_json(Request::post("/api/cluster/pause", Safety::Idempotent).json(&json!({"node": node}))).await
     }
 
-    /// Ends what [`pause`](JettraClient::pause) began.
+    /// Allows a [paused](JettraClient::pause) member to become the leader again.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn resume(&self, node: &str) -> Result<StatusAnswer> {
         self.call_json(Request::post("/api/cluster/resume", Safety::Idempotent).json(&json!({"node": node}))).await
     }
 
-    /// Hands leadership to a member, given by its id or URL. Not repeated once it was sent.
+    /// Transfers leadership to a voter, given by its id or URL. The client does not retry a request that may have been
+    /// executed.
     ///
     /// # Errors
-    /// The cluster says why it refuses: the member does not vote, is behind, is not heard.
+    /// Code `not_found` if `node` is not a member; `conflict` if the member does not vote, or is paused, lagging or
+    /// unreachable; `timeout` if it does not take over in time.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -227,18 +241,18 @@ impl JettraClient {
         self.call_json(request.patient(PATIENCE)).await
     }
 
-    /// What removing a member would do to the cluster's majority. Changes nothing.
+    /// Predicts the effect of [`deregister`](JettraClient::deregister) on the majority, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn plan_deregister(&self, node: &str) -> Result<ChangePlan> {
         self.plan("/api/cluster/deregister", node).await
     }
 
-    /// What stopping a member would do to the cluster's majority. Changes nothing.
+    /// Predicts the effect of [`stop`](JettraClient::stop) on the majority, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -253,66 +267,67 @@ impl JettraClient {
         self.plan("/api/cluster/stop", node).await
     }
 
-    /// What pausing a member would do. Changes nothing.
+    /// Predicts whether [`pause`](JettraClient::pause) would be accepted, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn plan_pause(&self, node: &str) -> Result<ChangePlan> {
         self.plan("/api/cluster/pause", node).await
     }
 
-    /// What resuming a member would do. Changes nothing.
+    /// Predicts whether [`resume`](JettraClient::resume) would be accepted, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn plan_resume(&self, node: &str) -> Result<ChangePlan> {
         self.plan("/api/cluster/resume", node).await
     }
 
-    /// Whether leadership could be handed to a member. Changes nothing.
+    /// Predicts whether [`transfer`](JettraClient::transfer) would be accepted, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn plan_transfer(&self, node: &str) -> Result<ChangePlan> {
         self.plan("/api/cluster/transfer", node).await
     }
 
-    /// What promoting a read replica would do. Changes nothing.
+    /// Predicts the effect of [`promote`](JettraClient::promote) on the majority, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn plan_promote(&self, node: &str) -> Result<ChangePlan> {
         self.plan("/api/cluster/promote", node).await
     }
 
-    /// What making a voter a read replica would do. Changes nothing.
+    /// Predicts the effect of [`demote`](JettraClient::demote) on the majority, without changing anything.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member.
+    /// Code `not_found` if `node` is not a member.
     pub async fn plan_demote(&self, node: &str) -> Result<ChangePlan> {
         self.plan("/api/cluster/demote", node).await
     }
 
-    /// What adding the node at `url` as a read replica would do, and whether it may join. Changes nothing.
+    /// Predicts whether [`register_replica`](JettraClient::register_replica) would be accepted, without changing anything.
     ///
     /// # Errors
-    /// Code `bad_request` if `url` is none.
+    /// Code `bad_request` if `url` is not a valid node URL.
     pub async fn plan_register_replica(&self, url: &str) -> Result<ChangePlan> {
         let request = Request::post("/api/cluster/register", Safety::Idempotent).param("dry_run", "true");
         self.call_json(request.json(&json!({"url": url, "voter": false}))).await
     }
 
-    /// What adding the node at `url` would do, and whether it may join. Changes nothing.
+    /// Predicts whether [`register`](JettraClient::register) would be accepted, and its effect on the majority, without
+    /// changing anything.
     ///
     /// # Errors
-    /// Code `bad_request` if `url` is none.
+    /// Code `bad_request` if `url` is not a valid node URL.
     pub async fn plan_register(&self, url: &str) -> Result<ChangePlan> {
         let request = Request::post("/api/cluster/register", Safety::Idempotent).param("dry_run", "true");
         self.call_json(request.json(&json!({"url": url}))).await
     }
 
     async fn plan(&self, path: &str, node: &str) -> Result<ChangePlan> {
-        // It changes nothing, so it may be repeated.
+        // A dry run is safe to retry, even if the real operation is not.
         let request = Request::post(path, Safety::Idempotent).param("dry_run", "true");
         self.call_json(request.json(&json!({"node": node}))).await
     }

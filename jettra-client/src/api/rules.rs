@@ -1,4 +1,4 @@
-//! Rules, and writes that belong together.
+//! Checks of validation rules, and atomic batches given as JSON text.
 
 use reqwest::Method;
 
@@ -9,24 +9,26 @@ use crate::retry::Safety;
 use crate::wire::{BatchWritten, RulesChecked};
 
 impl JettraClient {
-    /// The documents of a database that break its rules; or those that would break `rules`, a document as it stands in `_rules`.
-    /// Changes nothing.
+    /// Finds the documents of a database that violate its validation rules, without changing anything. To test other rules
+    /// before you store them, pass `rules` in the format of a document of `_rules`.
     ///
     /// # Errors
-    /// Code `bad_request` for rules that are none.
+    /// Code `bad_request` if `rules` is invalid.
     pub async fn check_rules(&self, database: &str, rules: Option<&str>) -> Result<RulesChecked> {
         let request = Request::post("/api/rules/check", Safety::Read).param("db", database);
         let rules = rules.unwrap_or_default().as_bytes().to_vec();
         self.call_json(request.bytes(rules.into())).await
     }
 
-    /// Writes documents of any databases and collections, all or none:
-    /// `{"operations":[{"op":"save","db":"shop","col":"orders","doc":{…}}, …]}` with `save`, `replace`, `patch`, `delete` and `check`.
+    /// Atomically applies a batch of operations, which may span databases and collections. The batch has the form
+    /// `{"operations":[{"op":"save","db":"shop","col":"orders","doc":{…}}, …]}`, and `op` is `save`, `replace`, `patch`,
+    /// `delete` or `check`.
     ///
     /// Prefer [`JettraClient::write_batch`].
     ///
     /// # Errors
-    /// Code `conflict` or `validation_failed` where one of them cannot be; the details name the `operation`.
+    /// Code `conflict` if a condition fails or a unique index is violated; `validation_failed` if a rule is violated. The
+    /// detail `operation` is the position of the failed operation, counted from 0.
     pub async fn batch(&self, operations: impl ToString) -> Result<BatchWritten> {
         let request = Request::write(Method::POST, "/api/batch").bytes(operations.to_string().into());
         self.call_json(request).await

@@ -1,4 +1,4 @@
-//! What all nodes go by: the replicated settings and the feature level.
+//! Node configuration, replicated settings and the feature level.
 
 use reqwest::Method;
 use serde_json::{Map, Value, json};
@@ -18,7 +18,8 @@ impl JettraClient {
         self.outside().call_json(Request::read("/api/config")).await
     }
 
-    /// The replicated settings by name: bounds in bytes, entries and milliseconds.
+    /// Returns the replicated settings, which apply to every node, by name. Sizes are in bytes and durations in
+    /// milliseconds.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -36,10 +37,10 @@ impl JettraClient {
         self.call_json(Request::read("/api/cluster/settings")).await
     }
 
-    /// Changes those settings that `changes` names, and gives all as they are then.
+    /// Changes the replicated settings that `changes` names, and returns all settings with their new values.
     ///
     /// # Errors
-    /// Code `bad_request` for a name that is none or a value out of bounds.
+    /// Code `bad_request` if a name is unknown or a value is out of range.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -57,10 +58,11 @@ impl JettraClient {
         self.call_json(request.json(&Value::Object(changes.clone()))).await
     }
 
-    /// Raises the feature level to `level`, or to the highest that all members support. It is never lowered.
+    /// Raises the cluster's feature level to `level`, or with `None` to the highest level that all members support. This
+    /// cannot be undone, and server versions that do not support the new level can no longer run in the cluster.
     ///
     /// # Errors
-    /// Code `conflict` if a member does not support it or does not answer.
+    /// Code `conflict` if a member is unreachable or does not support the level.
     pub async fn upgrade(&self, level: Option<u64>) -> Result<UpgradeAnswer> {
         self.call_json(upgrade_request(level)).await
     }

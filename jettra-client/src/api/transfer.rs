@@ -1,4 +1,4 @@
-//! Files: documents in and out, and backups.
+//! Import, export, backup and restore.
 
 use std::io::Read;
 use std::path::Path;
@@ -25,7 +25,7 @@ use crate::wire::{
     BackupVerification, BackupVerified, Imported, RestoreReport, Restored,
 };
 
-/// How long a file may take.
+/// The deadline of calls whose duration depends on the amount of data, such as imports, backups and restores.
 pub(super) const LONG: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// An export or a backup that is being downloaded.
@@ -69,7 +69,7 @@ impl Download {
     }
 }
 
-/// `encoding` is a header on the wire.
+/// Adds `parameters` to the URL, except `encoding`, which selects the compression and is sent as a header.
 fn with_parameters(request: Request, parameters: &[(&str, &str)]) -> Result<Request> {
     parameters.iter().try_fold(request, |request, (name, value)| match (*name, *value) {
         ("encoding", "gzip" | "zstd") => Ok(Request { encoding: Some((*value).to_owned()), ..request }),
@@ -79,15 +79,16 @@ fn with_parameters(request: Request, parameters: &[(&str, &str)]) -> Result<Requ
 }
 
 impl JettraClient {
-    /// Writes the documents of a file into a collection. `parameters` are those of `POST /api/import`: `format`, `mode`,
-    /// `on_error`, `types`; and `encoding`, `gzip` or `zstd`, where the file is packed. `tell` is given the bytes that were
-    /// sent, for showing progress.
+    /// Imports the documents of a file into a collection. The import is not atomic, and has a deadline of 24 hours.
+    ///
+    /// `parameters` are those of `POST /api/import`, such as `format`, `mode`, `on_error` and `types`. For a compressed
+    /// file, add `encoding` with the value `gzip` or `zstd`. `tell` is called with the number of bytes sent so far.
     ///
     /// Prefer [`Collection::import`](crate::Collection::import).
     ///
     /// # Errors
-    /// Code `validation_failed` at the first document that cannot be written, with its `line` and the `count` of those
-    /// before it, which stay.
+    /// [`Error::InvalidInput`] if the file cannot be opened. Code `validation_failed` at the first invalid document, unless
+    /// errors are skipped. The details have its `line` and the `count` of earlier documents, which remain imported.
     pub async fn import_file(
         &self,
         database: &str,
@@ -155,13 +156,13 @@ impl JettraClient {
         self.call_json(request.sending(source)).await
     }
 
-    /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`, `typed`, `raw`; and
-    /// `encoding`, `gzip` or `zstd`, to have it packed.
+    /// Exports a collection as a file. `parameters` are those of `GET /api/export`, such as `format`, `filter`, `sort`,
+    /// `fields`, `typed` and `raw`. To compress the file, add `encoding` with the value `gzip` or `zstd`.
     ///
     /// Prefer [`Collection::export`](crate::Collection::export).
     ///
     /// # Errors
-    /// Code `bad_request` for a parameter that is wrong.
+    /// Code `bad_request` if a parameter is invalid; [`Error::InvalidInput`] for any other value of `encoding`.
     pub async fn export(&self, database: &str, collection: &str, parameters: &[(&str, &str)]) -> Result<Download> {
         let request = place(Request::read("/api/export"), database, collection).patient(LONG);
         let request = with_parameters(request, parameters)?;
@@ -196,16 +197,17 @@ impl JettraClient {
         Ok(Download { client: self.clone(), url: opened.url, response: opened.response, probes: InFlight::new() })
     }
 
-    /// Writes a backup of a database, or of all, on the node that is asked.
+    /// Backs up one database, or all databases with `None`. The node that receives the request writes the file to its
+    /// `BackupDir`. The call has a deadline of 24 hours.
     ///
     /// # Errors
-    /// Code `busy` while it writes another one.
+    /// Code `busy` if the node is already writing a backup; `not_found` if the database does not exist.
     pub async fn backup(&self, database: Option<&str>) -> Result<BackupMade> {
         let request = Request::post("/api/backup", Safety::Once).maybe("db", database).patient(LONG);
         self.call_json(request).await
     }
 
-    /// The backups on all nodes, newest last.
+    /// Lists the backups on all reachable nodes, oldest first.
     ///
     /// # Errors
     /// See [`Error`].
@@ -213,23 +215,26 @@ impl JettraClient {
         self.call_json(Request::read("/api/backups").param("detail", "true")).await
     }
 
-    /// When backups of all are made by themselves.
+    /// Returns the schedule of automatic full backups.
     ///
     /// Prefer [`JettraClient::backup_report`].
     ///
     /// # Errors
-    /// As any read.
+    /// See [`Error`].
     pub async fn backup_schedule(&self) -> Result<BackupSchedule> {
         self.call_json(Request::read("/api/backup/schedule")).await
     }
 
-    /// Has backups of all made `every` so long, such as `6h`, and the newest `keep` kept; `None` ends it. They are copied `to` a
-    /// bucket, such as `s3://bucket/folder`, if it is given.
+    /// Replaces the schedule of automatic full backups. This also turns off continuous backup.
+    ///
+    /// - `every` is the interval, such as `6h`. `None` disables scheduled backups.
+    /// - `keep` is the number of backups to retain. The default is 28.
+    /// - `to` is a bucket that gets a copy of each backup, such as `s3://bucket/folder`. By default there is none.
     ///
     /// Prefer [`JettraClient::replace_backup_schedule`].
     ///
     /// # Errors
-    /// Code `bad_request` for what is no time, or less than 10 s, and for a bucket that does not let the node in.
+    /// Code `bad_request` if `every` is not a duration of at least 10 s, `keep` is 0, or the node cannot access the bucket.
     pub async fn set_backup_schedule(
         &self,
         every: Option<&str>,
@@ -245,7 +250,7 @@ impl JettraClient {
     /// Prefer [`JettraClient::backup_report`].
     ///
     /// # Errors
-    /// As any read.
+    /// See [`Error`].
     pub async fn backup_status(&self) -> Result<BackupStatus> {
         self.call_json(Request::read("/api/backup/schedule")).await
     }
@@ -263,7 +268,7 @@ impl JettraClient {
     /// The [status](JettraClient::backup_status) of the schedule, with warnings about parts that were turned off.
     ///
     /// # Errors
-    /// As any read.
+    /// See [`Error`].
     pub async fn backup_report(&self) -> Result<BackupReport> {
         self.call_json(Request::read("/api/backup/schedule")).await
     }
@@ -284,31 +289,32 @@ impl JettraClient {
         self.call_json(Request::write(Method::PATCH, "/api/backup/schedule").json(&json!(change))).await
     }
 
-    /// A backup's bytes.
+    /// Downloads the backup with this file name.
     ///
     /// # Errors
-    /// Code `not_found` where no node has it.
+    /// Code `not_found` if no reachable node has the file.
     pub async fn download_backup(&self, file: &str) -> Result<Download> {
         self.download(Request::read("/api/backup/download").param("file", file)).await
     }
 
-    /// The same from a byte on, to go on with what broke off.
+    /// Downloads a backup from the offset `byte`, counted from 0, to resume an interrupted download.
     ///
     /// # Errors
-    /// Code `bad_request` where it has no such byte.
+    /// Code `not_found` if no reachable node has the file; `bad_request` if `byte` is at or beyond its end.
     pub async fn download_backup_from(&self, file: &str, byte: u64) -> Result<Download> {
         let request = Request::read("/api/backup/download").param("file", file);
         self.download(Request { from: byte, ..request }).await
     }
 
-    /// Restores what `wanted` says of a backup, in one step at the end: a database, in the place of the one that is there, or a
-    /// collection beside the others.
+    /// Restores a database or a collection from the backup with this file name. A restored database atomically replaces the
+    /// existing one when the restore completes. A restored collection is added to its database. The call has a deadline of
+    /// 24 hours.
     ///
     /// Prefer [`JettraClient::restore_with_report`].
     ///
     /// # Errors
-    /// Code `not_found` where there is no such backup, `bad_request` where it is damaged, `conflict` where there is a collection of
-    /// the name.
+    /// Code `not_found` if the backup does not exist; `bad_request` if it is corrupt; `conflict` if a single collection is
+    /// restored and its name is already in use.
     pub async fn restore(&self, file: &str, wanted: &Restore) -> Result<Restored> {
         Ok(self.restore_with_report(file, wanted).await?.restored)
     }
@@ -346,16 +352,17 @@ impl JettraClient {
         self.call_json(Request { identities: wanted.identities.clone(), ..request }).await
     }
 
-    /// How many documents there are already of each restore that is under way.
+    /// Returns, for each restore or undo in progress, the number of documents that it has restored so far.
     ///
     /// # Errors
-    /// As any read.
+    /// See [`Error`].
     pub async fn restoring(&self) -> Result<Vec<u64>> {
         let found: Vec<Restored> = self.call_json(Request::read("/api/restore")).await?;
         Ok(found.into_iter().map(|one| one.documents).collect())
     }
 
-    /// The same from a file on this machine.
+    /// Like [`restore`](JettraClient::restore), but uploads the backup from a local file. `tell` is called with the number
+    /// of bytes sent so far.
     ///
     /// Prefer [`JettraClient::restore_file_with_report`].
     ///
@@ -392,12 +399,12 @@ impl JettraClient {
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
     }
 
-    /// Reads a backup to its end and checks all of it, on the node that has it.
+    /// Verifies the checksums of an entire backup. The node that has the file reads it, so nothing is downloaded.
     ///
     /// Prefer [`JettraClient::verify_backup_with`].
     ///
     /// # Errors
-    /// Code `not_found` where no node has it, `conflict` where it is damaged.
+    /// Code `not_found` if no reachable node has the file; `conflict` if the backup is corrupt.
     pub async fn verify_backup(&self, file: &str) -> Result<BackupVerified> {
         Ok(self.verify_backup_with(file, None).await?.verified)
     }
@@ -416,7 +423,7 @@ impl JettraClient {
     /// Removes a backup.
     ///
     /// # Errors
-    /// Code `not_found` where no node has it.
+    /// Code `not_found` if no reachable node has the file.
     pub async fn delete_backup(&self, file: &str) -> Result<()> {
         let request = Request::delete("/api/backup", Safety::Idempotent).param("file", file);
         self.call(request).await.map(drop)

@@ -1,4 +1,4 @@
-//! Documents as types of the caller, over serde.
+//! Reading and writing documents as the caller's serde types.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -12,12 +12,12 @@ use crate::options::QueryOptions;
 use crate::wire::Saved;
 
 impl JettraClient {
-    /// Saves a value as a document. Its field `_id` (or `id`) names the document.
+    /// Serializes a value and saves it as a document. Its id is the field `_id`, or else `id`, or else generated.
     ///
     /// Prefer [`Collection::save`](crate::Collection::save).
     ///
     /// # Errors
-    /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the value cannot be written as JSON.
+    /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the value cannot be serialized as JSON.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -43,12 +43,12 @@ impl JettraClient {
         self.save_document(database, collection, DocumentBody::of(value)?).await
     }
 
-    /// The document with this id as a value, or nothing.
+    /// Returns the document with this id as a `T`, or `None` if it does not exist.
     ///
     /// Prefer [`Collection::get`](crate::Collection::get).
     ///
     /// # Errors
-    /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the document has another shape.
+    /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the document does not match `T`.
     pub async fn get<T: DeserializeOwned>(&self, database: &str, collection: &str, id: &str) -> Result<Option<T>> {
         match self.get_document(database, collection, id).await? {
             Some(document) => document.parse().map(Some),
@@ -56,12 +56,12 @@ impl JettraClient {
         }
     }
 
-    /// Documents of a collection as values, in `_id` order.
+    /// Returns one page of a query as values of `T`: by default the first 100 documents in `_id` order.
     ///
     /// Prefer [`Collection::find`](crate::Collection::find).
     ///
     /// # Errors
-    /// [`Error::Decode`](crate::Error::Decode) if a document has another shape.
+    /// [`Error::Decode`](crate::Error::Decode) if a document does not match `T`.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

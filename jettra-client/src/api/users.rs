@@ -24,7 +24,7 @@ impl JettraClient {
         self.call_json(Request::read("/api/whoami")).await
     }
 
-    /// The users of the cluster.
+    /// Lists the users with their roles and the databases that they may access.
     ///
     /// Prefer [`JettraClient::accounts`].
     ///
@@ -50,23 +50,24 @@ impl JettraClient {
         self.call_json(Request::read(USERS)).await
     }
 
-    /// Makes a user, who may use these databases; `*` is all.
+    /// Creates a user who has `role` on each of `databases`; `*` means all databases.
     ///
     /// Prefer [`JettraClient::add_user`].
     ///
     /// # Errors
-    /// Code `conflict` where there is such a user.
+    /// Code `conflict` if the user already exists.
     pub async fn create_user(&self, name: &str, password: &str, role: &str, databases: &[&str]) -> Result<()> {
         let user = json!({"username": name, "password": password, "role": role, "allowed_dbs": databases});
         self.call(Request::post(USERS, Safety::Once).json(&user)).await.map(drop)
     }
 
-    /// Changes a user: `json!({"role":"owner"})`, `allowed_dbs`, `password`.
+    /// Changes a user. `change` is a JSON object with any of the fields `role`, `allowed_dbs` and `password`, such as
+    /// `json!({"role":"owner"})`.
     ///
     /// Prefer [`JettraClient::update_user`].
     ///
     /// # Errors
-    /// Code `not_found` where there is none, `conflict` for the last administrator.
+    /// Code `not_found` if the user does not exist; `conflict` if the change would demote the last administrator.
     pub async fn change_user(&self, name: &str, change: impl ToString) -> Result<()> {
         let mut request = Request::post(USERS, Safety::Idempotent).param("id", name);
         request.method = Method::PUT;
@@ -92,7 +93,7 @@ impl JettraClient {
     /// Removes a user.
     ///
     /// # Errors
-    /// Code `not_found` where there is none, `conflict` for the last administrator.
+    /// Code `not_found` if the user does not exist; `conflict` if the user is the last administrator.
     pub async fn delete_user(&self, name: &str) -> Result<()> {
         self.call(Request::delete(USERS, Safety::Once).param("id", name)).await.map(drop)
     }

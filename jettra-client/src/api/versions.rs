@@ -1,4 +1,4 @@
-//! Earlier states of documents.
+//! Previous versions of documents.
 
 use reqwest::Method;
 use serde_json::json;
@@ -9,7 +9,8 @@ use crate::error::Result;
 use crate::request::{Request, place};
 
 impl JettraClient {
-    /// The superseded states of a document, newest first, as `<epochMillis>_<rev>`.
+    /// Lists the retained previous versions of a document, newest first. Each name has the form
+    /// `<milliseconds since 1970>_<revision>`.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -36,7 +37,8 @@ impl JettraClient {
         self.call_json(place(Request::read("/api/versions"), database, collection).param("id", id)).await
     }
 
-    /// One superseded state of a document, or nothing.
+    /// Returns a previous version of a document, given by its name from [`versions`](JettraClient::versions), or `None` if
+    /// that version does not exist.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -45,11 +47,11 @@ impl JettraClient {
         self.document(request.param("id", id).param("version", version)).await
     }
 
-    /// Makes a superseded state the document's state again, also of a deleted document. The state
-    /// it replaces becomes a version.
+    /// Makes a previous version of a document the current one, even if the document was deleted. The replaced content is
+    /// retained as a version.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such version.
+    /// Code `not_found` if the version does not exist or is no longer retained.
     pub async fn restore_version(&self, database: &str, collection: &str, id: &str, version: &str) -> Result<()> {
         let body = json!({"db": database, "col": collection, "id": id, "version": version});
         self.call(Request::write(Method::POST, "/api/restore-version").json(&body)).await.map(drop)

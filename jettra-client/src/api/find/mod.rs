@@ -1,4 +1,4 @@
-//! Queries: what is asked for, and the documents as they come.
+//! The query builder, and the cursor that fetches a query's results page by page.
 
 mod collect;
 
@@ -19,7 +19,7 @@ use crate::task::InFlight;
 use crate::wire::Explanation;
 
 const QUERY: &str = "/api/query";
-/// Documents that are asked for at once, unless the caller says otherwise.
+/// The default number of documents per request.
 const PAGE: u64 = 500;
 
 /// A query from [`Collection::find`](crate::Collection::find). By default it returns all matching documents in `_id`
@@ -92,7 +92,7 @@ impl<T> Find<T> {
         self
     }
 
-    /// The fields to return: `name,address.city`, or `json!({"notes":0})` for all but some.
+    /// Selects the fields to return: `name,address.city` includes only those, and `json!({"notes":0})` excludes one.
     pub fn fields(mut self, fields: impl ToString) -> Self {
         self.query.options.fields = Some(fields.to_string());
         self
@@ -256,22 +256,22 @@ impl Pages {
     }
 }
 
-/// One answer of many.
+/// One page of a query's result.
 struct Page {
     documents: Vec<Document>,
-    /// What to ask the next one with; none: there is none.
+    /// The `after` token of the next page, or `None` on the last page.
     next: Option<String>,
-    /// The revision that it is of.
+    /// The revision at which the page was read.
     rev: Option<u64>,
 }
 
 impl JettraClient {
-    /// How a query is answered, and what that takes: it is run, but its documents stay where they are.
+    /// Runs a query and returns its plan and cost instead of the documents.
     ///
     /// Prefer [`JettraClient::explain_query`].
     ///
     /// # Errors
-    /// Code `bad_request` if filter, order or hint cannot be served.
+    /// Code `bad_request` if the filter, the sort order or the hint is invalid.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -298,7 +298,7 @@ impl JettraClient {
     }
 }
 
-/// What is asked for, where it does not fit in a URL.
+/// The body of `POST /api/query`.
 #[derive(Serialize)]
 struct Body<'a> {
     db: &'a str,
@@ -322,10 +322,10 @@ struct Body<'a> {
     explain: bool,
 }
 
-/// A query as a request. One with a filter has it in its body, since a filter may be longer than a URL.
+/// Builds the request of a query. It is a POST if the query has a filter, which can be very long, or does not fit in a URL.
 pub(super) fn query(database: &str, collection: &str, options: &QueryOptions, explain: bool) -> Result<Request> {
     let request = short_query(database, collection, options, explain)?;
-    // Who gives a query a time of its own expects it to need that.
+    // An explicit timeout suggests a slow query. Do not abandon it after the attempt timeout to restart it on another node.
     Ok(if options.read.timeout.is_some() { request.at_length() } else { request })
 }
 
@@ -367,19 +367,19 @@ fn short_query(database: &str, collection: &str, options: &QueryOptions, explain
     Ok(Request { database: Some(database.to_owned()), collection: Some(collection.to_owned()), ..request })
 }
 
-/// Stands for the newest revision, of which the node is to keep a view.
+/// The value of `at` that is sent as `newest`: the node opens a snapshot of its latest revision for the later pages.
 const NEWEST: u64 = u64::MAX;
 
 fn at(options: &QueryOptions) -> Option<String> {
     options.at.map(|at| if at == NEWEST { "newest".to_owned() } else { at.to_string() })
 }
 
-/// Whether a filter leaves nothing out.
+/// Whether a filter is empty, and therefore matches every document.
 pub(super) fn is_everything(filter: &str) -> bool {
     filter.split_whitespace().all(|part| matches!(part, "{}" | "{" | "}"))
 }
 
-/// A text that has to be JSON; `what` names it in the error.
+/// Validates `text` as JSON. `what` names the value in the error message.
 pub(super) fn json<'a>(what: &str, text: &'a str) -> Result<&'a RawValue> {
     serde_json::from_str(text).map_err(|error| Error::invalid(format!("{what} is not JSON: {error}")))
 }

@@ -34,7 +34,7 @@ impl Change {
         self.before.as_deref()
     }
 
-    /// The revision that made the change.
+    /// The revision (log index) at which the change was committed.
     pub fn rev(&self) -> u64 {
         self.position.rev
     }

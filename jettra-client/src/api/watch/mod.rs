@@ -37,15 +37,15 @@ pub struct Watch {
     client: JettraClient,
     database: String,
     options: WatchOptions,
-    /// Everything up to here was told; none before the first connection says where "now" is.
+    /// The position up to which all changes were returned. Without a start position, it is `None` until the first event.
     position: Option<Position>,
     /// The cluster whose history the position refers to.
     cluster: Option<Arc<str>>,
     connection: Option<Connection>,
     connecting: InFlight<Answer>,
-    /// Connections in a row that told nothing.
+    /// The number of consecutive connections that delivered no usable event. It determines the backoff.
     fruitless: u32,
-    /// When a change was told last, or it was looked whether the node still hears of them.
+    /// The time of the last change or partition check, whichever is later.
     looked: Instant,
 }
 
@@ -62,12 +62,12 @@ struct Connection {
 }
 
 impl JettraClient {
-    /// Watches a collection from now on: every change that is committed after this returns is told, in order.
+    /// Watches a collection. The watch returns every change that is committed after this call returns, in commit order.
     ///
     /// Prefer [`Collection::changes`](crate::Collection::changes).
     ///
     /// # Errors
-    /// See [`Error`]; code `busy` if too many watch.
+    /// See [`Error`]; code `busy` if the node has too many watchers.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -99,11 +99,11 @@ impl JettraClient {
         self.watch_with("*", options).await
     }
 
-    /// Watches a database, or one of its collections, from now on or from an earlier position.
+    /// Watches a database or one of its collections, from the present or from [an earlier position](WatchOptions::after).
     ///
     /// # Errors
-    /// As [`watch`](JettraClient::watch), and code `compacted` if what follows the position is no longer kept: the
-    /// details have `oldest`, the oldest revision after which a watch can begin.
+    /// As [`watch`](JettraClient::watch), and code `compacted` if the changes after the position are no longer retained. The
+    /// detail `oldest` is the oldest revision after which a watch can start.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -135,7 +135,7 @@ impl JettraClient {
             looked: Instant::now(),
         };
         watch.connect().await?;
-        // "Now" is what the node said first; before that, a broken connection would move it.
+        // Wait for the first position. Without one, a reconnect would start at a later revision and miss changes.
         while watch.position.is_none() {
             watch.step().await?;
         }
@@ -160,8 +160,8 @@ impl Watch {
         }
     }
 
-    /// As [`next`](Watch::next), but also returns, with nothing, when the node said how far it has come without a
-    /// change: at once after a connection, then every 5 s or so. See [`position`](Watch::position).
+    /// Like [`next`](Watch::next), but also returns `None` when the node reports progress without a change. It does so right
+    /// after connecting, and then about every 5 s. Use this to save the [`position`](Watch::position) of an idle watch.
     ///
     /// # Errors
     /// As [`next`](Watch::next).
@@ -246,7 +246,7 @@ impl Watch {
                 self.position = Some(self.position.map_or(at, |before| before.max(at)));
                 Ok(Told::Progress)
             }
-            // This end was too slow; the position is good.
+            // The node ends the stream of a slow reader. The position is still valid, so reconnect from it.
             "lagging" => {
                 self.connection = None;
                 Ok(Told::Nothing)
@@ -281,7 +281,7 @@ impl Watch {
                     None => Ok(Told::Nothing),
                 }
             }
-            // Of a later version.
+            // Skip event types that only a later server version knows.
             _ => Ok(Told::Nothing),
         }
     }
@@ -327,7 +327,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Leaves a node whose stream has ended.
+    /// Drops a broken connection, and marks its node as failed so that the next connection prefers another node.
     fn lost(&mut self) -> Result<()> {
         if let Some(Connection { opened, has_told, .. }) = self.connection.take() {
             self.client.inner()?.targets().failed(&opened.url, Instant::now());
@@ -352,7 +352,7 @@ impl Watch {
     }
 }
 
-/// What an event came to.
+/// The result of handling one event of the stream.
 #[allow(clippy::large_enum_variant, reason = "returned and matched at once, never stored")]
 enum Told {
     Change(Change),
@@ -393,7 +393,7 @@ mod tests {
         let first = client.save_document("shop", "users", r#"{"_id":"ada"}"#).await.unwrap().rev;
         let second = client.save_document("shop", "users", r#"{"_id":"grace"}"#).await.unwrap().rev;
 
-        // The first of them arrives damaged, with the second right behind it.
+        // Inject a truncated event for the first change, immediately followed by a valid event for the second.
         let damaged = format!("id: {first}\ndata: {{\"op\":\"save\n\n");
         let sound = r#"{"op":"save","db":"shop","col":"users","id":"grace","rev":"#;
         let sound = format!("id: {second}\ndata: {sound}{second}}}\n\n");
