@@ -1,4 +1,4 @@
-//! What a node tells about the cluster.
+//! Cluster status, members, and the results of membership changes.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +11,18 @@ use serde::{Deserialize, Serialize};
 pub enum Role {
     /// Processes every write.
     Leader,
-    /// Replicates the leader's log and votes.
+    /// Replicates the leader's log and votes in elections.
     Follower,
     /// Requests votes in an election.
     Candidate,
-    /// Replicates the leader's log and does not vote yet.
+    /// A joining member, which replicates the leader's log but does not vote yet.
     Learner,
-    /// A read replica: replicates the leader's log, serves reads, and never votes.
+    /// A read replica, which replicates the leader's log and serves reads but does not vote.
     Replica,
 }
 
 impl Role {
-    /// The role as it stands on the wire.
+    /// Returns the name of the role in JSON, such as `LEADER`.
     pub fn as_str(self) -> &'static str {
         match self {
             Role::Leader => "LEADER",
@@ -33,7 +33,7 @@ impl Role {
         }
     }
 
-    /// The role as clients of old know it, for which whoever neither leads nor asks for votes follows.
+    /// Maps the role to the three that JettraDBVM clients know: learners and replicas become followers.
     #[must_use]
     pub fn of_three(self) -> Role {
         match self {
@@ -58,12 +58,12 @@ pub enum Status {
     Active,
     /// The member has been unreachable for three seconds, or was stopped.
     Inactive,
-    /// The member votes, but gets no client requests and is not elected.
+    /// The member replicates and votes, but is not elected leader.
     Paused,
 }
 
 impl Status {
-    /// The status as it stands on the wire.
+    /// Returns the name of the status in JSON, such as `ACTIVE`.
     pub fn as_str(self) -> &'static str {
         match self {
             Status::Active => "ACTIVE",
@@ -84,9 +84,9 @@ impl std::fmt::Display for Status {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterView {
-    /// Whether the node is distributed.
+    /// Whether the node runs in distributed mode; false for a standalone node.
     pub enabled: bool,
-    /// The cluster's id; absent while the node waits to be registered.
+    /// The id of the cluster; absent until the node has been registered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
     /// This node's `NodeID`.
@@ -104,13 +104,13 @@ pub struct ClusterView {
     /// The current Raft term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
-    /// The last log index that this node has applied.
+    /// The index of the last log entry that this node has applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_index: Option<u64>,
-    /// The last log index that this node knows to be committed.
+    /// The index of the last log entry that this node knows to be committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit_index: Option<u64>,
-    /// How many more voters may fail before writing stops.
+    /// The number of additional voters that can fail without stopping writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_tolerance: Option<u64>,
     /// The vote counts.
@@ -130,12 +130,12 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
 }
 
-/// A member of the cluster.
+/// The address, role and replication status of a cluster member.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NodeView {
-    /// The member's `NodeID`, under the name that documents use.
+    /// The member's `NodeID` again, so that the member can be handled like a document.
     #[serde(rename = "_id")]
     pub doc_id: String,
     /// The member's `NodeID`.
@@ -183,7 +183,7 @@ pub struct JoinProgress {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct MachineMetrics {
-    /// CPU in use, percent, to one decimal.
+    /// CPU usage in percent, to one decimal place.
     pub cpu_usage: f64,
     /// Total memory, bytes.
     pub ram_total: u64,
@@ -191,7 +191,7 @@ pub struct MachineMetrics {
     pub ram_used: u64,
     /// Memory free, bytes.
     pub ram_free: u64,
-    /// Memory in use, percent, to one decimal.
+    /// Memory usage in percent, to one decimal place.
     pub ram_usage: f64,
     /// Size of the data directory's disk, bytes.
     pub disk_total: u64,
@@ -228,7 +228,7 @@ pub struct MachineMetrics {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct FederatedView {
-    /// The leader's `NodeID`, or null.
+    /// The leader's `NodeID`, or null if no leader is known.
     pub leader_id: Option<String>,
     /// The members.
     pub nodes: Vec<FederatedNode>,
@@ -236,9 +236,9 @@ pub struct FederatedView {
     pub raft_state: Role,
     /// The current term.
     pub raft_term: u64,
-    /// The leader's `NodeID`, or null.
+    /// The leader's `NodeID`, or null if no leader is known.
     pub raft_leader_id: Option<String>,
-    /// The leader's URL, or null.
+    /// The leader's URL, or null if no leader is known.
     pub raft_leader_url: Option<String>,
     /// This node's `NodeID`.
     pub raft_self_id: String,
@@ -255,7 +255,7 @@ pub struct FederatedView {
     /// The last contact with each other member, by URL, in milliseconds since 1970; 0 if unknown.
     #[serde(default)]
     pub raft_peer_last_seen: BTreeMap<String, u64>,
-    /// How many voters make a majority.
+    /// The number of voters that form a majority.
     pub raft_quorum: u64,
     /// The number of reachable voters, including this node.
     pub raft_active_peers: u64,
@@ -290,7 +290,7 @@ pub struct FederatedNode {
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct FederatedConfig {
-    /// The URLs of the members.
+    /// The URLs of all members.
     pub federated_servers: Vec<String>,
 }
 
@@ -357,9 +357,9 @@ pub struct Quorum {
     pub voters: u64,
     /// The number of voters that are reachable and not stopping, including paused ones.
     pub active: u64,
-    /// How many voters make a majority.
+    /// The number of voters that form a majority.
     pub majority: u64,
-    /// How many more voters may fail before writing stops.
+    /// The number of additional voters that can fail without stopping writes.
     pub failure_tolerance: u64,
 }
 
@@ -367,14 +367,14 @@ pub struct Quorum {
 pub type Votes = Quorum;
 
 impl Quorum {
-    /// The votes of `voters`, of which `active` are heard.
+    /// Computes the counts for a cluster with `voters` voters, of which `active` are reachable.
     #[must_use]
     pub fn new(voters: u64, active: u64) -> Self {
         let majority = voters / 2 + 1;
         Quorum { voters, active, majority, failure_tolerance: active.saturating_sub(majority) }
     }
 
-    /// Whether a majority is heard.
+    /// Whether a majority of the voters is active.
     #[must_use]
     pub fn holds(self) -> bool {
         self.voters > 0 && self.active >= self.majority

@@ -1,4 +1,4 @@
-//! What a doctor says of a cluster.
+//! The results of the cluster health check (the doctor).
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// What these findings come to.
+    /// Creates a diagnosis that is healthy if `findings` is empty.
     pub fn of(findings: Vec<Finding>) -> Self {
         Diagnosis { healthy: findings.is_empty(), findings }
     }
@@ -53,7 +53,7 @@ pub struct Finding {
     pub works: String,
     /// What could happen next.
     pub at_risk: String,
-    /// What to do, with the command.
+    /// The recommended action, with a command if there is one.
     pub next: String,
     /// The affected collection, if any, as `database/collection`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,4 @@
-//! The closed table of public error codes.
+//! The error codes of the HTTP API, and the body of an error response.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -10,17 +10,17 @@ macro_rules! error_codes {
         #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
         pub enum ErrorCode {
             $($(#[$doc])* #[serde(rename = $name)] $variant,)*
-            /// A code that this version of the client does not know.
+            /// A code that this version of the client does not know, or an error response from a proxy or another server.
             #[serde(other)]
             #[cfg_attr(feature = "schemars", schemars(skip))]
             Unknown,
         }
 
         impl ErrorCode {
-            /// Every code of the contract.
+            /// Every code that a node can return, which excludes `Unknown`.
             pub const ALL: &[ErrorCode] = &[$(ErrorCode::$variant),*];
 
-            /// The code as it stands on the wire.
+            /// Returns the name of the code in JSON, such as `not_found`.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $(ErrorCode::$variant => $name,)*
@@ -28,7 +28,7 @@ macro_rules! error_codes {
                 }
             }
 
-            /// The HTTP status that goes with the code.
+            /// Returns the HTTP status of responses with this code, or 500 for `Unknown`.
             pub fn status(self) -> u16 {
                 match self {
                     $(ErrorCode::$variant => $status,)*

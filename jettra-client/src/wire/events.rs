@@ -1,4 +1,4 @@
-//! The journal of a cluster: what happened to it, and who asked.
+//! The cluster event log, which records elections, membership changes, alarms and administrative requests.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 pub struct ClusterEvent {
     /// The revision (log index) that recorded the event.
     pub rev: u64,
-    /// Cluster time, in milliseconds since 1970: the clock of the leader of that time.
+    /// When the event was recorded, in milliseconds since 1970, by the clock of the leader at that time.
     pub time: u64,
     /// What happened.
     pub kind: EventKind,
@@ -21,7 +21,7 @@ pub struct ClusterEvent {
     pub by: Option<String>,
     /// The event as a sentence.
     pub message: String,
-    /// Further fields that the kind has, such as `term` of an election.
+    /// Additional fields that depend on the kind, such as `term` for an election.
     #[serde(flatten)]
     pub details: Map<String, Value>,
 }
@@ -33,9 +33,9 @@ pub struct ClusterEvent {
 pub enum EventKind {
     /// The cluster was created. Details: `clusterId`.
     Created,
-    /// A node got its id in the cluster. Details: `url`, `raftId`.
+    /// A node was assigned its Raft id. Details: `url`, `raftId`.
     Registered,
-    /// A node became a member; it has no vote yet unless `voter` is true.
+    /// A node became a member. It does not vote yet unless `voter` is true.
     Joined,
     /// A member became a voter.
     Promoted,
@@ -52,13 +52,13 @@ pub enum EventKind {
     Silent,
     /// The leader regained contact with a member.
     Returned,
-    /// A member was asked to stop.
+    /// A shutdown of a member was requested.
     Stopped,
     /// A member was paused: it votes but is not elected.
     Paused,
-    /// A paused member may be elected again.
+    /// A paused member was resumed, so it can be elected again.
     Resumed,
-    /// The replicated settings were changed. Details: `changed`, each setting with its new value.
+    /// Replicated settings were changed. Details: `changed` (the new value of each setting).
     Settings,
     /// The feature level was raised. Details: `featureLevel`.
     Upgraded,
@@ -96,7 +96,7 @@ impl EventKind {
         EventKind::Backup,
     ];
 
-    /// The kind as it stands on the wire.
+    /// Returns the name of the kind in JSON, such as `alarm_over`.
     pub fn as_str(self) -> &'static str {
         match self {
             EventKind::Created => "created",
@@ -121,7 +121,7 @@ impl EventKind {
         }
     }
 
-    /// The kind with this name on the wire.
+    /// Parses the JSON name of a kind. Returns `None` if this version of the client does not know it.
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.as_str() == name)
     }

@@ -1,4 +1,4 @@
-//! An index, as `GET /api/index` tells it.
+//! The responses of `/api/index`. `GET /api/index` lists each index in this form:
 //!
 //! ```text
 //! {"field":"email","unique":true,"sequential":false,"name":"email","state":"ready","keys":[["email",1]],"entries":812}
@@ -58,12 +58,12 @@ pub enum IndexState {
 }
 
 impl IndexState {
-    /// What a server that tells no state means.
+    /// The default for a response without a `state` field.
     fn ready() -> IndexState {
         IndexState::Ready
     }
 
-    /// The state as it stands on the wire.
+    /// Returns the name of the state in JSON, such as `ready`.
     pub fn as_str(self) -> &'static str {
         match self {
             IndexState::Building => "building",
@@ -74,14 +74,14 @@ impl IndexState {
     }
 }
 
-/// One index of a collection.
+/// The definition and the build state of an index.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct IndexView {
     /// The indexed paths, separated by commas.
     pub field: String,
-    /// Whether no two documents may have an equal key.
+    /// Whether the index rejects documents with duplicate keys.
     pub unique: bool,
     /// Stored for JettraDBVM clients; it has no effect.
     #[serde(default)]

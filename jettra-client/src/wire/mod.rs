@@ -99,7 +99,7 @@ pub struct StatusAnswer {
 pub struct BulkSaved {
     /// The number of documents in the request.
     pub count: u64,
-    /// Their ids, in the order of the request.
+    /// The `_id` of each document, in the order of the request.
     pub ids: Vec<String>,
 }
 
@@ -125,7 +125,7 @@ pub struct DatabaseInfo {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "LoginResponse"))]
 pub struct LoginAnswer {
-    /// The value to send as the `Authorization` header, with its `Bearer ` prefix.
+    /// The value for the `Authorization` header, including its `Bearer ` prefix.
     pub token: String,
     /// The user's role.
     pub role: String,

@@ -1,4 +1,4 @@
-//! What is told of queries and commands beside documents.
+//! Query plans, and the summaries that commands and bulk writes return.
 
 use std::collections::BTreeMap;
 

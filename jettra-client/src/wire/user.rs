@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct UserInfo {
     /// The user name.
     pub username: String,
-    /// `reader`, `writereader`, `owner` or `admin`.
+    /// The user's role: `reader`, `writereader`, `owner` or `admin`.
     pub role: String,
     /// The databases that the user may access; `*` means all.
     pub allowed_dbs: Vec<String>,
@@ -20,7 +20,7 @@ pub struct UserInfo {
 pub struct WhoAmI {
     /// The user's name.
     pub username: String,
-    /// `reader`, `writereader`, `owner` or `admin`.
+    /// The user's role: `reader`, `writereader`, `owner` or `admin`.
     pub role: String,
     /// The databases that the user may access; `*` means all.
     pub allowed_dbs: Vec<String>,

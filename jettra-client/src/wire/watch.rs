@@ -1,4 +1,4 @@
-//! What `GET /api/watch` tells: Server-Sent Events, one a change.
+//! The change feed of `GET /api/watch`, which sends one Server-Sent Event for each change.
 //!
 //! ```text
 //! id: 812.0
@@ -15,10 +15,10 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// A place in the order of all changes: just after change `n` of revision `rev`.
+/// A position in the change feed: immediately after change `n` of revision `rev`.
 ///
-/// Its text is `<rev>.<n>`, or `<rev>` for the place after everything of that revision. Positions
-/// compare as the log orders them, and are the same on every node.
+/// The text form is `<rev>.<n>`, or `<rev>` for the position after all changes of that revision. Positions compare in commit
+/// order, and are the same on every node.
 ///
 /// ```
 /// use jettra_client::wire::Position;
@@ -33,12 +33,12 @@ use serde_json::value::RawValue;
 pub struct Position {
     /// The revision.
     pub rev: u64,
-    /// The change within it, from 0; `u32::MAX` is after all of them.
+    /// The number of the change within the revision, counted from 0. `u32::MAX` means after all of its changes.
     pub n: u32,
 }
 
 impl Position {
-    /// The place after everything of revision `rev`.
+    /// Returns the position after all changes of revision `rev`.
     pub fn after(rev: u64) -> Position {
         Position { rev, n: u32::MAX }
     }
@@ -53,7 +53,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// A text is no position.
+/// The error for a string that is not a valid [`Position`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NoPosition;
 
@@ -88,7 +88,7 @@ pub enum ChangeOp {
     Save,
     /// A document was deleted.
     Delete,
-    /// A collection was dropped with all its documents, alone or with its database.
+    /// A collection was dropped, either directly or together with its database.
     DeleteCollection,
     /// A collection or its database was renamed.
     RenameCollection,
@@ -100,9 +100,9 @@ pub enum ChangeOp {
 pub struct ChangeData {
     /// The kind of change.
     pub op: ChangeOp,
-    /// The database, by its name at that revision.
+    /// The name of the database at the revision of the change.
     pub db: String,
-    /// The collection, by its name at that revision.
+    /// The name of the collection at the revision of the change.
     pub col: String,
     /// The `_id` of the document; absent for a change to a collection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
