@@ -64,14 +64,14 @@ impl JettraClientBuilder {
         self
     }
 
-    /// Adds the URLs of several nodes.
+    /// Adds the URLs of several nodes, like one call of [`url`](Self::url) for each.
     pub fn urls<U: Into<String>>(mut self, urls: impl IntoIterator<Item = U>) -> Self {
         self.urls.extend(urls.into_iter().map(Into::into));
         self
     }
 
-    /// The user and password to send with each request (HTTP Basic), until
-    /// [`login`](JettraClient::login) exchanges them for a token.
+    /// Sets the user name and password. The client sends them with each request (HTTP Basic authentication), unless it has a
+    /// token, such as one from [`login`](JettraClient::login).
     pub fn credentials(mut self, user: impl Into<String>, password: impl Into<String>) -> Self {
         self.identity.credentials = Some((user.into(), password.into()));
         self
@@ -89,8 +89,11 @@ impl JettraClientBuilder {
         self
     }
 
-    /// How long to wait for one node before another is asked. Each further attempt of a call gets
-    /// twice as long. Default 3 s.
+    /// Sets the time limit of a call's first attempt, after which the client tries another node. The limit doubles with each
+    /// retry, within the call's deadline. The default is 3 s.
+    ///
+    /// Slow calls, such as pipelines, commands and backups, are exempt. During such a call, the client probes the node at
+    /// this interval, and abandons the attempt if the node stops responding.
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.settings.attempt_timeout = timeout;
         self
@@ -173,11 +176,11 @@ impl JettraClientBuilder {
 }
 
 impl JettraClient {
-    /// A client of the node at `host` and `port`, over HTTP.
+    /// Creates a client of the node at `host` and `port`, with plain HTTP and the default settings.
     ///
     /// Prefer [`JettraClient::builder`].
     ///
-    /// Nothing is sent yet. If `host` cannot stand in a URL, the calls say so.
+    /// This function sends no request. If `host` is not valid in a URL, every call fails with [`Error::InvalidInput`].
     pub fn new(host: &str, port: u16, user: &str, password: &str) -> JettraClient {
         let bare_v6 = host.contains(':') && !host.starts_with('[');
         let host = if bare_v6 { format!("[{host}]") } else { host.to_owned() };

@@ -44,13 +44,13 @@ use crate::transport::{Answer, Authorization};
 /// ```
 #[derive(Clone)]
 pub struct JettraClient {
-    /// Why no call can be made, if [`JettraClient::new`] was given what makes no client.
+    /// [`JettraClient::new`] cannot fail, so it stores its error here, and every call returns it.
     inner: std::result::Result<Arc<Inner>, Error>,
-    /// The transaction that its calls are within.
+    /// The transaction to which this client's calls belong.
     transaction: Option<Arc<TransactionHandle>>,
 }
 
-/// What the clones of a client share.
+/// The state that all clones of a client share.
 pub(crate) struct Inner {
     /// For the checks of new connections. It is weak, because this struct owns their pools.
     pub(crate) this: Weak<Inner>,
@@ -61,16 +61,16 @@ pub(crate) struct Inner {
     pub(crate) pool: Pool,
     pub(crate) sessions: Sessions,
     pub(crate) lock_waiters: Waiters,
-    /// Locked for moments only, never across an await.
+    /// The lock is never held across an await.
     targets: Mutex<Targets>,
-    /// Locked for moments only, never across an await.
+    /// The lock is never held across an await.
     identity: Mutex<Identity>,
-    /// The highest log index that an answer told.
+    /// The highest log index in any response.
     pub(crate) index: AtomicU64,
 }
 
 impl JettraClient {
-    /// A client whose every call fails with `error`.
+    /// Creates a client that fails every call with `error`.
     pub(crate) fn unusable(error: Error) -> JettraClient {
         JettraClient { inner: Err(error), transaction: None }
     }
@@ -126,12 +126,12 @@ impl JettraClient {
         Box::pin(transaction.call(request)).await
     }
 
-    /// The same client, whose calls are within a transaction.
+    /// Returns a clone whose calls belong to `transaction`.
     pub(crate) fn within(&self, transaction: Arc<TransactionHandle>) -> JettraClient {
         JettraClient { inner: self.inner.clone(), transaction: Some(transaction) }
     }
 
-    /// The same client, whose calls are within none.
+    /// Returns a clone whose calls belong to no transaction.
     pub(crate) fn outside(&self) -> JettraClient {
         JettraClient { inner: self.inner.clone(), transaction: None }
     }
@@ -192,7 +192,8 @@ impl Inner {
         }
     }
 
-    /// Goes back to user and password, when a token has ended. False if there are none: then it is all that there is.
+    /// Discards a rejected token, so that requests use the password. Without a password, it keeps the token and returns
+    /// false.
     pub(crate) fn forget_token(&self) -> bool {
         let mut identity = self.identity();
         let has_credentials = identity.credentials.is_some();

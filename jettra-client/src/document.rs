@@ -14,10 +14,10 @@ use crate::bare_id::is_bare_id;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
 
-/// A document as it is stored: JSON text, byte for byte.
+/// A document as unparsed JSON text, exactly as the node returned it.
 ///
-/// Numbers of any length, the order of fields and the blanks inside are kept. [`parse`](Document::parse)
-/// turns it into a type of yours.
+/// It preserves numbers of any length, the order of fields, and whitespace. Use [`parse`](Document::parse) to deserialize
+/// it.
 ///
 /// ```
 /// use jettra_client::Document;
@@ -35,7 +35,7 @@ pub struct Document {
     rev: Option<u64>,
 }
 
-/// The one field of a document that the client reads.
+/// Deserializes only the `_id` of a document.
 #[derive(Deserialize)]
 struct Head<'a> {
     #[serde(rename = "_id", borrow, default)]
@@ -71,8 +71,8 @@ impl Document {
         })
     }
 
-    /// The revision of this state: the log index of the write that made it. Known where one
-    /// document was asked for, not in the results of queries.
+    /// The revision of this version: the log index of the write that created it. It is present if the document was read by
+    /// its id or is the new version in a watched change, and `None` in the results of queries.
     pub fn rev(&self) -> Option<u64> {
         self.rev
     }
@@ -82,15 +82,15 @@ impl Document {
         self.json.get()
     }
 
-    /// The JSON text, as `serde_json` carries it unparsed.
+    /// The JSON text as a [`RawValue`], which `serde_json` serializes unchanged.
     pub fn as_raw(&self) -> &RawValue {
         &self.json
     }
 
-    /// The document as a type of yours.
+    /// Deserializes the document into a `T`.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if the document has another shape; the message says where.
+    /// [`Error::InvalidInput`] if the document does not match `T`; the message locates the mismatch.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         self.decode(Codec::Json)
     }
@@ -142,17 +142,17 @@ impl Serialize for Document {
     }
 }
 
-/// Works with `serde_json` only, as everything that keeps raw JSON does.
+/// Like [`RawValue`], a document can be deserialized only by `serde_json`.
 impl<'de> Deserialize<'de> for Document {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Document, D::Error> {
         Ok(Document::from_raw(Box::<RawValue>::deserialize(deserializer)?, None))
     }
 }
 
-/// A document on its way to a node: JSON text, sent as it is.
+/// The JSON text of a document to write. The client sends it unchanged, without validating it.
 ///
-/// Made from text (`&str`, `String`), a [`Document`], a `serde_json` value, or with
-/// [`of`](DocumentBody::of) from anything that serializes.
+/// Convert it from a `&str`, a `String`, or a reference to a [`Document`] or a `serde_json::Value`. For any other
+/// serializable type, use [`of`](DocumentBody::of).
 ///
 /// ```
 /// use jettra_client::DocumentBody;
@@ -169,17 +169,17 @@ impl<'de> Deserialize<'de> for Document {
 pub struct DocumentBody(Bytes);
 
 impl DocumentBody {
-    /// The JSON of a value.
+    /// Serializes a value as JSON.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if the value cannot be written as JSON (a map with keys that are not strings).
+    /// [`Error::InvalidInput`] if serialization fails, as it does for a map whose keys are structs or tuples.
     pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<DocumentBody> {
         let json = serde_json::to_vec(value)
             .map_err(|error| Error::invalid(format!("cannot serialize the value as JSON: {error}")))?;
         Ok(DocumentBody(json.into()))
     }
 
-    /// The JSON text as bytes.
+    /// Returns the UTF-8 bytes of the JSON text.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
     }

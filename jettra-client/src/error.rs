@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::wire::{BulkWriteResult, ErrorCode};
 
-/// The result of every call of the client.
+/// The result type of the client's methods.
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// Starts the message of an [`Error::Connect`] if another node responded. The variant cannot gain a field for that.
@@ -51,67 +51,67 @@ pub enum Error {
         code: ErrorCode,
         /// The HTTP status.
         status: u16,
-        /// What is wrong and what to do next, as the node said it.
+        /// The node's description of the problem and its remedy.
         message: String,
         /// Additional fields of the error, such as `leaderUrl` or `oldest`.
         details: Map<String, Value>,
-        /// Whether a write may have happened nevertheless.
+        /// Whether a write may have been applied despite the error, for example by an earlier attempt.
         outcome_unknown: bool,
     },
 
     /// No node that can serve the request could be reached; nothing was executed.
     #[error("{}", describe_no_connection(.message))]
     Connect {
-        /// The nodes that were tried and what became of each.
+        /// The URLs of the most recent attempts, each with the reason for its failure.
         message: String,
     },
 
-    /// The connection broke after the request may have been sent, and sending it again was not safe.
+    /// The connection broke after the request may have been sent, and the client could not safely retry it.
     #[error("{url} closed the connection before the response was complete ({message}); {}", after_a_break(*.written))]
     Disconnected {
-        /// The node that was asked.
+        /// The URL of the node that was sent the request.
         url: String,
-        /// What the connection reported.
+        /// The cause of the failure.
         message: String,
-        /// Whether the call was a write: then it may have happened.
+        /// Whether the call was a write, which may then have been applied.
         written: bool,
     },
 
     /// The deadline expired.
     #[error("no response within {} ms ({message}); {}", .waited.as_millis(), next_step(*.outcome_unknown))]
     Timeout {
-        /// Whether a write may have happened, or may still happen.
+        /// Whether a write may have been applied, or may still be applied later.
         outcome_unknown: bool,
-        /// How long the call took.
+        /// The total duration of the call, including retries.
         waited: Duration,
-        /// What happened last.
+        /// The failures of the most recent attempts.
         message: String,
     },
 
     /// A response did not have the expected format.
     #[error("cannot decode the response to {call}: {message}; check that the server is a compatible JettraDB node")]
     Decode {
-        /// The call, as method and path.
+        /// The HTTP method and path of the request, such as `GET /api/doc`.
         call: String,
-        /// Where reading failed.
+        /// The decoding error.
         message: String,
-        /// Whether the call was a write: then it was answered as a success.
+        /// Whether the call was a write. If so, the node has reported it as successful.
         written: bool,
     },
 
     /// A response exceeded `max_response_bytes`.
     #[error("the response exceeds {limit} bytes; request less data (`limit`, `fields`) or raise `max_response_bytes`")]
     AnswerTooLarge {
-        /// The limit, bytes.
+        /// The limit in bytes.
         limit: usize,
-        /// Whether the call was a write: then it was answered as a success.
+        /// Whether the call was a write, which may then have been applied.
         written: bool,
     },
 
     /// An argument is invalid, or a document does not match the requested type.
     #[error("{message}")]
     InvalidInput {
-        /// Which value, and what it should be.
+        /// A description of the invalid value and of what was expected.
         message: String,
     },
 }
@@ -125,8 +125,8 @@ impl Error {
         }
     }
 
-    /// Whether a write that failed with this error may have been applied, or may still be. False
-    /// means that it was not and will not be. For reads this is false.
+    /// Whether the failed write may have been applied, or may still be applied later. If this is false, the write has not
+    /// been applied and never will be. It is always false for a read.
     pub fn outcome_unknown(&self) -> bool {
         match self {
             Error::Server { outcome_unknown, .. } | Error::Timeout { outcome_unknown, .. } => *outcome_unknown,

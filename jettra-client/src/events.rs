@@ -4,25 +4,25 @@
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Event {
     pub(crate) id: Option<String>,
-    /// The field `event`; empty where there is none.
+    /// The value of the `event` field, or an empty string if the event has none.
     pub(crate) kind: String,
     pub(crate) data: String,
 }
 
-/// Bytes in, events out. What is incomplete at the end is no event.
+/// A parser that accepts chunks of bytes and yields complete events. It never yields a truncated final event.
 #[derive(Debug, Default)]
 pub(crate) struct Events {
     buffer: Vec<u8>,
-    /// Where the line begins that is read next.
+    /// The offset in `buffer` of the first unparsed line.
     line: usize,
-    /// Up to where there is no line end after `line`.
+    /// The offset at which the search for a newline resumes, so that a long line is scanned only once.
     searched: usize,
     event: Event,
     has_data: bool,
 }
 
 impl Events {
-    /// Takes bytes in.
+    /// Appends a chunk, and discards the bytes that were already parsed.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.buffer.drain(..self.line);
         self.searched -= self.line;
@@ -30,12 +30,12 @@ impl Events {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// Bytes that wait for the rest of their event.
+    /// The number of buffered bytes that have not been returned in an event yet.
     pub(crate) fn waiting(&self) -> usize {
         self.buffer.len() - self.line + self.event.data.len()
     }
 
-    /// The next event that is complete.
+    /// Returns the next complete event, or `None` if more bytes are needed.
     pub(crate) fn next(&mut self) -> Option<Event> {
         loop {
             let Some(length) = self.buffer[self.searched..].iter().position(|byte| *byte == b'\n') else {
@@ -64,7 +64,7 @@ impl Events {
                     }
                     self.event.data.push_str(value);
                 }
-                // A comment, or a field that says nothing here.
+                // Ignore comment lines and unused fields such as `retry`.
                 _ => {}
             }
         }

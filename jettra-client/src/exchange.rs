@@ -21,35 +21,35 @@ use crate::span;
 use crate::transport::{Answer, Attempt, Authorization, NO_CONNECTION, Signs, Way, attempt};
 use crate::wire::ErrorCode;
 
-/// How often in a row a node says nothing when it is asked whether it is there, before it is given up.
+/// The number of consecutive unanswered liveness probes after which a node counts as hung.
 const MOST_SILENT: u32 = 2;
-/// How many failures a message tells of.
+/// The maximum number of failed attempts that an error message lists.
 const MOST_TOLD: usize = 4;
 
-/// A call under way.
+/// The state of one call across its attempts.
 struct Exchange<'a> {
     inner: &'a Inner,
     request: &'a Request,
     span: &'a Span,
     started: Instant,
     allowed: Duration,
-    /// The write's number, kept through all attempts.
+    /// The sequence number of a numbered write. All attempts send the same one.
     ticket: Option<Ticket<'a>>,
-    /// The nodes asked since the last pause.
+    /// The URLs that have failed since the last backoff.
     tried: Vec<String>,
     attempts: u32,
     pauses: u32,
     logged_in: bool,
-    /// Whether an attempt may have had an effect.
+    /// Whether an earlier attempt of this write may have been applied.
     doubt: bool,
-    /// What became of the attempts, newest last.
+    /// Descriptions of the most recent failures, oldest first, for the error message.
     told: Vec<String>,
     /// The messages of the nodes whose latest attempt ended with `unavailable`, by URL.
     unavailable: BTreeMap<String, String>,
 }
 
 impl Inner {
-    /// Makes a call: asks nodes in turn until one answers, or time is up.
+    /// Sends a request to the nodes in turn, until it succeeds, fails permanently, or reaches its deadline.
     pub(crate) async fn call(self: &Arc<Self>, request: &Request) -> Result<Answer> {
         let span = span::of_call(request);
         let result = self.call_in(request, &span).instrument(span.clone()).await;
@@ -95,15 +95,15 @@ impl Inner {
 }
 
 impl Inner {
-    /// Returns once a node has stopped to say anything, though connections to it may still stand: its process hangs, or its
-    /// machine.
+    /// Probes a node periodically, and returns when it has stopped responding. This detects a frozen process or host, whose
+    /// connections can remain open.
     pub(crate) async fn hangs(&self, url: &str) {
         // This probe has no credentials, and a node at its connection limit would fail an address check.
         let route = Route { http: self.http.clone(), cluster: None };
         let mut silent = 0;
         while silent < MOST_SILENT {
             tokio::time::sleep(self.settings.attempt_timeout).await;
-            // Whatever it answers, or if it hangs up: then it may only have too many connections.
+            // Any response proves that the node is alive. So does a closed connection: the node may be at its limit.
             let is_there = !matches!(
                 self.ask("/livez", url, &route).await,
                 Err(Attempt::Failed(Failure::Unreachable(_) | Failure::Lost { timed_out: true, .. }, _))
@@ -112,13 +112,13 @@ impl Inner {
         }
     }
 
-    /// Whether a node can serve requests, which it cannot without a leader.
+    /// Whether a node passes its readiness probe, which fails if it has no leader.
     pub(crate) async fn is_ready(&self, url: &str) -> bool {
         let Ok(route) = self.route(url) else { return false };
         self.ask("/readyz", url, &route).await.is_ok()
     }
 
-    /// Asks one node, once.
+    /// Sends one probe without credentials, and does not retry it.
     async fn ask(&self, path: &str, url: &str, route: &Route) -> std::result::Result<Answer, Attempt> {
         let _slot = self.pool.acquire(Lane::Probe).await;
         let way = Way {
@@ -249,7 +249,7 @@ impl<'a> Exchange<'a> {
         if self.request.attempt.is_none() {
             return answered.await;
         }
-        // What is sent in long pieces may leave no room on the way for a question: then it is taken, piece by piece.
+        // An upload can saturate the link and starve the probes, so its progress also proves that the node is alive.
         let taken = || self.request.source.as_ref().map(Source::taken);
         let hangs = async {
             loop {
@@ -260,7 +260,7 @@ impl<'a> Exchange<'a> {
                 }
             }
         };
-        // It may take long, and then the node still says that it is there.
+        // This attempt has a long time limit, so only the probes can detect a frozen node early.
         match select(pin!(answered), pin!(hangs)).await {
             Either::Left((answered, _)) => answered,
             Either::Right(_) => {
@@ -289,32 +289,32 @@ impl<'a> Exchange<'a> {
         self.allowed.saturating_sub(self.started.elapsed())
     }
 
-    /// Each attempt may take twice as long as the one before: a node that hangs is left soon, a
-    /// call that needs its time gets it.
+    /// The time limit of the next attempt. It doubles with each retry, so that the client leaves a frozen node quickly but a
+    /// slow request eventually gets enough time.
     fn time_for_attempt(&self) -> Duration {
         let first = self.request.attempt.unwrap_or(self.inner.settings.attempt_timeout);
         first.saturating_mul(1 << self.attempts.min(6)).min(self.time_left()).max(Duration::from_millis(1))
     }
 
-    /// An attempt with less time than this would say nothing but that time is up.
+    /// The minimum time that must remain for a retry. A shorter attempt would only replace the real error with a timeout.
     fn least_attempt(&self) -> Duration {
         let part = self.allowed / 3;
         if self.request.is_long() { part } else { part.min(Duration::from_millis(100)) }
     }
 
-    /// How long to look for a node that can be reached. Long calls do not need their time for that.
+    /// The time that remains to find a reachable node. A slow call gets only the client's usual deadline for this.
     fn time_to_reach(&self) -> Duration {
         let usual = self.inner.settings.deadline;
         let time = if self.request.attempt.is_some() { self.allowed.min(usual) } else { self.allowed };
         time.saturating_sub(self.started.elapsed())
     }
 
-    /// Waits before the next round, or reports the failure if it would have to wait too long.
+    /// Backs off before the next round of attempts. Returns the call's error if too little time would remain afterwards.
     async fn pause(&mut self, at_least: Duration, failure: &Failure) -> Result<()> {
         let pause = retry::pause(self.pauses, random()).max(at_least);
-        // A call that may take a day is not refused for a day.
+        // A call such as a backup has a deadline of a day, but should report rejections within the usual deadline.
         let is_patient = self.request.attempt.is_some() && !self.request.is_long();
-        // An attempt that ends before the connection would, cannot tell that there was none.
+        // Allow for the connect timeout: a shorter attempt could not show that the request was never sent.
         let to_connect = match failure {
             Failure::Unreachable(message) if message == NO_CONNECTION => self.inner.settings.connect_timeout,
             _ => Duration::ZERO,
@@ -344,7 +344,7 @@ impl<'a> Exchange<'a> {
                 match refusal.code {
                     ErrorCode::NoLeader => {
                         targets.leaderless();
-                        // Others may hear a leader.
+                        // This node may be partitioned, so prefer the others.
                         targets.failed(url, Instant::now());
                     }
                     ErrorCode::Unavailable => {
@@ -373,7 +373,7 @@ impl<'a> Exchange<'a> {
         }
     }
 
-    /// The error of a call that is not repeated.
+    /// The error for a failure that is not retried.
     fn give_up(&self, url: &str, failure: Failure) -> Error {
         let safety = self.request.safety;
         match failure {
@@ -400,7 +400,7 @@ impl<'a> Exchange<'a> {
         }
     }
 
-    /// The error of a call whose time is up, after this failure.
+    /// The error for a call that has reached its deadline. `last` is the failure of its final attempt.
     fn out_of_time(&self, last: Option<Failure>) -> Error {
         match last {
             Some(Failure::Unreachable(_)) if !self.doubt => self.no_connection(),
@@ -427,7 +427,7 @@ impl<'a> Exchange<'a> {
     }
 }
 
-/// A number that no two clients share: the low half of a random UUID.
+/// A random number for backoff jitter: the low half of a version 4 UUID.
 fn random() -> u64 {
     uuid::Uuid::new_v4().as_u64_pair().1
 }

@@ -1,10 +1,12 @@
 //! Spelling suggestions for mistyped words.
 
-/// Characters of the longest word that is looked at.
+/// The maximum length of a word in characters. It limits the cost of computing edit distances.
 const LONGEST: usize = 64;
 
-/// The nearest of `known` to `word`, if it is near: at most one edit in three characters. The case of `word` does not
-/// count, and a word of more than 64 characters is near to none.
+/// Returns the entry of `known` that is closest to `word`, if they differ by at most about one edit per three characters.
+///
+/// `word` is converted to lowercase first, so the entries should be lowercase. A word of more than 64 characters has no
+/// match.
 pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     if word.chars().count() > LONGEST {
         return None;
@@ -17,8 +19,8 @@ pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&
         .map(|(_, known)| known)
 }
 
-/// How many characters to insert, delete or replace, or neighbours to swap (optimal string
-/// alignment; Damerau 1964).
+/// Returns the number of insertions, deletions, substitutions and swaps of adjacent characters that turn `from` into `to`
+/// (the optimal string alignment distance; Damerau 1964).
 pub fn edit_distance(from: &str, to: &str) -> usize {
     let from: Vec<char> = from.chars().collect();
     let to: Vec<char> = to.chars().collect();

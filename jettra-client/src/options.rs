@@ -5,7 +5,8 @@ use std::time::Duration;
 use crate::identities::Identities;
 use crate::wire::Position;
 
-/// The methods that set one option each, all alike: an option that may be absent, a text, a switch, or a value.
+/// Generates builder methods. In `name = kind;`, the kind is `Some(Type)` for an optional value, `Text` for an optional
+/// string, `true` for a flag, or a type for a plain value.
 macro_rules! setters {
     ($($(#[$doc:meta])* $name:ident = $kind:tt $(($type:ty))?;)*) => {
         $(setters!(@ $(#[$doc])* $name $kind $(($type))?);)*
@@ -45,21 +46,21 @@ macro_rules! setters {
 }
 pub(crate) use setters;
 
-/// How fresh a read must be.
+/// The consistency level of a read, which determines how stale its result can be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Consistency {
-    /// It sees every write that was acknowledged before it began, on whichever node it is asked.
+    /// The read sees every write that was acknowledged before the read started, on any node. This is the default.
     #[default]
     Linearizable,
-    /// As linearizable, resting on the leader's lease in place of a round to a majority: cheaper,
-    /// and as good as the clocks' speed.
+    /// Like `Linearizable`, but relies on the leader's lease to save a round trip to a majority. The guarantee holds only if
+    /// the nodes' clocks run at nearly the same rate.
     Lease,
-    /// The asked node's own state, at once; it may be behind.
+    /// The read uses the responding node's own state without contacting the leader, so it can be stale.
     Local,
 }
 
 impl Consistency {
-    /// The value of the parameter `consistency`.
+    /// Returns the level as a value of the HTTP parameter `consistency`.
     pub fn as_str(self) -> &'static str {
         match self {
             Consistency::Linearizable => "linearizable",
@@ -95,19 +96,20 @@ pub struct ReadOptions {
 }
 
 impl ReadOptions {
-    /// A linearizable read.
+    /// Creates the default options: a linearizable read with the client's deadline.
     pub fn new() -> Self {
         Self::default()
     }
 
     setters! {
-        /// How fresh the read must be.
+        /// Sets the consistency level. The default is [`Consistency::Linearizable`].
         consistency = Consistency;
-        /// Waits until the node has applied this log index, such as the `rev` of a write.
+        /// Makes the node wait until it has applied this log index. Pass the `rev` of a write to see it in a local read.
         min_index = Some(u64);
-        /// Refuses a local read on a node that is more than this many log entries behind.
+        /// Limits a local read to a node that is at most this many log entries behind. Other nodes reject it with code
+        /// `unavailable`, and the client tries the next one. By default there is no limit.
         max_lag = Some(u64);
-        /// How long the call may take in all, in place of the client's deadline.
+        /// Sets the time limit of the call, including all retries. The default is the client's deadline.
         timeout = Some(Duration);
         /// Makes each warning about an SQL statement an error, before anything is written. It applies to commands,
         /// also to those that write; see [`Error::warnings`](crate::Error::warnings). A server before 0.6.0 rejects it.
@@ -115,7 +117,7 @@ impl ReadOptions {
     }
 }
 
-/// Options of writes to one document.
+/// The precondition and the time limit of a write to one document.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -139,12 +141,12 @@ pub struct WriteOptions {
     pub(crate) timeout: Option<Duration>,
 }
 
-/// What must hold for a write to happen.
+/// The precondition of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Condition {
-    /// The document's revision is this one.
+    /// The document must have this revision (`If-Match`).
     Rev(u64),
-    /// There is no such document.
+    /// The document must not exist (`If-None-Match: *`).
     Absent,
 }
 
@@ -154,14 +156,16 @@ impl WriteOptions {
         Self::default()
     }
 
-    /// Only if the document's revision is `rev`; else the call fails with `conflict`.
+    /// Requires that the document has the revision `rev`; otherwise the write fails with code `conflict`. This replaces any
+    /// earlier condition.
     #[must_use]
     pub fn if_match(mut self, rev: u64) -> Self {
         self.condition = Some(Condition::Rev(rev));
         self
     }
 
-    /// Only if there is no such document (create only); else the call fails with `conflict`.
+    /// Requires that the document does not exist; otherwise the write fails with code `conflict`. This replaces any earlier
+    /// condition.
     #[must_use]
     pub fn if_none_match(mut self) -> Self {
         self.condition = Some(Condition::Absent);
@@ -169,12 +173,12 @@ impl WriteOptions {
     }
 
     setters! {
-        /// How long the call may take in all, in place of the client's deadline.
+        /// Sets the time limit of the call, including all retries. The default is the client's deadline.
         timeout = Some(Duration);
     }
 }
 
-/// What a query selects, and how fresh it must be.
+/// The filter, order, projection, paging and read options of a query.
 ///
 /// ```
 /// use jettra_client::QueryOptions;
@@ -196,37 +200,37 @@ pub struct QueryOptions {
 }
 
 impl QueryOptions {
-    /// The first 100 documents of the collection, in `_id` order.
+    /// Creates the default options, which select the first 100 documents in `_id` order.
     pub fn new() -> Self {
         Self::default()
     }
 
     setters! {
-        /// How many documents at most; 0 means all. The node's default is 100.
+        /// Sets the maximum number of documents; 0 means all. The default is 100.
         limit = Some(u64);
-        /// How many documents to leave out at the beginning, up to 100 000.
+        /// Skips this many documents at the start of the result. The default is 0.
         offset = Some(u64);
-        /// Only documents that pass this filter (JSON), such as `{"born":{"$lt":1900}}`.
+        /// Selects the documents that match this filter (JSON), such as `{"born":{"$lt":1900}}`. By default all match.
         filter = Text;
-        /// The order of the documents: `born:desc,name`, or `{"born":-1,"name":1}`.
+        /// Sets the order: `born:desc,name`, or `{"born":-1,"name":1}`. The default is ascending `_id` order.
         sort = Text;
-        /// The fields to return: `name,address.city`, or `{"notes":0}` for all but some.
+        /// Selects the fields to return: `name,address.city` includes only those, and `{"notes":0}` excludes one.
         fields = Text;
-        /// Only documents after the one with this `_id`; in another order than that by `_id`,
-        /// [`Find::stream`](crate::Find::stream) goes on from page to page by itself.
+        /// Starts after the document with this `_id`, if the query is in `_id` order. To page through another order, use
+        /// [`Find::stream`](crate::Find::stream), which passes the node's continuation token automatically.
         after = Text;
-        /// The name of the index to go by, in place of the one that the node would take.
+        /// Forces the query to use the index with this name, instead of the one that the planner would choose.
         hint = Text;
         /// The order and equality of strings (JSON), such as `{"locale":"en","strength":2}`.
         collation = Text;
-        /// The collection as it was at this revision, if that is still kept.
+        /// Reads the collection as of this revision. The query fails with code `compacted` if that is no longer available.
         at = Some(u64);
-        /// How fresh the documents must be.
+        /// Sets the consistency and the time limit of the query.
         read = ReadOptions;
     }
 }
 
-/// What an index is like.
+/// The options of a new index.
 ///
 /// ```
 /// use std::time::Duration;
@@ -245,27 +249,31 @@ pub struct IndexOptions {
 }
 
 impl IndexOptions {
-    /// An index of all documents, named by its paths, in which a key may stand for several.
+    /// Creates the default options: a non-unique index of all documents, which is named after its paths.
     pub fn new() -> Self {
         Self::default()
     }
 
     setters! {
-        /// No two documents may have an equal key.
+        /// Makes the index unique: a write that would duplicate a key fails with code `conflict`.
         unique = true;
-        /// Leaves documents out in which every path is missing.
+        /// Makes the index sparse: it skips documents that have none of the indexed fields.
         sparse = true;
-        /// Its name, in place of its paths with commas between them.
+        /// Sets the name of the index. The default is its paths, separated by commas.
         name = Text;
-        /// Only documents that pass this filter (JSON) are in it, and only queries that ask for no others use it.
+        /// Makes the index partial: it contains only the documents that match this filter (JSON). A query can use the index
+        /// only if its own filter implies this one.
         filter = Text;
-        /// Documents are deleted this long after the moment at the index's one path: milliseconds since 1970, or a text
-        /// as in RFC 3339. Counted in whole seconds.
+        /// Makes this a TTL index, which deletes a document this long after the date in the index's only field. The duration
+        /// is rounded down to whole seconds.
+        ///
+        /// In a `json` database, a date is an RFC 3339 time with an offset, or milliseconds since 1970 from the year 1980
+        /// on. A `bson` database accepts only BSON dates. A document with any other value never expires.
         expire_after = Some(Duration);
     }
 }
 
-/// What to restore of a backup.
+/// Selects the database or collection to restore from a backup, and its destination.
 ///
 /// ```
 /// use jettra_client::Restore;
@@ -287,19 +295,21 @@ pub struct Restore {
 }
 
 impl Restore {
-    /// The database of this name, which takes the place of the one that is there.
+    /// Restores the database with this name, replacing the existing one.
     pub fn new(database: impl Into<String>) -> Self {
         Restore { database: database.into(), ..Self::default() }
     }
 
     setters! {
-        /// The name that it has in the backup, where that is another one.
+        /// Sets the name of the database in the backup. The default is the name of the destination.
         from = Text;
-        /// Only this collection, which comes beside those that the database has.
+        /// Restores only this collection, and leaves the rest of the database unchanged. Its name must not be in use; see
+        /// [`named`](Self::named).
         collection = Text;
-        /// The collection's new name.
+        /// Sets a new name for the restored collection.
         named = Text;
-        /// As it was at an earlier moment: a revision, or a time as in RFC 3339. Only backups of all databases know that.
+        /// Restores the state at a revision or an RFC 3339 time; a time without an offset is UTC. This needs a backup of all
+        /// databases or an archive.
         at = Text;
         /// Leaves out TTL indexes, so that documents that have expired since the backup are kept.
         without_ttl = true;
@@ -314,7 +324,7 @@ impl Restore {
         self
     }
 
-    /// As they go to the server.
+    /// The string options that are set, under their names in the HTTP API.
     pub(crate) fn parameters(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let more = [("from", &self.from), ("col", &self.collection), ("as", &self.named), ("at", &self.at)];
         let more = more.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
@@ -353,18 +363,19 @@ pub struct MembershipOptions {
 }
 
 impl MembershipOptions {
-    /// A change that the cluster refuses when it would cost the majority.
+    /// Creates the default options, with which the cluster rejects a change that would put its majority at risk.
     pub fn new() -> Self {
         Self::default()
     }
 
     setters! {
-        /// Go on even where the cluster loses its majority by it.
+        /// Overrides the `quorum_at_risk` check where that is possible. A forced stop can leave the cluster without a
+        /// majority. A removal that would do so is still rejected, because it could not be committed.
         force = true;
     }
 }
 
-/// Which events of the journal to tell.
+/// Selects a page of the cluster event log.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct EventOptions {
     pub(crate) after: Option<u64>,
@@ -374,24 +385,24 @@ pub struct EventOptions {
 }
 
 impl EventOptions {
-    /// The oldest 100.
+    /// Creates the default options, which select the oldest 100 events.
     pub fn new() -> Self {
         Self::default()
     }
 
     setters! {
-        /// Only events with a higher revision: those that came after one that is known.
+        /// Returns only the events with a higher revision. Pass the `rev` of the last known event to poll for new ones.
         after = Some(u64);
-        /// At most this many; 0 means as many as one answer takes, which is 10 000.
+        /// Sets the maximum number of events, up to 10,000, which 0 also selects. The default is 100.
         limit = Some(u64);
-        /// Passes over this many.
+        /// Skips this many events.
         offset = Some(u64);
-        /// Newest first.
+        /// Returns the newest events first.
         newest_first = true;
     }
 }
 
-/// What to watch, and from where on.
+/// The collection, filter and start position of a watch.
 ///
 /// ```
 /// use jettra_client::WatchOptions;
@@ -408,16 +419,16 @@ pub struct WatchOptions {
 }
 
 impl WatchOptions {
-    /// Every collection of the database, from now on.
+    /// Creates the default options, which watch future changes in every collection of the database.
     pub fn new() -> Self {
         Self::default()
     }
 
     setters! {
-        /// This collection only.
+        /// Watches only this collection.
         collection = Text;
-        /// Begins with the first change after this position: that of a [`Change`](crate::Change), or
-        /// [`Position::after`] a revision that is known.
+        /// Starts with the first change after this position. Pass the position of a [`Change`](crate::Change) to resume a
+        /// watch, or [`Position::after`] to start after a revision.
         after = Some(Position);
         /// Omits the saved documents that do not match this filter (JSON). Deletions are always reported.
         filter = Text;

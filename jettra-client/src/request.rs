@@ -14,37 +14,37 @@ use crate::options::{Condition, ReadOptions, WriteOptions};
 use crate::pool::Lane;
 use crate::retry::Safety;
 
-/// What stands for itself in a URL (RFC 3986, 2.3); everything else is encoded, a blank as `%20`.
+/// The bytes to percent-encode: all except the unreserved characters of RFC 3986, section 2.3. A space becomes `%20`.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The longest query string that is sent. A whole URL can have 65,534 bytes.
 const MAX_QUERY_BYTES: usize = 65_000;
 
-/// A call: what to send and how it may be repeated.
+/// The content of a call, its time limits, and its retry policy.
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
     pub(crate) method: Method,
-    /// The path from `/api`, encoded.
+    /// The percent-encoded path, such as `/api/doc`.
     pub(crate) path: String,
-    /// The parameters, encoded, without `?`.
+    /// The percent-encoded query string, without the leading `?`.
     pub(crate) query: String,
     pub(crate) body: Option<Bytes>,
     pub(crate) condition: Option<Condition>,
     pub(crate) safety: Safety,
-    /// Whether to ask without saying who asks.
+    /// Whether to omit the client's credentials.
     pub(crate) anonymous: bool,
-    /// The time for the call in all, where it is not the client's.
+    /// The time limit of the entire call, if it overrides the client's deadline.
     pub(crate) deadline: Option<Duration>,
-    /// The time for one attempt, where it is not the client's.
+    /// The time limit of one attempt, if it overrides the client's attempt timeout.
     pub(crate) attempt: Option<Duration>,
-    /// Whether the answer is a stream without an end.
+    /// Whether the caller reads the response body incrementally, as for a watch or a download.
     pub(crate) streams: bool,
-    /// What is sent in place of `body`, read anew for each attempt.
+    /// A streamed body that replaces `body`. Each attempt opens it again.
     pub(crate) source: Option<Source>,
-    /// From which byte of a file on.
+    /// The byte offset at which a download starts.
     pub(crate) from: u64,
     pub(crate) identities: Option<Identities>,
-    /// How the file that is sent, or else the one that is asked for, is packed.
+    /// The compression of the uploaded `source` or, without one, of the requested download.
     pub(crate) encoding: Option<String>,
     /// The URL of the node to try first.
     pub(crate) preferred_url: Option<String>,
@@ -55,7 +55,7 @@ pub(crate) struct Request {
     pub(crate) collection: Option<String>,
 }
 
-/// Gives a body as often as it is asked for one.
+/// A factory of streamed request bodies, so that each attempt can send the body from its start.
 #[derive(Clone)]
 pub(crate) struct Source {
     open: Arc<dyn Fn() -> reqwest::Body + Send + Sync>,
@@ -63,17 +63,17 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// `taken` goes up with what was taken of the body.
+    /// The bodies that `open` creates must increase `taken` as they are consumed.
     pub(crate) fn new(taken: Arc<AtomicU64>, open: impl Fn() -> reqwest::Body + Send + Sync + 'static) -> Source {
         Source { open: Arc::new(open), taken }
     }
 
-    /// The body from its beginning.
+    /// Opens a new body, positioned at its start.
     pub(crate) fn open(&self) -> reqwest::Body {
         (self.open)()
     }
 
-    /// How much was taken, of all bodies.
+    /// A counter that grows while any attempt's upload makes progress.
     pub(crate) fn taken(&self) -> u64 {
         self.taken.load(Ordering::Relaxed)
     }
@@ -110,33 +110,33 @@ impl Request {
         }
     }
 
-    /// A call that changes nothing.
+    /// Creates a GET request, which is always safe to retry.
     pub(crate) fn read(path: &str) -> Request {
         Request::new(Method::GET, path, Safety::Read)
     }
 
-    /// A numbered write.
+    /// Creates a write that carries a session sequence number, so that a retry is applied only once.
     pub(crate) fn write(method: Method, path: &str) -> Request {
         Request::new(method, path, Safety::Numbered)
     }
 
-    /// A POST that is not numbered.
+    /// Creates a POST request with the given retry policy.
     pub(crate) fn post(path: &str, safety: Safety) -> Request {
         Request::new(Method::POST, path, safety)
     }
 
-    /// A DELETE that is not numbered.
+    /// Creates a DELETE request with the given retry policy.
     pub(crate) fn delete(path: &str, safety: Safety) -> Request {
         Request::new(Method::DELETE, path, safety)
     }
 
-    /// Wants the answer as it comes: the time limits are for its beginning.
+    /// Leaves the response body to the caller. The time limits then apply only until the response headers arrive.
     pub(crate) fn streaming(mut self) -> Request {
         self.streams = true;
         self
     }
 
-    /// Sends what `source` gives.
+    /// Streams the request body from `source`.
     pub(crate) fn sending(mut self, source: Source) -> Request {
         self.source = Some(source);
         self
@@ -163,7 +163,7 @@ impl Request {
         self.query.len() <= MAX_QUERY_BYTES
     }
 
-    /// Leaves out who asks.
+    /// Omits the client's credentials.
     pub(crate) fn anonymous(mut self) -> Request {
         self.anonymous = true;
         self
@@ -186,7 +186,7 @@ impl Request {
         self
     }
 
-    /// Adds a parameter if there is a value.
+    /// Adds a parameter unless `value` is `None`.
     pub(crate) fn maybe<T: ToString>(self, name: &str, value: Option<T>) -> Request {
         match value {
             Some(value) => self.param(name, value.to_string()),
@@ -203,7 +203,7 @@ impl Request {
         self
     }
 
-    /// Adds the parameters of a read.
+    /// Applies the consistency parameters and the timeout of a read.
     pub(crate) fn reading(mut self, options: &ReadOptions) -> Request {
         self.deadline = options.timeout;
         let consistency = Some(options.consistency).filter(|consistency| *consistency != Default::default());
@@ -212,34 +212,32 @@ impl Request {
             .maybe("max_lag", options.max_lag)
     }
 
-    /// Adds the conditions of a write.
+    /// Applies the precondition and the timeout of a write.
     pub(crate) fn writing(mut self, options: &WriteOptions) -> Request {
         self.condition = options.condition;
         self.deadline = options.timeout;
         self
     }
 
-    /// Gives the call as a whole this long, and one attempt nearly as long: for calls at which a
-    /// node works longer than at a document.
+    /// Sets both the deadline and the attempt timeout to `time`, for operations that are known to be slow.
     pub(crate) fn patient(mut self, time: Duration) -> Request {
         self.deadline = Some(time);
         self.attempt = Some(time);
         self
     }
 
-    /// Leaves one attempt all the time there is: for calls at which a node may work for long, and that
-    /// another one would have to begin anew.
+    /// Lets one attempt use the entire deadline. This suits a slow query, which another node would have to restart.
     pub(crate) fn at_length(mut self) -> Request {
         self.attempt = Some(Duration::MAX);
         self
     }
 
-    /// Whether one attempt may take all the time there is.
+    /// Whether [`at_length`](Self::at_length) has removed the attempt timeout.
     pub(crate) fn is_long(&self) -> bool {
         self.attempt == Some(Duration::MAX)
     }
 
-    /// The call as messages name it. Parameters are left out: they may hold what is private.
+    /// The method and the path, for error messages. The parameters are omitted because they can contain private data.
     pub(crate) fn name(&self) -> String {
         format!("{} {}", self.method, self.path)
     }
@@ -250,10 +248,7 @@ pub(crate) fn place(request: Request, database: &str, collection: &str) -> Reque
     request.param("db", database).param("col", collection)
 }
 
-/// A name as one segment of a path.
-///
-/// # Errors
-/// [`Error::InvalidInput`] for names that would change the path.
+/// Percent-encodes a name as one path segment. It rejects an empty name, `.` and `..`, which would select another route.
 pub(crate) fn segment(name: &str) -> Result<String> {
     if name.is_empty() || name == "." || name == ".." {
         return Err(Error::invalid(format!("invalid name {name:?}; use letters, digits, '_', '.' and '-'")));

@@ -1,25 +1,25 @@
 //! The retry policy: a pure function of the failed attempt.
 //!
-//! Two questions decide: may the attempt have had an effect, and would a repeat have a second one?
+//! A request is retried if the attempt cannot have had an effect, or if a retry cannot apply that effect twice.
 
 use std::time::Duration;
 
 use crate::wire::ErrorCode;
 
-/// What a repeat of a call could do.
+/// Whether, and why, a request is safe to retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Safety {
     /// Changes nothing.
     Read,
     /// Changes nothing, and goes to one node once, because the caller has another way to its result.
     SingleRead,
-    /// A numbered write: a repeat gets the first answer.
+    /// A write with a session sequence number. A retry returns the stored result of the first attempt.
     Numbered,
-    /// Not numbered, but doing it twice is doing it once.
+    /// A write without a sequence number, whose second execution changes nothing.
     Idempotent,
     /// A commit. A repeat gets the first result, but a node that relays it can fail after it has passed the request on.
     Commit,
-    /// A repeat would be a second one.
+    /// A write that a retry could apply twice. It is resent only if it certainly had no effect.
     Once,
 }
 
@@ -32,16 +32,16 @@ impl Safety {
 /// How an attempt failed.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Failure {
-    /// There was no connection: nothing was sent.
+    /// No connection was established, so nothing was sent.
     Unreachable(String),
-    /// The connection broke, or time ran out, after something may have been sent.
+    /// The connection broke or the attempt timed out after the request may have been sent.
     Lost {
-        /// What happened.
+        /// The cause of the failure.
         message: String,
-        /// Whether it was time.
+        /// Whether the attempt timed out.
         timed_out: bool,
     },
-    /// The node answered with an error.
+    /// The node, or a proxy in front of it, returned an error response.
     Refused(Refusal),
 }
 
@@ -57,7 +57,7 @@ impl Failure {
     }
 }
 
-/// A node's error answer.
+/// An error response.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Refusal {
     pub(crate) code: ErrorCode,
@@ -72,15 +72,15 @@ pub(crate) struct Refusal {
 pub(crate) enum Next {
     /// Report the failure.
     GiveUp,
-    /// Ask another node now, or this one again after a pause when no other is left.
+    /// Try another node immediately. If all nodes have been tried, back off and start another round.
     Elsewhere,
-    /// Ask again after a pause of at least this length.
+    /// Retry after a backoff of at least this duration.
     Wait(Duration),
-    /// Log in again, then ask again.
+    /// Discard the rejected token and retry with the password, if the client has both.
     LogIn,
 }
 
-/// Decides the next step after a failed attempt of a call.
+/// Decides whether and where to retry after a failed attempt.
 pub(crate) fn next(safety: Safety, failure: &Failure) -> Next {
     match failure {
         Failure::Refused(refusal) if refusal.code == ErrorCode::Unauthorized => Next::LogIn,
@@ -98,20 +98,20 @@ fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
         _ if refusal.details.contains_key("cursorClosed") => Next::GiveUp,
         // An import has stored this many documents. Those without an id would be stored again.
         _ if safety == Safety::Once && refusal.details.get("count").is_some_and(|count| count != 0) => Next::GiveUp,
-        // Refused at the door: nothing happened, whatever the call.
+        // The node rejected the request before executing it, so any call may be retried.
         ErrorCode::Busy => Next::Wait(refusal.retry_after.unwrap_or_default()),
         ErrorCode::NotLeader => Next::Elsewhere,
         // A retry would exceed the statement's own time limit.
         ErrorCode::Timeout if refusal.details.contains_key("maxTimeMS") => Next::GiveUp,
-        // The node may have taken part in it before it said so.
+        // The node may have started the operation before it failed, so `Safety::Once` forbids a retry.
         ErrorCode::NoLeader | ErrorCode::Unavailable | ErrorCode::Timeout if safety != Safety::Once => Next::Elsewhere,
-        // Something between here and the node, such as a proxy, that lost the node.
+        // A proxy could not reach the node, or lost its connection to it.
         ErrorCode::Unknown if safety != Safety::Once && matches!(refusal.status, 502..=504) => Next::Elsewhere,
         _ => Next::GiveUp,
     }
 }
 
-/// Whether the attempt may have had an effect, or may still have one.
+/// Whether a failed attempt of a write may have been applied, or may still be applied later.
 pub(crate) fn may_have_happened(safety: Safety, failure: &Failure) -> bool {
     safety.is_write()
         && match failure {
@@ -125,16 +125,17 @@ pub(crate) fn may_have_happened(safety: Safety, failure: &Failure) -> bool {
         }
 }
 
-/// Whether this refusal settles the call though an earlier attempt may have had an effect. For a
-/// numbered write, what the log answers does: had the earlier attempt been applied, its answer
-/// would have come back. What was refused at the door says nothing about the earlier attempt.
+/// Whether an error proves that a write was not applied, even though the outcome of an earlier attempt is unknown.
+///
+/// These codes come from applying a log entry. If an earlier attempt of a numbered write or a commit had succeeded, the node
+/// would have returned its stored result instead. Other errors can occur before that lookup, so they prove nothing.
 pub(crate) fn settles(safety: Safety, code: ErrorCode) -> bool {
     matches!(safety, Safety::Numbered | Safety::Commit)
         && matches!(code, ErrorCode::Conflict | ErrorCode::NotFound | ErrorCode::ValidationFailed)
 }
 
-/// The pause before the `round`-th repeat (from 0): 25 ms doubled each time, at most 1 s, of which
-/// a random half is left out so that clients do not come back together. `random` is any number.
+/// The backoff before retry number `round`, counted from 0. It starts at 25 ms and doubles up to 1 s. `random` shortens
+/// it by up to half, so that clients do not retry in lockstep.
 pub(crate) fn pause(round: u32, random: u64) -> Duration {
     const FIRST: u64 = 25;
     const LONGEST: u64 = 1000;

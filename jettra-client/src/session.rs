@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use uuid::Uuid;
 
-/// How far the newest number may be ahead of the acknowledged one. Nodes allow 256.
+/// The maximum distance between a session's newest and acknowledged sequence numbers. Nodes allow 256.
 const WINDOW: u64 = 128;
 
 /// The sessions of one client.
@@ -66,7 +66,7 @@ impl Sessions {
 
     /// Numbers a write. It waits only if too many writes are unsettled.
     pub(crate) async fn begin(&self) -> Ticket<'_> {
-        // The semaphore is never closed.
+        // `acquire` fails only on a closed semaphore, and this one is never closed.
         let permit = self.unsettled.acquire().await.ok();
 
         let mut list = self.list();

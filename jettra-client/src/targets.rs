@@ -1,8 +1,8 @@
 //! The known nodes, and the choice of a node for the next attempt.
 //!
-//! Reads stay with one node as long as it answers; writes prefer the leader. Nodes that failed are
-//! left alone for a moment unless nothing else is left. Members are learned from the cluster within
-//! bounds: at most [`MOST_LEARNED`], and never a URL to which credentials should not go.
+//! Reads stay with one node for as long as it responds, and writes prefer the leader. A node that has failed is avoided for
+//! a while, unless no other node remains. The client also learns up to [`MOST_LEARNED`] member URLs from the cluster, but
+//! never one that is unsafe for its credentials.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,24 +12,24 @@ use reqwest::Url;
 use crate::address_check::Sighting;
 use crate::error::{Error, Result};
 
-/// How many URLs may be learned beside those that were given.
+/// The maximum number of discovered URLs, in addition to the configured ones.
 const MOST_LEARNED: usize = 32;
-/// How long a node that failed is left alone.
+/// How long the client avoids a node after a failure.
 const REST: Duration = Duration::from_secs(1);
-/// The same where it never answered and nobody has given its URL: others may reach it there, and this client cannot.
+/// How long the client avoids a discovered URL that has never responded. It may be reachable only inside the cluster.
 const LONG_REST: Duration = Duration::from_secs(60);
 /// After a change of cluster, connections are replaced at this age, so that their names are resolved again.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
 /// For how long. The change may have been caused by a stale DNS record, and that is corrected sooner.
 const RECONNECT_PERIOD: Duration = Duration::from_secs(600);
 
-/// The nodes known to one client.
+/// The nodes that a client knows, with their health and connections.
 #[derive(Debug)]
 pub(crate) struct Targets {
     list: Vec<Target>,
-    /// Which of `list` reads go to.
+    /// The index in `list` of the node that serves reads.
     current: usize,
-    /// The leader's URL, if it was told.
+    /// The leader's URL, if a response has identified it.
     leader: Option<String>,
     discovered: Option<Instant>,
     /// `None` until a configured URL has named its cluster.
@@ -51,7 +51,7 @@ struct PinnedCluster {
 struct Target {
     url: String,
     given: bool,
-    /// The `NodeID` that answered there.
+    /// The `NodeID` in the latest response from this URL.
     node: Option<String>,
     has_answered: bool,
     rests_until: Option<Instant>,
@@ -86,8 +86,7 @@ impl Target {
 }
 
 impl Targets {
-    /// # Errors
-    /// [`Error::InvalidInput`] if there is no URL, or one of them is none.
+    /// Normalizes and deduplicates the configured URLs. Fails if the list is empty or a URL is invalid.
     pub(crate) fn new(urls: &[String]) -> Result<Targets> {
         let mut list: Vec<Target> = Vec::new();
         for url in urls {
@@ -186,7 +185,8 @@ impl Targets {
         }
     }
 
-    /// The URL to ask next: none of `tried`, unless it is all there is (then none).
+    /// Chooses the URL for the next attempt, preferring nodes without a recent failure. Returns `None` if all are in
+    /// `tried`.
     pub(crate) fn pick(&self, prefer_leader: bool, tried: &[String], now: Instant) -> Option<String> {
         let open = |target: &&Target| !tried.contains(&target.url);
         let leader = self.list.iter().filter(|target| prefer_leader && self.leader.as_ref() == Some(&target.url));
@@ -199,7 +199,7 @@ impl Targets {
             .map(|target| target.url.clone())
     }
 
-    /// Notes that a node answered as a node that works.
+    /// Records a response from a node. Reads move to that node if their current one has failed recently.
     pub(crate) fn answered(&mut self, url: &str, node: Option<&str>, now: Instant) {
         if let Some(at) = self.position(url) {
             self.list[at].rests_until = None;
@@ -214,7 +214,7 @@ impl Targets {
         }
     }
 
-    /// Notes that a node did not answer, or cannot do its work.
+    /// Records that a node is unreachable or cannot serve requests, so that the next attempts avoid it.
     pub(crate) fn failed(&mut self, url: &str, now: Instant) {
         if let Some(at) = self.position(url) {
             let target = &mut self.list[at];
@@ -237,7 +237,7 @@ impl Targets {
         }
     }
 
-    /// Notes who leads: a URL, or the `NodeID` of a node that answered before.
+    /// Records the leader, given by its URL or by the `NodeID` of a node that has responded before.
     pub(crate) fn leads(&mut self, leader: &str) {
         if leader.starts_with("http://") || leader.starts_with("https://") {
             self.learn([leader]);
@@ -245,17 +245,17 @@ impl Targets {
         } else if let Some(target) = self.list.iter().find(|target| target.node.as_deref() == Some(leader)) {
             self.leader = Some(target.url.clone());
         } else if self.list.iter().any(|target| Some(&target.url) == self.leader.as_ref() && target.node.is_some()) {
-            // Another one leads now, and where it is was not told: any node forwards.
+            // Leadership has moved to a node whose URL is unknown. Any node will forward writes to it.
             self.leader = None;
         }
     }
 
-    /// Notes that a node said there is no leader.
+    /// Forgets the leader after a node has reported that there is none.
     pub(crate) fn leaderless(&mut self) {
         self.leader = None;
     }
 
-    /// Adds members to fall back on.
+    /// Adds discovered URLs for failover. Invalid, unsafe and excess URLs are ignored.
     pub(crate) fn learn<'a>(&mut self, urls: impl IntoIterator<Item = &'a str>) {
         for url in urls {
             let Ok(url) = normalize(url) else { continue };
@@ -266,7 +266,7 @@ impl Targets {
         }
     }
 
-    /// Takes these for all members that there are: others that were learned are forgotten.
+    /// Replaces the discovered URLs with the complete member list `urls`. Configured URLs always remain.
     pub(crate) fn members<'a>(&mut self, urls: impl IntoIterator<Item = &'a str> + Clone) {
         let members: Vec<String> = urls.clone().into_iter().filter_map(|url| normalize(url).ok()).collect();
         let current = self.list[self.current].url.clone();
@@ -276,7 +276,7 @@ impl Targets {
         self.learn(urls);
     }
 
-    /// Whether it is time to ask the cluster for its members; if so, notes that it was done.
+    /// Whether the member list is due for a refresh. Returning true restarts the interval, so only one caller refreshes it.
     pub(crate) fn discovery_due(&mut self, now: Instant, every: Duration) -> bool {
         let due = self.discovered.is_none_or(|at| now.duration_since(at) >= every);
         if due {
@@ -285,12 +285,12 @@ impl Targets {
         due
     }
 
-    /// The URLs known, those given first.
+    /// Returns the configured URLs, followed by the discovered ones.
     pub(crate) fn urls(&self) -> Vec<String> {
         self.list.iter().map(|target| target.url.clone()).collect()
     }
 
-    /// The node that reads go to, if it answered last time.
+    /// The `NodeID` of the node that serves reads, unless it has failed since its last response.
     pub(crate) fn node(&self) -> Option<String> {
         let current = &self.list[self.current];
         current.node.clone().filter(|_| current.rests_until.is_none())
@@ -300,8 +300,9 @@ impl Targets {
         self.list.iter().position(|target| target.url == url)
     }
 
-    /// Credentials given for TLS do not go out in the clear, and a cluster elsewhere that calls
-    /// itself `localhost` does not mean the machine this client runs on.
+    /// Whether a discovered URL is safe for the credentials. If a configured URL uses TLS, they must not be sent in plain
+    /// text. If no configured URL is a loopback address, an advertised one refers to the server's host, not to the
+    /// client's.
     fn may_go_to(&self, url: &str) -> bool {
         let given = || self.list.iter().filter(|target| target.given);
         let encrypted = |url: &str| url.starts_with("https://");
@@ -310,7 +311,7 @@ impl Targets {
     }
 }
 
-/// Brings a node's URL to the form `scheme://host[:port][/path]`, without a slash at the end.
+/// Validates a node's URL and converts it to the form `scheme://host[:port][/path]`, without a trailing slash.
 pub(crate) fn normalize(url: &str) -> Result<String> {
     let wrong = |why: &str| Error::invalid(format!("invalid node URL {url:?}: {why}, such as http://localhost:8080"));
     let mut parsed =

@@ -13,8 +13,8 @@ use rustls::{ClientConfig, RootCertStore};
 use crate::system_verifier::SystemVerifier;
 use crate::tls_failure::{Caller, cause_and_remedy};
 
-/// What counts when nodes are called by `https`: as it begins, the authorities that the system believes, and the caller
-/// shows nothing.
+/// The TLS settings for `https` URLs. By default the client trusts the system's certificate authorities (CAs) and
+/// presents no client certificate.
 ///
 /// ```no_run
 /// use jettra_client::{JettraClient, Tls};
@@ -30,34 +30,36 @@ pub struct Tls {
     identity: Option<(Vec<CertificateDer<'static>>, Arc<PrivateKeyDer<'static>>)>,
 }
 
-/// Certificates or a key that cannot be used. Displays as what is wrong with them.
+/// The error for an unusable certificate or private key. Its message describes the problem.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);
 
 impl Tls {
-    /// Believes certificates that one of these authorities has signed, in place of those that the system believes.
+    /// Trusts the CA certificates in this PEM text instead of the system's CAs. Each call adds to the trusted certificates.
     ///
     /// # Errors
-    /// There is none in the PEM text, or one that is damaged.
+    /// Fails if `pem` contains no certificate, or a corrupt one.
     pub fn authority(mut self, pem: &[u8]) -> Result<Tls, TlsError> {
         self.authorities.extend(certificates(pem)?);
         Ok(self)
     }
 
-    /// Shows this certificate, with those that lead to its authority, where a node asks for one (`TlsClientAuth`).
+    /// Sets the client certificate and its private key, both in PEM format, for nodes that require mutual TLS
+    /// (`TlsClientAuth`). `certificate` has the client's own certificate first, followed by any intermediates.
     ///
     /// # Errors
-    /// There is no certificate or no key in the PEM texts.
+    /// Fails if `certificate` contains no certificate or a corrupt one, or if `key` contains no unencrypted private key.
     pub fn identity(mut self, certificate: &[u8], key: &[u8]) -> Result<Tls, TlsError> {
         self.identity = Some((certificates(certificate)?, Arc::new(private_key(key)?)));
         Ok(self)
     }
 
-    /// The same for rustls, and for what takes its configuration.
+    /// Builds a rustls configuration from these settings, for use with other libraries.
     ///
     /// # Errors
-    /// Certificates that cannot be used: damaged, or of another key.
+    /// Fails if a certificate or the private key is corrupt or unsupported, or if the key does not belong to the client
+    /// certificate.
     pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
         let provider = Arc::new(default_provider());
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
@@ -102,10 +104,10 @@ impl std::fmt::Debug for Tls {
     }
 }
 
-/// The certificates of a PEM text.
+/// Parses all certificates in a PEM text.
 ///
 /// # Errors
-/// There is none, or one is damaged.
+/// Fails if `pem` contains no certificate, or a corrupt one.
 pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(without_bom(pem)).collect();
     let found = found.map_err(|error| TlsError(format!("corrupt certificate ({error}); copy the file again")))?;
@@ -116,10 +118,10 @@ pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError
     Ok(found)
 }
 
-/// The key of a PEM text.
+/// Parses the first private key in a PEM text.
 ///
 /// # Errors
-/// There is none, or it has a password.
+/// Fails if `pem` contains no private key, or if the key is encrypted.
 pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
     // A key encrypted in OpenSSL's traditional format has the label of a plain key.
     let key = PrivateKeyDer::from_pem_slice(without_bom(pem)).ok().filter(|_| !contains(pem, "Proc-Type: 4,ENCRYPTED"));

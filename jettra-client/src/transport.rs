@@ -1,4 +1,4 @@
-//! One attempt of a call over HTTP.
+//! Sends a single HTTP request and classifies its outcome. The module `exchange` does the retries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,27 +15,27 @@ use crate::retry::{Failure, Refusal};
 use crate::tls_failure::{self, Caller};
 use crate::wire::{ErrorBody, ErrorCode};
 
-/// The longest piece of an answer that is no JSON to be quoted in a message.
+/// The maximum number of characters of a non-JSON error page that an error message quotes.
 const QUOTE: usize = 200;
 
-/// Who asks.
+/// The credentials of a request.
 #[derive(Clone)]
 pub(crate) enum Authorization {
-    /// Nobody in particular.
+    /// No `Authorization` header.
     None,
-    /// User and password, with each request.
+    /// A user name and a password, for HTTP Basic authentication.
     Basic(String, String),
-    /// A token from login, sent as it is.
+    /// A login token, which already includes its `Bearer ` prefix.
     Token(String),
 }
 
-/// A success.
+/// A successful response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) body: Bytes,
-    /// The revision of the document, from `ETag`.
+    /// The document's revision, from the `ETag` header.
     pub(crate) rev: Option<u64>,
-    /// Where the next page of a query begins, from `X-Jettra-Next`.
+    /// The token of a query's next page, from `X-Jettra-Next`.
     pub(crate) next: Option<String>,
     /// The token of the next batch, from `X-Jettra-Cursor`.
     pub(crate) cursor: Option<String>,
@@ -46,11 +46,11 @@ pub(crate) struct Answer {
     /// The header `X-Jettra-Feature-Level`.
     pub(crate) feature_level: Option<u64>,
     pub(crate) signs: Signs,
-    /// The body as it comes, instead of `body`, where the request streams.
+    /// The unread response of a streaming request. `body` is then empty.
     pub(crate) opened: Option<Opened>,
 }
 
-/// An answer whose body is still to come.
+/// A response whose body has not been read yet.
 #[derive(Debug)]
 pub(crate) struct Opened {
     /// The node's URL.
@@ -58,48 +58,48 @@ pub(crate) struct Opened {
     pub(crate) response: reqwest::Response,
 }
 
-/// What every answer tells beside its body.
+/// The `X-Jettra-*` headers that describe the responding node and its state.
 #[derive(Debug, Default)]
 pub(crate) struct Signs {
     /// The id of the node's cluster. Servers before 0.5.0 do not send it.
     pub(crate) cluster: Option<Arc<str>>,
     /// Whether the node is the leader.
     pub(crate) is_leader: bool,
-    /// The node that answered.
+    /// The `NodeID` of the responding node.
     pub(crate) node: Option<String>,
-    /// The leader, as `NodeID` or URL.
+    /// The leader's `NodeID` or URL.
     pub(crate) leader: Option<String>,
-    /// The log index that the answer reflects.
+    /// The log index that the response reflects.
     pub(crate) index: Option<u64>,
-    /// The revision that a query was answered at.
+    /// The revision that a query has read.
     pub(crate) rev: Option<u64>,
 }
 
-/// How an attempt ended when it did not succeed.
+/// The outcome of an unsuccessful attempt.
 #[derive(Debug)]
 pub(crate) enum Attempt {
-    /// It failed; an answer, if there was one, told this.
+    /// The attempt failed. The headers are empty if there was no response.
     Failed(Failure, Signs),
-    /// The answer is larger than the limit.
+    /// The response body exceeds the size limit.
     TooLarge,
-    /// The call cannot be put into a request, such as credentials that no header can hold.
+    /// The HTTP request cannot be built, for example because a token is not a valid header value.
     Unsendable(String),
 }
 
-/// Everything about one attempt but the call itself.
+/// The parameters of one attempt: its destination, credentials and limits.
 pub(crate) struct Way<'a> {
     pub(crate) http: &'a reqwest::Client,
     pub(crate) url: &'a str,
     /// The only cluster that may execute the request.
     pub(crate) cluster: Option<&'a str>,
     pub(crate) authorization: &'a Authorization,
-    /// The value of `Jettra-Session`, for numbered writes.
+    /// The `Jettra-Session` header of a numbered write.
     pub(crate) session: Option<String>,
     pub(crate) limit: Duration,
     pub(crate) max_bytes: usize,
 }
 
-/// Sends the call once and reads the answer whole, or, where the request streams, its head.
+/// Sends the request once and reads the entire response, or only its headers if the request is streaming.
 pub(crate) async fn attempt(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
     if !request.fits_in_url() {
         let size = request.query.len();
@@ -160,8 +160,7 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
 }
 
 fn build(request: &Request, way: &Way<'_>) -> reqwest::RequestBuilder {
-    // Nodes are told a little less than is waited here, so that they can say what is the matter
-    // before this end gives up on them.
+    // The node gets 90 % of the time limit, so that its own, more specific error arrives before the client gives up.
     let told = way.limit.mul_f32(0.9).as_millis().max(1);
     let join = if request.query.is_empty() { "" } else { "&" };
     let url = format!("{}{}?{}{join}timeout={told}ms", way.url, request.path, request.query);
@@ -203,7 +202,7 @@ fn build(request: &Request, way: &Way<'_>) -> reqwest::RequestBuilder {
     }
 }
 
-/// The body, or nothing if it is larger than `limit` bytes.
+/// Reads the response body. Returns `None` if it exceeds `limit` bytes.
 async fn read(mut answer: reqwest::Response, limit: usize) -> reqwest::Result<Option<Bytes>> {
     let too_large = |length: usize| length > limit;
     if answer.content_length().is_some_and(|length| usize::try_from(length).map_or(true, too_large)) {
@@ -224,7 +223,7 @@ async fn read(mut answer: reqwest::Response, limit: usize) -> reqwest::Result<Op
     Ok(Some(body.into()))
 }
 
-/// What is said of a node to which no connection came about within the time for that.
+/// The failure message for a connect timeout. The retry loop recognizes that failure by this text.
 pub(crate) const NO_CONNECTION: &str = "connection timed out";
 
 fn failure(error: &reqwest::Error) -> Failure {
@@ -235,7 +234,7 @@ fn failure(error: &reqwest::Error) -> Failure {
     Failure::Lost { message, timed_out: error.is_timeout() }
 }
 
-/// The cause at the bottom: `Connection refused`, rather than `error sending request`.
+/// Describes the root cause of an error, such as `Connection refused` instead of `error sending request`.
 fn innermost(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return if error.is_connect() { NO_CONNECTION } else { "timed out" }.to_owned();

@@ -9,7 +9,7 @@ use super::Received;
 use crate::options::Condition;
 use crate::wire::ErrorCode;
 
-/// A request, taken apart.
+/// A parsed request.
 #[derive(Debug)]
 pub(super) struct Call {
     pub(super) method: String,
@@ -21,13 +21,13 @@ pub(super) struct Call {
     pub(super) body: String,
 }
 
-/// An answer.
+/// A response.
 #[derive(Debug, Clone)]
 pub(super) struct Reply {
     pub(super) status: u16,
     pub(super) body: String,
     pub(super) rev: Option<u64>,
-    /// Where the next page of a query begins.
+    /// The token of a query's next page, sent as `X-Jettra-Next`.
     pub(super) next: Option<String>,
     pub(super) content_type: &'static str,
 }
@@ -96,17 +96,17 @@ impl Call {
         (self.param("db"), self.param("col"), self.param("id"))
     }
 
-    /// A string of the body's object.
+    /// Returns a string field of the JSON body, or an empty string if it is missing.
     pub(super) fn field(&self, name: &str) -> String {
         self.json()[name].as_str().unwrap_or_default().to_owned()
     }
 
-    /// The body.
+    /// Parses the body, or returns null if it is not JSON.
     pub(super) fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_default()
     }
 
-    /// What is asked for, be it in the body or in the URL.
+    /// Returns the arguments of a query as a JSON object: the body of a POST, or else the URL parameters.
     pub(super) fn body_or_params(&self) -> Value {
         if !self.body.is_empty() {
             return self.json();

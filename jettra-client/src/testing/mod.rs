@@ -1,10 +1,11 @@
 //! In-memory fake nodes, for testing programs that use the client.
 //!
-//! They keep documents, versions, members and the answers of numbered writes, share all of that
-//! within a [`FakeCluster`], and do one thing a real node does not: fail when told to. They do not
-//! replicate, do not keep anything, and know little of queries: filters of fields that are equal, orders by one field,
-//! `$match` and `$count`, `SELECT * FROM <collection>` and a few methods of mongosh. Indexes and collection options are
-//! listed but not enforced, collations are ignored, and an undo restores only documents, as of a revision.
+//! A fake node stores documents, versions, members and the results of numbered writes in memory. The nodes of a
+//! [`FakeCluster`] share that state instead of replicating it. [`FakeNode::next`] injects failures.
+//!
+//! Fake nodes support only simple queries: equality filters, sorting by one field, `$match` and `$count`,
+//! `SELECT * FROM <collection>`, and a few mongosh methods. Indexes and collection options are listed but not enforced,
+//! collations are ignored, and an undo restores only documents, as of a revision.
 
 mod call;
 mod collections;
@@ -25,31 +26,31 @@ use crate::client::JettraClient;
 use crate::wire::ErrorCode;
 use store::Store;
 
-/// What goes wrong with a request.
+/// A failure to inject into one request, with [`FakeNode::next`].
 #[derive(Debug, Clone)]
 pub enum Mishap {
-    /// It is refused with this code, and nothing happens.
+    /// The node rejects the request with this code, without executing it.
     Refuse(ErrorCode),
-    /// It is refused with this code, and a `Retry-After` of this many seconds.
+    /// The node rejects the request with this code and a `Retry-After` header of this many seconds.
     RefuseFor(ErrorCode, u64),
-    /// It is refused with `not_leader`, naming this URL as the leader's.
+    /// The node rejects the request with `not_leader`, and names this URL as the leader's.
     LeaderIsAt(String),
-    /// The connection is closed before anything happens.
+    /// The node closes the connection without executing the request.
     LoseRequest,
-    /// It is done, and the connection is closed before the answer.
+    /// The node executes the request, then closes the connection without responding.
     LoseAnswer,
-    /// It is done, and no answer comes.
+    /// The node executes the request and keeps the connection open, but never responds.
     Silence,
 }
 
-/// A request as a node received it.
+/// A request that a fake node has recorded.
 #[derive(Debug, Clone)]
 pub struct Received {
-    /// The method, such as `POST`.
+    /// The HTTP method, such as `POST`.
     pub method: String,
-    /// The path, such as `/api/doc`.
+    /// The path of the URL, such as `/api/doc`.
     pub path: String,
-    /// The parameters as they were sent, encoded.
+    /// The query string, still percent-encoded, without the leading `?`.
     pub query: String,
     /// The header `Jettra-Session`.
     pub session: Option<String>,
@@ -59,7 +60,7 @@ pub struct Received {
     pub body: String,
 }
 
-/// What a node has beside what the cluster shares.
+/// The state of one node, which the cluster does not share.
 #[derive(Debug, Default)]
 struct NodeState {
     mishaps: VecDeque<Mishap>,
@@ -68,18 +69,18 @@ struct NodeState {
 
 #[derive(Debug)]
 struct Shared {
-    /// The node's place among the members, from 0.
+    /// The node's position among the members, counted from 0.
     place: usize,
     store: Arc<Mutex<Store>>,
     node: Mutex<NodeState>,
 }
 
-/// Locks in a test: a panic elsewhere is told there.
+/// Locks a mutex and ignores poisoning, because the panicking thread reports its own failure.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A node in memory, on a free port of this machine, until it is dropped.
+/// An in-memory node that listens on a free loopback port. It stops when it is dropped.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -105,10 +106,10 @@ pub struct FakeNode {
 }
 
 impl FakeNode {
-    /// Starts a node that is a cluster of its own. Its administrator is `admin` with the password `password`.
+    /// Starts a single-node cluster. Its administrator is `admin`, with the password `password`.
     ///
     /// # Errors
-    /// If the machine gives no port or no thread.
+    /// Fails if the listener, its runtime or its thread cannot be created.
     pub fn start() -> std::io::Result<FakeNode> {
         let listener = TcpListener::bind(("127.0.0.1", 0))?;
         let store = Arc::new(Mutex::new(Store::new(vec![url_of(listener.local_addr()?.port())])));
@@ -123,47 +124,47 @@ impl FakeNode {
         Ok(FakeNode { port, shared, running: Mutex::new(Some((stop, thread))) })
     }
 
-    /// The port it listens on.
+    /// The TCP port on which the node listens.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Its URL.
+    /// The node's URL, `http://localhost:<port>`.
     pub fn url(&self) -> String {
         url_of(self.port)
     }
 
-    /// A client of it.
+    /// Creates a client of this node, with the administrator's credentials.
     pub fn client(&self) -> JettraClient {
         JettraClient::new("localhost", self.port, "admin", "password")
     }
 
-    /// Lets the next request fail; called again, the one after. Requests by which clients learn of
-    /// members do not count.
+    /// Queues a failure for the next request. Each request consumes one queued failure, in order. The client's background
+    /// requests for member discovery and address checks consume none.
     pub fn next(&self, mishap: Mishap) {
         lock(&self.shared.node).mishaps.push_back(mishap);
     }
 
-    /// The requests it received, oldest first, without those by which clients learn of members.
+    /// Returns the requests that the node has received, oldest first, except those for member discovery and address checks.
     pub fn received(&self) -> Vec<Received> {
         lock(&self.shared.node).received.clone()
     }
 
-    /// Refuses requests without credentials from now on, as a node outside protected mode.
+    /// Makes the cluster reject requests without credentials, like a real node after a password has been set.
     pub fn require_login(&self) {
         lock(&self.shared.store).login_required = true;
     }
 
-    /// Ends every token.
+    /// Invalidates all tokens, as if they had expired.
     pub fn expire_tokens(&self) {
         lock(&self.shared.store).tokens.clear();
     }
 
-    /// Closes its port and its connections. Returns when that is done.
+    /// Closes the node's listener and connections, and blocks until its thread has exited.
     pub fn stop(&self) {
         let running = lock(&self.running).take();
         if let Some((stop, thread)) = running {
-            // It may have ended by itself.
+            // Dropping the sender signals the thread, and cannot fail if the thread has already exited.
             drop(stop);
             let ended = thread.join();
             debug_assert!(ended.is_ok(), "the node panicked");
@@ -177,7 +178,7 @@ impl Drop for FakeNode {
     }
 }
 
-/// Several nodes in memory that share one state: what one is told, all know. The first leads.
+/// Several in-memory nodes that share one state, so a write is immediately visible on all. The first starts as the leader.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
@@ -199,10 +200,10 @@ pub struct FakeCluster {
 }
 
 impl FakeCluster {
-    /// Starts `size` nodes, `node1`, `node2`, ….
+    /// Starts `size` nodes, whose ids are `node1`, `node2` and so on.
     ///
     /// # Errors
-    /// If the machine gives no ports or no threads.
+    /// Fails if a listener, its runtime or its thread cannot be created.
     pub fn start(size: usize) -> std::io::Result<FakeCluster> {
         let listeners = (0..size).map(|_| TcpListener::bind(("127.0.0.1", 0))).collect::<std::io::Result<Vec<_>>>()?;
         let mut urls = Vec::new();
@@ -214,23 +215,23 @@ impl FakeCluster {
         Ok(FakeCluster { nodes: listeners.into_iter().enumerate().map(start).collect::<std::io::Result<_>>()? })
     }
 
-    /// A node, by its place from 0.
+    /// Returns the node at position `place`, counted from 0.
     ///
     /// # Panics
-    /// If there is none.
+    /// If `place` is not less than the size of the cluster.
     pub fn node(&self, place: usize) -> &FakeNode {
         &self.nodes[place]
     }
 
-    /// The URLs of the nodes.
+    /// Returns the URLs of the nodes, starting with that of `node1`.
     pub fn urls(&self) -> Vec<String> {
         self.nodes.iter().map(FakeNode::url).collect()
     }
 
-    /// A client that knows every node.
+    /// Creates a client with the URLs of all nodes and the administrator's credentials.
     pub fn client(&self) -> JettraClient {
         let client = JettraClient::builder().urls(self.urls()).credentials("admin", "password").build();
-        // The URLs are this module's own; a client of none would say so at its first call.
+        // The URLs are valid, so this fails only for an empty cluster. The fallback client then fails every call.
         client.unwrap_or_else(|_| JettraClient::new("", 0, "", ""))
     }
 }

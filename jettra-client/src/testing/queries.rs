@@ -1,5 +1,5 @@
-//! Queries, pipelines, commands and indexes, as far as the examples need them: filters that ask for equal fields,
-//! orders by one field. What goes beyond that is refused. Indexes are listed, and nothing more.
+//! The subset of queries, pipelines and commands that the examples need: equality filters and sorting by one field.
+//! Anything else is rejected. Indexes are only listed.
 
 use std::cmp::Ordering;
 
@@ -10,10 +10,10 @@ use super::call::{Call, Reply};
 use super::store::{Store, merge, with_id};
 use crate::wire::ErrorCode;
 
-/// What a call came to; an error is an answer, too.
+/// The response to a call. Errors are responses too, but using `Err` lets handlers return them with `?`.
 pub(super) type Answered = Result<Reply, Reply>;
 
-/// A document with its text.
+/// A document as stored text and as a parsed value.
 type Found<'a> = (&'a str, Value);
 
 pub(super) fn refused(what: &str) -> Reply {
@@ -40,7 +40,7 @@ fn passing<'a>(store: &'a Store, db: &str, col: &str, filter: &Value) -> Result<
     Ok(documents.filter(|(_, document)| matches(document)).collect())
 }
 
-/// Puts documents in the order of `born`, `born:desc` or `{"born":-1}`.
+/// Sorts documents by one field. `order` has the form `born`, `born:desc` or `{"born":-1}`.
 fn sort(found: &mut [Found<'_>], order: &str) -> Result<(), Reply> {
     let object = serde_json::from_str::<Map<String, Value>>(order).ok();
     let (path, is_descending) = match object.as_ref().map(|object| object.iter().collect::<Vec<_>>()).as_deref() {
@@ -66,7 +66,7 @@ fn id(found: &Found<'_>) -> String {
     id.as_str().map_or_else(|| id.to_string(), str::to_owned)
 }
 
-/// A document's id as a header can hold it.
+/// The continuation token for a document: its id, percent-encoded to be valid in a header.
 fn token(found: &Found<'_>) -> String {
     utf8_percent_encode(&id(found), NON_ALPHANUMERIC).to_string()
 }
@@ -75,7 +75,7 @@ fn array<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     format!("[{}]", texts.collect::<Vec<_>>().join(","))
 }
 
-/// `GET` and `POST /api/query`. The page after one begins behind its last document.
+/// Serves `GET` and `POST /api/query`. The next page starts after the last document of this one.
 pub(super) fn query(store: &Store, call: &Call) -> Answered {
     let asked = call.body_or_params();
     let text = |name: &str| asked[name].as_str().unwrap_or_default();
@@ -124,7 +124,7 @@ pub(super) fn count(store: &Store, call: &Call) -> Answered {
     Ok(Reply::json(&json!({"count": count})))
 }
 
-/// `POST /api/aggregate`, of `$match` and then `$count`, both of which may be left out.
+/// Serves `POST /api/aggregate` for an optional `$match` followed by an optional `$count`.
 pub(super) fn aggregate(store: &Store, call: &Call) -> Answered {
     let (db, col, _) = call.place();
     if call.param("explain") == "true" {
@@ -151,7 +151,7 @@ fn pipeline(store: &Store, db: &str, col: &str, stages: &Value) -> Answered {
     })
 }
 
-/// `POST /api/command`: `SELECT * FROM <collection>`, and some methods of collections with arguments in JSON.
+/// Serves `POST /api/command` for `SELECT * FROM <collection>` and a few mongosh methods with JSON arguments.
 pub(super) fn command(store: &mut Store, call: &Call) -> Answered {
     let (db, command) = (call.param("db"), call.field("command"));
     let unknown = || {
@@ -225,7 +225,7 @@ fn done(what: &str, count: usize) -> Reply {
     Reply::json(&json!({"message": format!("{count}{what}"), "count": count}))
 }
 
-/// `GET`, `POST` and `DELETE /api/index`.
+/// Serves `GET`, `POST` and `DELETE /api/index`. It stores only the definitions.
 pub(super) fn index(store: &mut Store, call: &Call) -> Reply {
     let mut asked = call.json();
     let (db, col, _) = call.place();

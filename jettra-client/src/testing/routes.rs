@@ -1,4 +1,4 @@
-//! The contract, as far as the client needs it.
+//! The subset of the HTTP API that a fake node serves.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use super::store::{Member, Store, merge, with_id};
 use super::{collections, queries};
 use crate::wire::{ChangeData, ChangeOp, ErrorCode, MemberPlacement, Position, Quorum};
 
-/// Answers a call, on the node at this place among the members.
+/// Authenticates and serves a request. `place` is the receiving node's position among the members.
 pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
     if call.path == "/api/login" {
         return login(store, call);
@@ -60,7 +60,7 @@ fn login(store: &mut Store, call: &Call) -> Reply {
     Reply::json(&json!({"token": token, "role": "admin", "expires": 4_102_444_800_000_u64}))
 }
 
-/// A token's id, which does not tell the token.
+/// The public id of a token. It is only the first group of the UUID, so it does not reveal the token.
 fn id_of(token: &str) -> &str {
     token.strip_prefix("Bearer ").and_then(|token| token.split('-').next()).unwrap_or_default()
 }
@@ -133,7 +133,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
     }
 }
 
-/// What has changed so far; then the stream ends, and a client comes back for more.
+/// Returns the changes so far as a finite event stream. The client reconnects to get later ones.
 fn watch(store: &Store, call: &Call) -> queries::Answered {
     let filter = serde_json::from_str(call.param("filter")).unwrap_or_default();
     let matches = queries::matcher(&filter)?;
@@ -338,7 +338,7 @@ fn cluster(store: &Store, place: usize) -> Reply {
     }))
 }
 
-/// A member that does not run is the only thing that can be wrong here.
+/// Reports stopped members, which are the only problem that a fake cluster can have.
 fn doctor(store: &Store) -> Reply {
     let silent = store.members.iter().filter(|member| !member.active);
     let findings: Vec<Value> = silent
@@ -352,7 +352,7 @@ fn doctor(store: &Store) -> Reply {
     Reply::json(&json!({"healthy": findings.is_empty(), "findings": findings}))
 }
 
-/// The members joined one after the other, and the first one leads.
+/// Synthesizes an event log: the leader's election, then one `joined` event for each member after the first.
 fn events(store: &Store, call: &Call) -> Reply {
     let event = |rev: usize, kind: &str, node: &str, what: &str| json!({"rev": rev, "time": 1_767_225_600_000_u64, "kind": kind, "node": node, "message": format!("{node} {what}")});
     let mut all = vec![event(1, "elected", &store.leader, "leads")];

@@ -1,4 +1,4 @@
-//! HTTP for a node in memory: a thread, a listener, and the mishaps.
+//! The HTTP server of a fake node, which also records requests and injects failures.
 
 use std::convert::Infallible;
 use std::io;
@@ -19,10 +19,10 @@ use super::routes;
 use super::{Mishap, Received, Shared, lock};
 use crate::wire::{ErrorCode, FEATURE_LEVEL};
 
-/// The request that clients make on their own account.
+/// The path of background member discovery. It is neither recorded nor failed, which keeps tests deterministic.
 const DISCOVERY: &str = "/api/federated/config";
 
-/// Serves on a thread of its own until `stopped` resolves; then every connection is closed.
+/// Serves requests on a new thread until `stopped` resolves. Dropping the thread's runtime then closes every connection.
 pub(super) fn spawn(
     listener: TcpListener,
     shared: Arc<Shared>,
@@ -33,7 +33,7 @@ pub(super) fn spawn(
     std::thread::Builder::new().name("fake-node".into()).spawn(move || {
         runtime.block_on(async {
             tokio::spawn(accept(listener, shared));
-            // Told, or dropped: both mean to stop.
+            // A message and a dropped sender both mean that the node should stop.
             stopped.await.unwrap_or_default();
         });
     })
@@ -46,13 +46,13 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
         tokio::spawn(async move {
             let service = service_fn(|request| answer(Arc::clone(&shared), request));
             let connection = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service);
-            // An error is a client that went, or a mishap that was asked for.
+            // Errors are expected: the client disconnected, or a failure was injected.
             connection.await.unwrap_or_default();
         });
     }
 }
 
-/// An error closes the connection without an answer.
+/// Handles one request. Returning an error closes the connection without a response.
 async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> io::Result<Response<Full<Bytes>>> {
     let (parts, body) = request.into_parts();
     let body = body.collect().await.map_err(io::Error::other)?.to_bytes();

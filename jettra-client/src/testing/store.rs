@@ -1,4 +1,4 @@
-//! What the nodes in memory share: documents, members, sessions.
+//! The state that fake nodes share: documents, members and sessions.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -11,7 +11,7 @@ use super::operations::Operations;
 use crate::options::Condition;
 use crate::wire::{CollectionPath, ErrorCode, Position};
 
-/// A member of the cluster.
+/// A node in the fake cluster's member list.
 #[derive(Debug, Clone)]
 pub(super) struct Member {
     pub(super) id: String,
@@ -20,17 +20,17 @@ pub(super) struct Member {
     pub(super) replica: bool,
 }
 
-/// A document and what it was.
+/// The current and previous versions of a document, each as its revision and JSON text.
 #[derive(Debug, Default)]
 struct Document {
     current: Option<(u64, String)>,
     /// The revision of the latest insert.
     inserted: u64,
-    /// Superseded states, oldest first.
+    /// The previous versions, oldest first.
     history: Vec<(u64, String)>,
 }
 
-/// A document that was saved, or deleted.
+/// A write to a document. `json` is `None` for a deletion.
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) rev: u64,
@@ -69,14 +69,14 @@ impl Rename {
     }
 }
 
-/// The answers of one session's numbered writes.
+/// The stored results of one session's writes, by sequence number.
 #[derive(Debug, Default)]
 struct Numbered {
     acknowledged: u64,
     answers: BTreeMap<u64, Reply>,
 }
 
-/// The state of a cluster in memory.
+/// The entire state of a fake cluster.
 #[derive(Debug)]
 pub(super) struct Store {
     /// The value of `X-Jettra-Cluster`.
@@ -93,12 +93,12 @@ pub(super) struct Store {
     pub(super) login_required: bool,
     pub(super) tokens: HashSet<String>,
     pub(super) password: String,
-    /// By database, collection and name, as they are shown.
+    /// The index definitions as `GET /api/index` lists them, by database, collection and index name.
     pub(super) indexes: BTreeMap<(String, String, String), Value>,
-    /// What was saved (or, without a text, deleted), oldest first.
+    /// Every write to a document, oldest first.
     changes: Vec<Change>,
     renames: Vec<Rename>,
-    /// By database, then by name.
+    /// The collections, by database name and collection name.
     collections: BTreeMap<String, BTreeMap<String, Collection>>,
     sessions: HashMap<String, Numbered>,
 }
@@ -134,7 +134,8 @@ impl Store {
         }
     }
 
-    /// Does a write once for its number, `<session>;<number>;<acknowledged>`.
+    /// Runs a write, or returns its stored result if it is a retry. `number` is the `Jettra-Session` header,
+    /// `<session>;<sequence>;<acknowledged>`.
     pub(super) fn once(&mut self, number: Option<&str>, write: impl FnOnce(&mut Store) -> Reply) -> Reply {
         let Some(number) = number else { return write(self) };
         let parts: Vec<&str> = number.split(';').collect();
@@ -246,12 +247,12 @@ impl Store {
         self.collection(database, collection).options.extend(options);
     }
 
-    /// The state of a document, with its revision.
+    /// Returns the revision and the JSON text of a document's current version.
     pub(super) fn document(&self, database: &str, collection: &str, id: &str) -> Option<&(u64, String)> {
         self.collections.get(database)?.get(collection)?.documents.get(id)?.current.as_ref()
     }
 
-    /// The states of a collection's documents, by id.
+    /// Returns the JSON text of a collection's documents, in id order.
     pub(super) fn documents(&self, database: &str, collection: &str) -> impl Iterator<Item = &str> {
         self.insertions(database, collection).map(|(_, json)| json)
     }
@@ -265,7 +266,7 @@ impl Store {
             .filter_map(|document| Some((document.inserted, document.current.as_ref()?.1.as_str())))
     }
 
-    /// The superseded states of a document, newest first.
+    /// Returns the previous versions of a document, newest first.
     pub(super) fn history(&self, database: &str, collection: &str, id: &str) -> Vec<&(u64, String)> {
         let document = self
             .collections
@@ -275,7 +276,7 @@ impl Store {
         document.into_iter().flat_map(|document| document.history.iter().rev()).collect()
     }
 
-    /// Puts a new state in place of a document's, if the condition holds. Nothing deletes it.
+    /// Stores a document, or deletes it if `state` is `None`. Returns the new revision, or `None` if the condition fails.
     pub(super) fn put(
         &mut self,
         place: (&str, &str, &str),
@@ -303,7 +304,7 @@ impl Store {
         Some(rev)
     }
 
-    /// What was changed in a database after this position; each revision makes one change.
+    /// Returns a database's changes after a position; `*` selects all databases. Each revision has exactly one change.
     pub(super) fn changes(&self, database: &str, after: Position) -> impl Iterator<Item = &Change> {
         let later = move |change: &&Change| Position { rev: change.rev, n: 0 } > after;
         self.changes.iter().filter(move |change| database == "*" || change.path.db == database).filter(later)
@@ -317,7 +318,8 @@ impl Store {
     }
 }
 
-/// A document's text with its `_id`: its own, else its `id`, else `fallback`. Nothing if it is no JSON object.
+/// Returns a document's id and its text with an `_id` field. The id is its `_id`, or else its `id`, or else `fallback`.
+/// Returns `None` if the text is not a JSON object.
 pub(super) fn with_id(text: &str, fallback: String) -> Option<(String, String)> {
     let object: Map<String, Value> = serde_json::from_str(text).ok()?;
     let named = |field: &str| object.get(field).and_then(Value::as_str).filter(|id| !id.is_empty()).map(str::to_owned);
@@ -331,7 +333,7 @@ pub(super) fn with_id(text: &str, fallback: String) -> Option<(String, String)> 
     Some((id.clone(), format!("{{\"_id\":{}{comma}{rest}", Value::String(id))))
 }
 
-/// JSON merge patch, RFC 7396.
+/// Applies a JSON merge patch (RFC 7396) to `target`.
 pub(super) fn merge(target: &mut Value, patch: Value) {
     match (target, patch) {
         (Value::Object(target), Value::Object(patch)) => {

@@ -37,7 +37,7 @@ impl Transaction {
         &self.client
     }
 
-    /// The revision that it reads at.
+    /// The revision of the snapshot that the transaction reads.
     pub fn rev(&self) -> u64 {
         self.rev
     }

@@ -1,4 +1,4 @@
-//! What the client does when nodes do not do what they should.
+//! Retries, failover and error reporting when nodes fail.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -7,17 +7,17 @@ use std::time::{Duration, Instant};
 use jettra_client::testing::{FakeCluster, FakeNode, Mishap, Received};
 use jettra_client::{Error, ErrorCode, JettraClient};
 
-/// A client of these URLs that asks only them.
+/// Creates a client of these URLs, without member discovery.
 fn client_of<U: Into<String>>(urls: impl IntoIterator<Item = U>) -> JettraClient {
     JettraClient::builder().urls(urls).credentials("admin", "password").discover(false).build().unwrap()
 }
 
-/// The URL of a node that is gone. A port that was free a moment ago may be given to another test.
+/// A URL that refuses connections. A port that was just released would not do, because another test could bind it.
 fn dead_url() -> String {
     "http://127.0.0.1:1".to_owned()
 }
 
-/// The session and number of a request, without the mark.
+/// The session id and the sequence number of a request, without the acknowledged number.
 fn number(request: &Received) -> &str {
     request.session.as_deref().unwrap().rsplit_once(';').unwrap().0
 }

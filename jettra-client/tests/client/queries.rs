@@ -1,4 +1,4 @@
-//! Queries as the client sends them: pages, filters, commands.
+//! Paging, filters, retries and timeouts of queries and commands.
 
 use std::time::{Duration, Instant};
 
@@ -90,11 +90,11 @@ async fn a_query_that_takes_too_long_is_not_begun_anew() {
     let began = Instant::now();
     let late = client.command_with("shop", "SELECT * FROM users", &[], &timeout).await.unwrap_err();
     assert!(matches!(late, Error::Timeout { outcome_unknown: false, .. }), "{late}");
-    // Beside being asked whether it is there.
+    // The query is sent only once. Liveness probes do not count.
     assert_eq!(node.received().iter().filter(|request| request.path != "/livez").count(), 1);
     assert!(began.elapsed() >= Duration::from_millis(500));
 
-    // Of a node that is not there it is told as soon as of any other call.
+    // An unreachable node is reported within the client's deadline, not after the query's long timeout.
     let client = JettraClient::builder().url("http://127.0.0.1:1").deadline(Duration::from_secs(3)).build().unwrap();
     let patient = ReadOptions::new().timeout(Duration::from_secs(600));
     let away = client.aggregate_with::<Value>("shop", "users", "[]", &patient).await.unwrap_err();
