@@ -1,4 +1,4 @@
-//! One program for all parsers: `JETTRA_FUZZ` names the one that is tried (`jettra_server::fuzzing::TARGETS`).
+//! The fuzz target for all parsers. The variable `JETTRA_FUZZ` selects one from `jettra_server::fuzzing::TARGETS`.
 #![no_main]
 
 use std::sync::LazyLock;

@@ -1,26 +1,24 @@
-//! A small stand-in for the crate `base2histogram`, put in its place by `[patch.crates-io]` in the
-//! workspace's manifest.
+//! A small replacement for the crate `base2histogram`, selected by `[patch.crates-io]` in the workspace's manifest.
 //!
-//! The crate of that name builds tables for sixteen scales the first time it is used, of which one is
-//! needed: 26 MiB in each process. openraft, raft-log and chunked-wal count batch sizes and
-//! latencies with it, which a node does not read (it has metrics of its own). This one has the part of
-//! the interface that they call, and no tables: a value's bucket is arithmetic.
+//! On first use, the original builds lookup tables for sixteen scales, which take 26 MiB per process although only one is
+//! needed. The Raft libraries use it for statistics on batch sizes and latencies, which a node never reads. This crate
+//! implements only the interface that they call, and computes a value's bucket arithmetically.
 //!
-//! When a release of the original has no such tables, this folder and the patch can go.
+//! Remove this folder and the patch once a release of the original no longer builds those tables.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Buckets to a power of two.
+/// The number of buckets per power of two.
 const PARTS: u32 = 4;
 const PART_BITS: u32 = PARTS.trailing_zeros();
-/// Up to `PARTS` one bucket a value; above, `PARTS` buckets to each power of two.
+/// Each value below `PARTS` has its own bucket. Larger values share `PARTS` buckets per power of two.
 const BUCKETS: usize = ((u64::BITS - PART_BITS + 1) * PARTS) as usize;
 
-/// How often which values were seen; a value is kept within a quarter of it.
+/// A histogram with logarithmic buckets. A reported value exceeds the recorded one by at most 25 %.
 ///
-/// Two kilobytes from the first value on, none before. `T`, which the original keeps beside the values of
-/// a window of time, is not used.
+/// It allocates about 2 KiB when the first value is recorded. `T` exists only for compatibility with the original, which
+/// attaches data of that type to each time window.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: Vec<u64>,
@@ -34,7 +32,7 @@ impl<T> Default for Histogram<T> {
 }
 
 impl<T> Histogram<T> {
-    /// One that has seen nothing.
+    /// Creates an empty histogram without allocating.
     pub fn new() -> Self {
         Self::default()
     }
@@ -44,7 +42,7 @@ impl<T> Histogram<T> {
         self.record_n(value, 1);
     }
 
-    /// Counts a value `count` times.
+    /// Records `count` occurrences of a value.
     pub fn record_n(&mut self, value: u64, count: u64) {
         if self.counts.is_empty() {
             self.counts = vec![0; BUCKETS];
@@ -53,12 +51,12 @@ impl<T> Histogram<T> {
         *bucket = bucket.saturating_add(count);
     }
 
-    /// How many values were counted.
+    /// Returns the number of recorded values.
     pub fn total(&self) -> u64 {
         self.counts.iter().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// The end of the bucket within which this share (0 to 1) of the values lies; 0 where there are none.
+    /// Returns the upper bound of the bucket that contains the quantile `share` (0 to 1), or 0 if the histogram is empty.
     pub fn percentile(&self, share: f64) -> u64 {
         let total = self.total();
         let rank = ((total as f64 * share).ceil() as u64).clamp(1, total.max(1));
@@ -95,7 +93,7 @@ fn bucket(value: u64) -> usize {
     ((power - PART_BITS + 1) * PARTS + part) as usize
 }
 
-/// The largest value of a bucket.
+/// Returns the inclusive upper bound of a bucket.
 fn last_value(bucket: usize) -> u64 {
     let (bucket, parts) = (bucket as u64, u64::from(PARTS));
     if bucket < parts {
@@ -105,26 +103,26 @@ fn last_value(bucket: usize) -> u64 {
     u64::try_from(next - 1).unwrap_or(u64::MAX)
 }
 
-/// How many values there were, and up to where which share of them lies.
+/// The sample count and common percentiles of a histogram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PercentileStats {
-    /// How many values were counted.
+    /// The number of recorded values.
     pub samples: u64,
-    /// A thousandth lies up to here.
+    /// The 0.1th percentile.
     pub p0_1: u64,
-    /// A hundredth.
+    /// The 1st percentile.
     pub p1: u64,
-    /// A twentieth.
+    /// The 5th percentile.
     pub p5: u64,
-    /// A tenth.
+    /// The 10th percentile.
     pub p10: u64,
-    /// Half of them.
+    /// The median.
     pub p50: u64,
-    /// Nine tenths.
+    /// The 90th percentile.
     pub p90: u64,
-    /// All but a hundredth.
+    /// The 99th percentile.
     pub p99: u64,
-    /// All but a thousandth.
+    /// The 99.9th percentile.
     pub p99_9: u64,
 }
 
@@ -138,14 +136,14 @@ impl fmt::Display for PercentileStats {
     }
 }
 
-/// Histograms under names, to be printed. The original draws bars; this prints the percentiles.
+/// A printable list of named histograms. The original draws bar charts; this version prints only the percentiles.
 #[derive(Debug, Clone, Default)]
 pub struct AsciiChart {
     series: Vec<(String, PercentileStats)>,
 }
 
 impl AsciiChart {
-    /// One without histograms.
+    /// Creates an empty chart.
     pub fn new() -> Self {
         Self::default()
     }
@@ -157,7 +155,7 @@ impl AsciiChart {
         self
     }
 
-    /// What to print.
+    /// Returns a value that displays one line for each histogram.
     pub fn detailed(&self) -> impl fmt::Display + '_ {
         self
     }
