@@ -48,8 +48,8 @@ impl JettraClient {
     /// later calls use them again.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if the client has no token; code `unauthorized` if the token has already expired or been
-    /// revoked, and the client has no password to fall back to.
+    /// [`Error::InvalidInput`] if the client has no token. If the token has already expired or been revoked, the code is
+    /// `unauthorized`, or `bad_request` if the client has fallen back to its password.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
