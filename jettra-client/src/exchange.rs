@@ -22,9 +22,9 @@ use crate::transport::{Answer, Attempt, Authorization, NO_CONNECTION, Signs, Way
 use crate::wire::ErrorCode;
 
 /// The number of consecutive unanswered liveness probes after which a node counts as hung.
-const MOST_SILENT: u32 = 2;
+const MAX_MISSED_PROBES: u32 = 2;
 /// The maximum number of failed attempts that an error message lists.
-const MOST_TOLD: usize = 4;
+const MAX_REPORTED_FAILURES: usize = 4;
 
 /// The state of one call across its attempts.
 struct Exchange<'a> {
@@ -101,7 +101,7 @@ impl Inner {
         // This probe has no credentials, and a node at its connection limit would fail an address check.
         let route = Route { http: self.http.clone(), cluster: None };
         let mut silent = 0;
-        while silent < MOST_SILENT {
+        while silent < MAX_MISSED_PROBES {
             tokio::time::sleep(self.settings.attempt_timeout).await;
             // Any response proves that the node is alive. So does a closed connection: the node may be at its limit.
             let is_there = !matches!(
@@ -368,7 +368,7 @@ impl<'a> Exchange<'a> {
         if self.told.last() != Some(&told) {
             self.told.push(told);
         }
-        if self.told.len() > MOST_TOLD {
+        if self.told.len() > MAX_REPORTED_FAILURES {
             self.told.remove(0);
         }
     }

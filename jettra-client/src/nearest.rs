@@ -1,14 +1,14 @@
 //! Spelling suggestions for mistyped words.
 
 /// The maximum length of a word in characters. It limits the cost of computing edit distances.
-const LONGEST: usize = 64;
+const MAX_WORD_CHARS: usize = 64;
 
 /// Returns the entry of `known` that is closest to `word`, if they differ by at most about one edit per three characters.
 ///
 /// `word` is converted to lowercase first, so the entries should be lowercase. A word of more than 64 characters has no
 /// match.
 pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    if word.chars().count() > LONGEST {
+    if word.chars().count() > MAX_WORD_CHARS {
         return None;
     }
     let near = |known: &'a str| (edit_distance(&word.to_lowercase(), known), known);

@@ -137,9 +137,9 @@ pub(crate) fn settles(safety: Safety, code: ErrorCode) -> bool {
 /// The backoff before retry number `round`, counted from 0. It starts at 25 ms and doubles up to 1 s. `random` shortens
 /// it by up to half, so that clients do not retry in lockstep.
 pub(crate) fn pause(round: u32, random: u64) -> Duration {
-    const FIRST: u64 = 25;
-    const LONGEST: u64 = 1000;
-    let whole = FIRST.saturating_mul(1 << round.min(10)).min(LONGEST);
+    const INITIAL_BACKOFF_MS: u64 = 25;
+    const MAX_BACKOFF_MS: u64 = 1000;
+    let whole = INITIAL_BACKOFF_MS.saturating_mul(1 << round.min(10)).min(MAX_BACKOFF_MS);
     Duration::from_millis(whole / 2 + random % (whole / 2 + 1))
 }
 

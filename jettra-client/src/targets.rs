@@ -1,8 +1,8 @@
 //! The known nodes, and the choice of a node for the next attempt.
 //!
 //! Reads stay with one node for as long as it responds, and writes prefer the leader. A node that has failed is avoided for
-//! a while, unless no other node remains. The client also learns up to [`MOST_LEARNED`] member URLs from the cluster, but
-//! never one that is unsafe for its credentials.
+//! a while, unless no other node remains. The client also learns up to [`MAX_DISCOVERED_URLS`] member URLs from the
+//! cluster, but never one that is unsafe for its credentials.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,11 +13,11 @@ use crate::address_check::Sighting;
 use crate::error::{Error, Result};
 
 /// The maximum number of discovered URLs, in addition to the configured ones.
-const MOST_LEARNED: usize = 32;
+const MAX_DISCOVERED_URLS: usize = 32;
 /// How long the client avoids a node after a failure.
-const REST: Duration = Duration::from_secs(1);
+const FAILURE_COOLDOWN: Duration = Duration::from_secs(1);
 /// How long the client avoids a discovered URL that has never responded. It may be reachable only inside the cluster.
-const LONG_REST: Duration = Duration::from_secs(60);
+const NEVER_REACHED_COOLDOWN: Duration = Duration::from_secs(60);
 /// After a change of cluster, connections are replaced at this age, so that their names are resolved again.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
 /// For how long. The change may have been caused by a stale DNS record, and that is corrected sooner.
@@ -219,7 +219,7 @@ impl Targets {
         if let Some(at) = self.position(url) {
             let target = &mut self.list[at];
             let is_known = target.given || target.has_answered;
-            target.rests_until = Some(now + if is_known { REST } else { LONG_REST });
+            target.rests_until = Some(now + if is_known { FAILURE_COOLDOWN } else { NEVER_REACHED_COOLDOWN });
         }
         if self.leader.as_deref() == Some(url) {
             self.leader = None;
@@ -260,7 +260,7 @@ impl Targets {
         for url in urls {
             let Ok(url) = normalize(url) else { continue };
             let learned = self.list.iter().filter(|target| !target.given).count();
-            if learned < MOST_LEARNED && self.position(&url).is_none() && self.may_go_to(&url) {
+            if learned < MAX_DISCOVERED_URLS && self.position(&url).is_none() && self.may_go_to(&url) {
                 self.list.push(Target::new(url, false));
             }
         }
@@ -414,7 +414,7 @@ mod tests {
         assert_eq!(targets.pick(true, &[], now).unwrap(), "http://inner:1");
         targets.failed("http://inner:1", now);
         targets.leads("http://inner:1");
-        assert_eq!(targets.pick(true, &[], now + 30 * REST).unwrap(), "http://a:1");
+        assert_eq!(targets.pick(true, &[], now + 30 * FAILURE_COOLDOWN).unwrap(), "http://a:1");
     }
 
     #[test]
@@ -423,7 +423,7 @@ mod tests {
         let many: Vec<String> = (0..100).map(|n| format!("http://m{n}:1")).collect();
         targets.learn(many.iter().map(String::as_str));
         targets.learn(["http://m0:1", "nonsense"]);
-        assert_eq!(targets.urls().len(), 1 + MOST_LEARNED);
+        assert_eq!(targets.urls().len(), 1 + MAX_DISCOVERED_URLS);
     }
 
     #[test]

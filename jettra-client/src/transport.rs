@@ -16,7 +16,7 @@ use crate::tls_failure::{self, Caller};
 use crate::wire::{ErrorBody, ErrorCode};
 
 /// The maximum number of characters of a non-JSON error page that an error message quotes.
-const QUOTE: usize = 200;
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// The credentials of a request.
 #[derive(Clone)]
@@ -264,7 +264,7 @@ fn refusal(status: u16, headers: &HeaderMap, body: &[u8]) -> Refusal {
 /// Describes an error page of a proxy, or of another server.
 fn foreign_error(status: u16, page: &str) -> String {
     let title = page.split_once("<title>").and_then(|(_, rest)| rest.split_once("</title>"));
-    let quote: String = title.map_or(page, |(title, _)| title).trim().chars().take(QUOTE).collect();
+    let quote: String = title.map_or(page, |(title, _)| title).trim().chars().take(MAX_QUOTED_CHARS).collect();
     let remedy = match status {
         413 => "raise the proxy's limit on request bodies (client_max_body_size in nginx)",
         502 | 503 => "check the URL, and that the proxy can reach a node",

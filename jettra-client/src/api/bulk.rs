@@ -11,7 +11,7 @@ use crate::request::{Request, place};
 use crate::wire::BulkSaved;
 
 /// The maximum number of documents that a node accepts in one request.
-const MOST: usize = 10_000;
+const MAX_BULK_DOCUMENTS: usize = 10_000;
 
 impl JettraClient {
     /// Atomically saves up to 10,000 documents. Their JSON must fit in the node's `MaxBodyBytes`, which is 16 MiB by
@@ -41,10 +41,10 @@ impl JettraClient {
         collection: &str,
         documents: &[T],
     ) -> Result<BulkSaved> {
-        if documents.len() > MOST {
+        if documents.len() > MAX_BULK_DOCUMENTS {
             let given = documents.len();
             return Err(Error::invalid(format!(
-                "{given} documents exceed the limit of {MOST}; save them in several calls"
+                "{given} documents exceed the limit of {MAX_BULK_DOCUMENTS}; save them in several calls"
             )));
         }
         self.check_lossless(documents, Codec::Json)?;

@@ -16,7 +16,7 @@ use crate::wire::{IndexDetails, IndexReport, IndexView, StatusAnswer};
 
 const INDEX: &str = "/api/index";
 /// The deadline for creating an index. It exceeds the 30 s for which a node waits for the build.
-const PATIENCE: Duration = Duration::from_secs(40);
+const CREATE_DEADLINE: Duration = Duration::from_secs(40);
 
 impl JettraClient {
     /// Creates an index on `paths`, such as `email` or `city,born:desc`, unless the same index already exists.
@@ -153,7 +153,7 @@ fn with_options(mut body: Value, options: &IndexOptions) -> Result<Request> {
         body = format!("{body},\"filter\":{}}}", checked("the filter", filter)?);
     }
     // The request is idempotent, so it needs no sequence number, which would stall its session's window during the build.
-    Ok(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).patient(PATIENCE))
+    Ok(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).patient(CREATE_DEADLINE))
 }
 
 /// `a,b:desc` as `[["a",1],["b",-1]]`.

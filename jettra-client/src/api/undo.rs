@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::transfer::LONG;
+use super::transfer::LONG_DEADLINE;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
@@ -32,6 +32,6 @@ impl JettraClient {
         if !skip.is_empty() {
             body["skip"] = json!(skip);
         }
-        self.call_json(Request::post("/api/undo", Safety::Once).json(&body).patient(LONG)).await
+        self.call_json(Request::post("/api/undo", Safety::Once).json(&body).patient(LONG_DEADLINE)).await
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::call::{Call, Reply};
-use super::queries::{Answered, matcher, refused};
+use super::queries::{HandlerResult, matcher, refused};
 use super::store::Store;
 use crate::wire::{CollectionPath, ErrorCode, PastPoint, Undo};
 
@@ -102,7 +102,7 @@ pub(super) fn set_database_options(store: &mut Store, call: &Call) -> Reply {
 }
 
 /// `GET /api/tail`, without waiting. A position is the revision of an insert.
-pub(super) fn tail(store: &Store, call: &Call) -> Answered {
+pub(super) fn tail(store: &Store, call: &Call) -> HandlerResult {
     let (db, col, _) = call.place();
     if store.options(db, col).ok_or_else(|| Reply::not_found("collection"))?.get("capped") != Some(&json!(true)) {
         return Err(refused("tails only capped collections"));

@@ -11,7 +11,7 @@ use super::store::{Store, merge, with_id};
 use crate::wire::ErrorCode;
 
 /// The response to a call. Errors are responses too, but using `Err` lets handlers return them with `?`.
-pub(super) type Answered = Result<Reply, Reply>;
+pub(super) type HandlerResult = Result<Reply, Reply>;
 
 /// A document as stored text and as a parsed value.
 type Found<'a> = (&'a str, Value);
@@ -76,7 +76,7 @@ fn array<'a>(texts: impl Iterator<Item = &'a str>) -> String {
 }
 
 /// Serves `GET` and `POST /api/query`. The next page starts after the last document of this one.
-pub(super) fn query(store: &Store, call: &Call) -> Answered {
+pub(super) fn query(store: &Store, call: &Call) -> HandlerResult {
     let asked = call.body_or_params();
     let text = |name: &str| asked[name].as_str().unwrap_or_default();
     let number = |name: &str| asked[name].as_u64().or_else(|| text(name).parse().ok()).map(|number| number as usize);
@@ -114,7 +114,7 @@ fn explanation(store: &Store, (db, col): (&str, &str), filter: &Value, returned:
 }
 
 /// `GET /api/count`.
-pub(super) fn count(store: &Store, call: &Call) -> Answered {
+pub(super) fn count(store: &Store, call: &Call) -> HandlerResult {
     let (db, col, _) = call.place();
     let filter = serde_json::from_str(call.param("filter")).unwrap_or_default();
     let count = passing(store, db, col, &filter)?.len();
@@ -125,7 +125,7 @@ pub(super) fn count(store: &Store, call: &Call) -> Answered {
 }
 
 /// Serves `POST /api/aggregate` for an optional `$match` followed by an optional `$count`.
-pub(super) fn aggregate(store: &Store, call: &Call) -> Answered {
+pub(super) fn aggregate(store: &Store, call: &Call) -> HandlerResult {
     let (db, col, _) = call.place();
     if call.param("explain") == "true" {
         return Err(refused("does not explain pipelines"));
@@ -133,7 +133,7 @@ pub(super) fn aggregate(store: &Store, call: &Call) -> Answered {
     pipeline(store, db, col, &call.json())
 }
 
-fn pipeline(store: &Store, db: &str, col: &str, stages: &Value) -> Answered {
+fn pipeline(store: &Store, db: &str, col: &str, stages: &Value) -> HandlerResult {
     let stages = stages.as_array().ok_or_else(|| refused("takes an array of stages"))?;
     let mut filter = &Value::Null;
     let mut count = None;
@@ -152,7 +152,7 @@ fn pipeline(store: &Store, db: &str, col: &str, stages: &Value) -> Answered {
 }
 
 /// Serves `POST /api/command` for `SELECT * FROM <collection>` and a few mongosh methods with JSON arguments.
-pub(super) fn command(store: &mut Store, call: &Call) -> Answered {
+pub(super) fn command(store: &mut Store, call: &Call) -> HandlerResult {
     let (db, command) = (call.param("db"), call.field("command"));
     let unknown = || {
         let detail = json!({"line": 1, "column": 1});
@@ -206,7 +206,7 @@ pub(super) fn command(store: &mut Store, call: &Call) -> Answered {
     }
 }
 
-fn insert(store: &mut Store, db: &str, col: &str, documents: &Value) -> Answered {
+fn insert(store: &mut Store, db: &str, col: &str, documents: &Value) -> HandlerResult {
     let documents = documents.as_array().ok_or_else(|| refused("takes an array of documents"))?;
     let named: Option<Vec<(String, String)>> =
         documents.iter().map(|document| with_id(&document.to_string(), uuid::Uuid::now_v7().to_string())).collect();

@@ -134,7 +134,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
 }
 
 /// Returns the changes so far as a finite event stream. The client reconnects to get later ones.
-fn watch(store: &Store, call: &Call) -> queries::Answered {
+fn watch(store: &Store, call: &Call) -> queries::HandlerResult {
     let filter = serde_json::from_str(call.param("filter")).unwrap_or_default();
     let matches = queries::matcher(&filter)?;
     let after = call.param("from").parse().unwrap_or(Position::after(store.index));

@@ -20,7 +20,7 @@ use crate::wire::Explanation;
 
 const QUERY: &str = "/api/query";
 /// The default number of documents per request.
-const PAGE: u64 = 500;
+const DEFAULT_PAGE_SIZE: u64 = 500;
 
 /// A query from [`Collection::find`](crate::Collection::find). By default it returns all matching documents in `_id`
 /// order.
@@ -68,7 +68,7 @@ impl<T> Find<T> {
             database: place.0.to_owned(),
             collection: place.1.to_owned(),
             options,
-            page: PAGE,
+            page: DEFAULT_PAGE_SIZE,
             is_snapshot: false,
         };
         Find { query, codec, documents: PhantomData }

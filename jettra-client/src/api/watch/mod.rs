@@ -24,7 +24,7 @@ use crate::transport::{Answer, Opened};
 use crate::wire::{CompactedData, ErrorCode, Position};
 
 /// A node sends an event every 5 s. After this long without one, the watch moves to another node.
-const SILENCE: Duration = Duration::from_secs(15);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const WATCH: &str = "/api/watch";
 
@@ -198,19 +198,20 @@ impl Watch {
                 connection.has_told = true;
                 self.fruitless = 0;
                 match self.take(event) {
-                    Ok(Told::Change(change)) => {
+                    Ok(EventOutcome::Change(change)) => {
                         self.looked = Instant::now();
                         return Ok(Some(change));
                     }
-                    Ok(Told::Progress) => {
-                        if let Some(connection) = self.connection.as_mut().filter(|_| self.looked.elapsed() >= SILENCE)
+                    Ok(EventOutcome::Progress) => {
+                        if let Some(connection) =
+                            self.connection.as_mut().filter(|_| self.looked.elapsed() >= IDLE_TIMEOUT)
                         {
                             self.looked = Instant::now();
                             connection.is_check_due = true;
                         }
                         return Ok(None);
                     }
-                    Ok(Told::Nothing) => continue,
+                    Ok(EventOutcome::Nothing) => continue,
                     Err(error) => {
                         // Continuing on this connection would skip the event, so it is requested again.
                         self.connection = None;
@@ -226,7 +227,7 @@ impl Watch {
                 return Err(Error::AnswerTooLarge { limit, written: false });
             }
 
-            let deadline = *connection.silent_since.get_or_insert_with(Instant::now) + SILENCE;
+            let deadline = *connection.silent_since.get_or_insert_with(Instant::now) + IDLE_TIMEOUT;
             match tokio::time::timeout_at(deadline.into(), connection.opened.response.chunk()).await {
                 Ok(Ok(Some(bytes))) => {
                     connection.silent_since = None;
@@ -238,18 +239,18 @@ impl Watch {
         }
     }
 
-    fn take(&mut self, event: Event) -> Result<Told> {
+    fn take(&mut self, event: Event) -> Result<EventOutcome> {
         let position = event.id.as_deref().and_then(|id| id.parse::<Position>().ok());
         match event.kind.as_str() {
             "progress" => {
                 let at = position.ok_or_else(|| unreadable("a progress event without a position"))?;
                 self.position = Some(self.position.map_or(at, |before| before.max(at)));
-                Ok(Told::Progress)
+                Ok(EventOutcome::Progress)
             }
             // The node ends the stream of a slow reader. The position is still valid, so reconnect from it.
             "lagging" => {
                 self.connection = None;
-                Ok(Told::Nothing)
+                Ok(EventOutcome::Nothing)
             }
             "compacted" => {
                 let data: CompactedData = serde_json::from_str(&event.data).map_err(unreadable)?;
@@ -263,7 +264,7 @@ impl Watch {
                 };
                 let change = change.map_err(unreadable)?;
                 if self.position.is_some_and(|before| at <= before) {
-                    return Ok(Told::Nothing);
+                    return Ok(EventOutcome::Nothing);
                 }
                 self.position = Some(at);
 
@@ -275,14 +276,14 @@ impl Watch {
                             position = %at,
                             "a watch skipped a change for which its filter exceeded a work limit"
                         );
-                        Ok(Told::Nothing)
+                        Ok(EventOutcome::Nothing)
                     }
-                    Some(change) => Ok(Told::Change(change)),
-                    None => Ok(Told::Nothing),
+                    Some(change) => Ok(EventOutcome::Change(change)),
+                    None => Ok(EventOutcome::Nothing),
                 }
             }
             // Skip event types that only a later server version knows.
-            _ => Ok(Told::Nothing),
+            _ => Ok(EventOutcome::Nothing),
         }
     }
 
@@ -354,7 +355,7 @@ impl Watch {
 
 /// The result of handling one event of the stream.
 #[allow(clippy::large_enum_variant, reason = "returned and matched at once, never stored")]
-enum Told {
+enum EventOutcome {
     Change(Change),
     Progress,
     Nothing,
