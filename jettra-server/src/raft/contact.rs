@@ -27,7 +27,7 @@ pub struct Contact {
     behind: Mutex<Option<(Instant, Instant)>>,
     /// Leaders whose appends are rejected, once per [`IgnoreGuard`].
     ignored: Mutex<Vec<u64>>,
-    /// Those whose snapshots are being received, the latest last.
+    /// The leaders from which snapshots are arriving, the most recent last.
     senders: Mutex<Vec<Sender>>,
     /// The number of snapshots that have started to arrive.
     snapshots: AtomicU64,
@@ -51,20 +51,21 @@ impl Drop for IgnoreGuard<'_> {
     }
 }
 
-/// Why this node was elected.
+/// The cause of the election that this node has won.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// The leader with this Raft id asked it to take over.
+    /// The leader with this Raft id transferred leadership.
     HandedOver(u64),
-    /// The leader with this Raft id was silent for so long.
+    /// The leader with this Raft id was unreachable for this duration.
     Silent(u64, Duration),
-    /// It has heard of no other leader since it started.
+    /// This node has had no contact with a leader since it started.
     NoneHeard,
 }
 
 impl Contact {
     /// Records an append from leader `raft_id`. Returns false if it must be rejected: see [`Contact::give_up`].
     pub(super) fn heard(&self, raft_id: u64) -> bool {
+        // The lock is held until the contact is recorded, so `give_up` either sees this append or causes its rejection.
         let ignored = self.ignored.lock();
         if ignored.contains(&raft_id) {
             return false;
@@ -110,17 +111,17 @@ impl Contact {
         self.snapshot_error.lock().clone().filter(|(_, at)| at.elapsed() < SNAPSHOT_ERROR_AGE).map(|(error, _)| error)
     }
 
-    /// Those whose snapshots are being received, the latest last.
+    /// The leaders from which snapshots are arriving, the most recent last.
     pub(super) fn senders(&self) -> Vec<Sender> {
         self.senders.lock().clone()
     }
 
-    /// The leader that was heard last.
+    /// The Raft id of the leader with the most recent contact.
     pub(super) fn last(&self) -> Option<u64> {
         self.heard.lock().map(|(id, _)| id)
     }
 
-    /// The leader `raft_id` asks this node to take over.
+    /// Records that leader `raft_id` is transferring leadership to this node.
     pub(super) fn handed_over(&self, raft_id: u64) {
         *self.handed.lock() = Some((raft_id, Instant::now()));
     }
@@ -137,7 +138,7 @@ impl Contact {
         self.behind.lock().is_some_and(|(first, last)| first.elapsed() >= long && last.elapsed() < long)
     }
 
-    /// Why this node leads, asked when it has just been elected.
+    /// The cause of this node's election. The result is meaningful only right after the election.
     pub fn cause(&self) -> Cause {
         match (*self.handed.lock(), *self.heard.lock()) {
             (Some((from, at)), _) if at.elapsed() < TRANSFER_WINDOW => Cause::HandedOver(from),
@@ -146,7 +147,7 @@ impl Contact {
         }
     }
 
-    /// The time since any leader was heard.
+    /// The time since the last contact with any leader.
     pub fn silence(&self) -> Option<Duration> {
         self.heard.lock().map(|(_, at)| at.elapsed())
     }

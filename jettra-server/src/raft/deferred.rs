@@ -11,7 +11,7 @@ use openraft::EntryPayload;
 
 use super::log::{Entry, LogStore, Proposal};
 
-/// Bytes that one read for `apply` returns at most, unless a single entry is larger.
+/// The size limit of one log read for `apply`. A single entry may exceed it.
 pub const READ_BYTES: usize = 1 << 20;
 const READ_ENTRIES: u64 = 1024;
 /// A range gets this budget for each of its entries, which limits the total of the ranges that are read ahead.

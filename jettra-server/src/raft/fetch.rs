@@ -45,7 +45,7 @@ pub fn stream(
 /// Receives a state into a new store, verifies it, and installs it if it has applied at least `min_index`.
 ///
 /// # Errors
-/// A stream that breaks off or is damaged, a state that is too old, I/O errors: the state in use is untouched then.
+/// The stream is truncated or corrupt, the state is too old, or I/O fails. This process then keeps its current state.
 pub async fn receive<S, E>(store: Arc<StateStore>, body: S, key: StreamKey, min_index: u64) -> Result<(), String>
 where
     S: Stream<Item = Result<Bytes, E>> + Unpin,
@@ -114,9 +114,6 @@ async fn write<T: Send + 'static>(
 
 /// Advances the stored term to that of a fetched state, so that no entry of the log is newer than the vote. The node votes for
 /// itself, which cannot affect that term: it already has a leader.
-///
-/// # Errors
-/// I/O errors.
 pub async fn adopt_term(log: &LogStore, state: &State, raft_id: u64) -> std::io::Result<()> {
     let term = log_id(&state.applied().position)?.map_or(0, |id| Position::from(id).term);
     if term > log.vote().map_or(0, |vote| vote.leader_id.term) {
@@ -172,9 +169,6 @@ pub(super) fn contradiction(
 ///
 /// That entry is committed. If the log has a different one at its index or ends earlier, each of the log's uncommitted
 /// entries is either included in the state or can never be committed.
-///
-/// # Errors
-/// I/O errors.
 async fn fit_log(log: &LogStore, state: &State) -> std::io::Result<()> {
     let Some(at) = log_id(&state.applied().position)? else { return Ok(()) };
     if at.index < log.bounds().0 {
@@ -202,7 +196,7 @@ mod tests {
     use crate::state::{Importer, LogEntry, Payload};
     use crate::storage::{Options, Store};
 
-    /// A state that has applied blank entries up to `index`, all of `term`.
+    /// Builds a state that has applied blank entries of `term` up to `index`.
     fn state(term: u64, index: u64) -> State {
         let state = State::open(Arc::new(Store::in_memory())).unwrap();
         for index in 0..=index {
@@ -212,7 +206,7 @@ mod tests {
         state
     }
 
-    /// A log of blank entries with these terms, of which those before `committed` are known to be committed.
+    /// Builds a log of blank entries with these `terms`, committed up to `committed`.
     async fn log(dir: &std::path::Path, terms: &[u64], committed: Option<LogId>) -> LogStore {
         let log = LogStore::open(dir).unwrap();
         let entries = terms.iter().enumerate();
@@ -250,7 +244,7 @@ mod tests {
         }
     }
 
-    /// A store in `dir` that has applied blank entries of term 1 up to `index`.
+    /// Builds a store in `dir` that has applied blank entries of term 1 up to `index`.
     fn store(dir: &std::path::Path, index: u64) -> Arc<StateStore> {
         let store = StateStore::open(dir, &Options::default()).unwrap();
         for index in 0..=index {
@@ -320,14 +314,14 @@ mod tests {
     #[tokio::test]
     async fn the_log_keeps_what_it_acknowledged_behind_the_state_and_nothing_that_contradicts_it() {
         for (terms, at, bounds) in [
-            // The state is one of the log's own: everything behind it stays.
+            // The log contains the state's last entry, so the later entries stay.
             (&[1, 1, 1, 1, 1, 1][..], state(1, 3), (0, 6)),
-            // The state goes on where the log ends.
+            // The state is ahead of the log's end.
             (&[1, 1, 1], state(1, 5), (6, 6)),
-            // The cluster has gone on otherwise since: with a lower index, and with a higher one.
+            // The state comes from a later term that replaced the log's tail, at a lower index and at a higher one.
             (&[1, 1, 2, 2, 2, 2], state(3, 3), (4, 4)),
             (&[1, 1, 2, 2], state(3, 7), (8, 8)),
-            // The leader of the higher term was not heard by the others, and the state is one of before.
+            // The entries of term 2 never reached the other members, and the state is from term 1.
             (&[1, 1, 2, 2, 2, 2], state(1, 3), (4, 4)),
         ] {
             let dir = tempfile::tempdir().unwrap();

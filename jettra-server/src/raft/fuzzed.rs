@@ -8,7 +8,7 @@ use super::{snapshot, wire};
 use crate::state::Tally;
 use crate::storage::records::RecordReader;
 
-/// Entries of the log, as a leader sends them.
+/// Decodes an append request.
 pub fn append(bytes: Bytes) {
     wire::read_append(bytes).ok();
 }
@@ -20,7 +20,7 @@ pub fn entry(bytes: &[u8]) {
     StoredLogId::decode(bytes).ok();
 }
 
-/// A chunk of a snapshot, or its head.
+/// Decodes `bytes` as a snapshot's header and as its records.
 pub fn snapshot(bytes: Bytes) {
     let mut reader = snapshot::Reader::default();
     reader.push(&bytes);

@@ -26,7 +26,7 @@ use crate::error::{Error, Refusal, Result};
 use crate::peers::{Admitted, Line, not_let_in};
 use crate::sys::task;
 
-/// Refuses a call that is not between members of this cluster, before openraft sees it.
+/// Rejects a call unless another current member of this cluster has sent it to this node. This runs before openraft sees it.
 ///
 /// # Errors
 /// `conflict` for a wrong cluster, target or sender, and `unavailable` for a removed sender.
@@ -44,6 +44,7 @@ pub fn check<T>(consensus: &Consensus, call: &Envelope<T>, proved: u64) -> Resul
             format!("this node has raft id {}, not {}", consensus.id(), call.to),
         );
     }
+    // The envelope's sender is only a claim. It must match the Raft id of the authenticated session.
     if call.from != proved || proved == 0 || proved == consensus.id() {
         return refuse("sender", format!("the caller authenticated as raft id {}, not {}", proved, call.from));
     }
@@ -78,7 +79,7 @@ fn history_in(call: &[u8]) -> Result<Option<History>> {
     read_history(call).map_err(|e| unreadable(&e))
 }
 
-/// The error of a call that this version does not understand.
+/// The error for a call that this version cannot parse.
 pub fn unreadable(e: &serde_json::Error) -> Error {
     not_let_in("unreadable", Error::bad_request(format!("invalid RPC for this version: {e}")))
 }
@@ -89,9 +90,6 @@ fn answer(value: &impl Serialize) -> Result<Vec<u8>> {
 
 /// Serves a replication stream once `line` opens. `proved` is the caller's authenticated Raft id, and `admits` is called for
 /// each request. The stream ends when it returns false.
-///
-/// # Errors
-/// As [`check`].
 pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Send + 'static>(
     consensus: &Arc<Consensus>,
     body: &[u8],
@@ -114,7 +112,8 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
 /// Answers `vote`, `pre-vote`, `transfer` or `log-floor` from the node that proved Raft id `proved`.
 ///
 /// # Errors
-/// `bad_request`, `conflict`, `unavailable`; `unsupported` for other calls.
+/// `bad_request` for an invalid body; the errors of [`check`]; `unavailable` if Raft has stopped; `unsupported` for
+/// other calls.
 pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) -> Result<Vec<u8>> {
     match name {
         "pre-vote" => answer(&voting::pre_vote(consensus, accept(consensus, body, proved)?, history_in(body)?).await?),
@@ -134,7 +133,7 @@ pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) 
 /// Receives a snapshot into a new store, which openraft then installs. `admit` authenticates and decrypts the header.
 ///
 /// # Errors
-/// `bad_request` for a stream that breaks off or is damaged; the state in use is untouched then.
+/// `bad_request` if the stream is truncated or corrupt. The current state is then unchanged.
 pub async fn snapshot<S, E>(
     consensus: &Consensus,
     mut body: S,

@@ -1,4 +1,4 @@
-//! openraft's storage traits over our log.
+//! Implements openraft's log storage traits on [`LogStore`].
 
 use std::fmt::Debug;
 use std::io;
@@ -96,6 +96,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        // openraft requires votes and appends to reach the disk in the order of its calls, so queued appends go first.
         self.log.drain().await?;
         self.log.save_vote(*vote).await
     }
@@ -128,6 +129,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        // A queued append that ran after the truncation would bring conflicting entries back.
         self.log.drain().await?;
         if let Some(leaderships) = &self.leaderships {
             leaderships.retain(|index| last.is_some_and(|last| index <= last.index));

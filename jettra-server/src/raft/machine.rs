@@ -1,4 +1,4 @@
-//! openraft's state machine over [`crate::state`].
+//! Implements openraft's state machine on [`crate::state`].
 //!
 //! `apply` writes to memory, and the log replays whatever a crash loses. A checkpoint (a *durable point* in names) first
 //! waits for the local log, so the state on disk never runs ahead of it. Building a snapshot is only a checkpoint, and
@@ -28,9 +28,9 @@ use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, 
 use crate::sys::environment::Blocking;
 use crate::sys::supervise::panic_text;
 
-/// Bytes of entries applied in one batch, about.
+/// The approximate size limit of one batch of applied entries.
 const BATCH_BYTES: usize = 1 << 20;
-/// Entries applied in one batch.
+/// The maximum number of entries applied in one batch.
 const BATCH_ENTRIES: usize = 1024;
 /// Batches up to this size are applied on the async thread.
 const MAX_INLINE_BYTES: usize = 64 << 10;
@@ -69,10 +69,10 @@ pub enum Start {
     Over,
 }
 
-/// The state machine of one node.
+/// Applies committed entries to a node's state, and builds and installs its snapshots.
 pub struct Machine {
     store: Arc<StateStore>,
-    /// The log; the storage suite, which applies what it never appended, has none.
+    /// `None` only in openraft's storage test suite, which applies entries that it never appended.
     log: Option<LogStore>,
     applied: watch::Sender<u64>,
     start: Arc<Mutex<Start>>,
@@ -108,7 +108,7 @@ impl Machine {
         machine
     }
 
-    /// To be set to [`Start::Over`] once Raft has started.
+    /// The startup phase, which the caller sets to [`Start::Over`] once Raft has started.
     pub fn start(&self) -> Arc<Mutex<Start>> {
         self.start.clone()
     }
@@ -144,7 +144,7 @@ impl Machine {
             prefetch::warm(&state, commands, blocking).boxed().await;
         }
 
-        // A few writes are applied in less time than it takes another thread to wake.
+        // A small batch runs on this thread, because applying it takes less time than waking another thread.
         let is_inline = bytes <= MAX_INLINE_BYTES && !is_cold && !state.may_delay_writes();
         let work = Work {
             state: state.clone(),
@@ -266,7 +266,7 @@ fn command(entry: &Entry) -> Option<Bytes> {
     }
 }
 
-/// Bytes that an entry takes, about.
+/// The approximate memory size of an entry, in bytes.
 fn size(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(command) => command.0.len() + 256,
@@ -346,7 +346,7 @@ pub(super) fn members(membership: &openraft::Membership<u64, Member>) -> Vec<Mem
         .collect()
 }
 
-/// The name that a member was registered with; a registration checks it, so the fallback is for tests.
+/// Parses a member's name. Registration validates names, so only tests reach the fallback.
 fn node_name(id: u64, name: &str) -> NodeName {
     NodeName::parse(name).unwrap_or_else(|_| NodeName::numbered(id))
 }

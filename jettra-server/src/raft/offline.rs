@@ -12,16 +12,16 @@ use super::position::{log_id, position};
 use super::types::StoredMembership;
 use crate::state::State;
 
-/// Entries applied in one batch.
+/// The maximum number of entries applied in one batch.
 const BATCH_ENTRIES: usize = 256;
-/// Bytes of entries applied in one batch, about.
+/// The approximate size limit of one batch.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Applies to `state` every entry of the log in `dir` that it has not applied, up to the end of what can be read, and
-/// returns how many there were. They are in memory meanwhile: a log has `LogRetainBytes` at most, about.
+/// Applies all readable entries of the log in `dir` that `state` lacks, committed or not, and returns their number. The
+/// entries are loaded into memory, which takes up to about `LogRetainBytes`.
 ///
 /// # Errors
-/// I/O errors; an entry that cannot be applied; entries missing in between.
+/// I/O errors; an entry cannot be applied; the log has a gap after the state's last entry.
 pub fn replay(state: &State, dir: &Path) -> Result<u64, String> {
     let first = state.applied().index.map_or(0, |index| index + 1);
     let entries = entries_from(dir, first).map_err(|e| format!("{} cannot be read: {e}", dir.display()))?;
@@ -76,15 +76,16 @@ pub struct Beginning {
     pub at: Position,
     /// The cluster's id.
     pub cluster_id: String,
-    /// The key that signs its tokens.
+    /// The key that signs the cluster's login tokens.
     pub token_key: Vec<u8>,
-    /// Its only member's Raft id.
+    /// The Raft id of its only member.
     pub raft_id: u64,
     /// Its only member.
     pub member: Member,
 }
 
-/// Makes `state` that of a new cluster with one member, and begins that cluster's log in `dir`, which must be empty.
+/// Turns `state` into the state of a new single-member cluster, and creates that cluster's log in `dir`, which must
+/// be empty.
 ///
 /// # Errors
 /// I/O errors.
@@ -105,12 +106,13 @@ pub async fn begin_anew(state: &State, dir: &Path, beginning: &Beginning) -> Res
             &beginning.token_key,
         )
         .map_err(|e| e.to_string())?;
+    // The state must be durable before the log is purged up to it, because no entry could rebuild it afterwards.
     state.durable_point().map_err(|e| e.to_string())?;
 
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     let log = LogStore::open(dir).map_err(failed)?;
     log.save_vote(Vote::new(beginning.at.term, beginning.raft_id)).await.map_err(failed)?;
-    // The state stands for all entries up to there, as after a snapshot that was installed.
+    // The state replaces all entries up to `at`, like an installed snapshot.
     log.purge(at).await.map_err(failed)?;
     log.write_mark().map_err(failed)
 }

@@ -1,4 +1,4 @@
-//! A log id as the state keeps it: term and index, big-endian.
+//! The encoding of a log id in the state: the term and the index, both big-endian.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The snapshot stream between nodes.
+//! The format in which a snapshot is streamed to another node.
 //!
 //! ```text
 //! u32 length, head as JSON (sealed as a call)
@@ -6,7 +6,7 @@
 //! end     u32 0, u64 records in all, sealed
 //! record  u32 length, u32 length, key, value; a large one spans chunks
 //! ```
-//! A stream without its end mark is not a snapshot.
+//! A stream without the end marker is incomplete, and is rejected.
 //!
 //! If the highest bit of a chunk's length is set, its records are one zstd frame. Only a state at
 //! [`feature::CATCH_UP`] or above is sent that way, so every version that can open the state can read the stream.
@@ -32,7 +32,7 @@ use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
 const MAX_RECORD_BYTES: u64 = u32::MAX as u64;
 /// Version of this format.
 const VERSION: u32 = 2;
-/// Bytes that the head may have.
+/// The size limit of the header.
 const HEAD_LIMIT: usize = 1 << 20;
 /// Marks the length of a compressed chunk.
 const COMPRESSED: usize = 1 << 31;
@@ -56,15 +56,15 @@ pub struct Head {
 }
 
 impl Head {
-    /// The head of a snapshot sent under `vote`.
+    /// Creates the header of a snapshot that the leader with `vote` sends.
     pub fn new(vote: Vote, meta: SnapshotMeta, bytes: Option<u64>) -> Self {
         Head { version: VERSION, vote, meta, bytes }
     }
 
-    /// Refuses other versions of the format.
+    /// Checks that this node can read the snapshot's format.
     ///
     /// # Errors
-    /// The message names the version.
+    /// The format has another version. The message names both versions.
     pub fn check(&self) -> Result<(), String> {
         if self.version == VERSION {
             return Ok(());
@@ -190,10 +190,10 @@ impl Reader {
         self.buffer.extend_from_slice(piece);
     }
 
-    /// The head, once it is whole.
+    /// Takes the encrypted header from the buffer, or returns `None` if it is still incomplete.
     ///
     /// # Errors
-    /// A length beyond the limit.
+    /// The header's length exceeds the limit.
     pub fn head(&mut self) -> Result<Option<Bytes>, String> {
         let Some(len) = self.peek_len() else { return Ok(None) };
         if len > HEAD_LIMIT {

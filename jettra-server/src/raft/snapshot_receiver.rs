@@ -53,9 +53,6 @@ where
 
 /// Writes the records in `reader` and `body` into a new store, verifies them and makes them durable. `expected_bytes`
 /// is the sender's estimate of their size. If this future is dropped, the import ends and the store is removed.
-///
-/// # Errors
-/// See [`ImportError`].
 pub async fn import<S, E>(
     store: &Arc<StateStore>,
     reader: Reader,

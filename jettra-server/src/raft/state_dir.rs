@@ -20,18 +20,12 @@ pub(super) const ARRIVED: &str = "ARRIVED";
 
 pub(super) const DAMAGED: &str = "damaged";
 
-/// Keeps the state in `dir` from being opened by a node, until it is repaired.
-///
-/// # Errors
-/// I/O errors.
+/// Writes the corruption marker, which prevents a node from opening the state in `dir` until it is repaired.
 pub fn mark_damaged(dir: &Path, what: &str, disk: &dyn Disk) -> io::Result<()> {
     disk.write(&dir.join(DAMAGED), what.as_bytes())
 }
 
 /// Removes the corruption marker, after the state was verified or replaced.
-///
-/// # Errors
-/// I/O errors.
 pub fn unmark_damaged(dir: &Path, disk: &dyn Disk) -> io::Result<()> {
     match disk.remove_file(&dir.join(DAMAGED)) {
         Ok(()) => disk.sync_parent(&dir.join(DAMAGED)),
@@ -50,7 +44,7 @@ pub(super) fn sync_pointers(dir: &Path, generation: u64, disk: &dyn Disk) -> Res
     disk.sync_directories(&store).and_then(|()| disk.sync_parent(&store)).map_err(|e| halt(dir, &e))
 }
 
-/// The number of the store that `CURRENT` in `dir` names; `None` where there is no such file.
+/// The number of the store that `CURRENT` in `dir` names; `None` if that file does not exist.
 ///
 /// # Errors
 /// I/O errors; the file is corrupt or names a missing store.
@@ -101,7 +95,7 @@ pub fn point_to(dir: &Path, generation: u64, disk: &dyn Disk) -> Result<(), Halt
     disk.write(&pointer, line.as_bytes()).map_err(|e| halt(&pointer, &e))
 }
 
-/// The number of the store that is to be used in `dir`; `None` where none was made yet.
+/// The number of the store to open in `dir`; `None` if no store has been created yet.
 pub(super) fn existing(dir: &Path, disk: &dyn Disk) -> Result<Option<u64>, Halt> {
     if !disk.is_dir(dir) {
         return Ok(None);

@@ -33,7 +33,7 @@ pub struct StateStore {
     current: RwLock<(u64, State)>,
     /// The applied index of an installed state that the log may not cover yet.
     arrived: Mutex<Option<u64>>,
-    /// One import at a time.
+    /// Allows only one import at a time.
     importing: Arc<Semaphore>,
     /// The highest store number used by this process.
     last: AtomicU64,
@@ -60,11 +60,11 @@ pub struct Fresh {
 }
 
 impl StateStore {
-    /// Opens the state in `dir`, which is made if absent, and makes what it read durable, so that
-    /// Raft may purge its log up to there. Blocks.
+    /// Opens the state in `dir`, and creates it if it does not exist. The opened state is made durable, so Raft may
+    /// purge its log up to the applied index. Blocks.
     ///
     /// # Errors
-    /// I/O errors and damage.
+    /// I/O errors and corruption.
     pub fn open(dir: &Path, options: &Options) -> Result<Self, Halt> {
         let backend: Arc<dyn Backend> = Arc::new(SystemBackend);
         Self::open_in(dir, options, &backend, &Environment::system())
@@ -115,9 +115,6 @@ impl StateStore {
 
     /// Opens an empty placeholder beside the corrupt state in `dir`. That state stays current, also after a crash, until
     /// [`StateStore::swap`] installs a verified one. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors.
     pub(crate) fn open_beside(
         dir: &Path,
         options: &Options,
@@ -205,7 +202,7 @@ impl StateStore {
         follow(&self.state(), log);
     }
 
-    /// Makes what is applied durable. Blocks.
+    /// Writes a checkpoint, which makes the applied entries durable. Blocks.
     ///
     /// # Errors
     /// I/O errors.
@@ -239,8 +236,8 @@ impl StateStore {
         self.filling.notified().await;
     }
 
-    /// An empty store beside the one in use. Blocks, also until another import has
-    /// ended; for a thread of `spawn_blocking`.
+    /// Waits for any other import to end, and creates an empty store beside the current one. Blocks, so call it from
+    /// `spawn_blocking`.
     ///
     /// # Errors
     /// I/O errors.
@@ -372,7 +369,7 @@ impl Fresh {
     /// The store.
     ///
     /// # Errors
-    /// Never, while the import goes on.
+    /// The store has already been installed.
     pub fn store(&self) -> Result<Arc<Store>, Halt> {
         self.store.clone().ok_or_else(|| Halt::Misuse { what: "the import has already finished".to_owned() })
     }

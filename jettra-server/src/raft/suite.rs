@@ -19,7 +19,7 @@ use super::store::StateStore;
 use super::types::{SnapshotMeta, StoredMembership, TypeConfig};
 use crate::storage::Options;
 
-/// The suite applies entries with gaps between them, which our state refuses: blanks fill them here.
+/// Fills index gaps with blank entries. openraft's test suite applies entries with gaps, which the state rejects.
 struct WithoutGaps(Machine);
 
 impl RaftStateMachine<TypeConfig> for WithoutGaps {
@@ -149,7 +149,7 @@ async fn reads_are_bounded_by_bytes_and_never_empty() {
     assert_eq!(log.limited_get_log_entries(20, 21).await.unwrap().len(), 1);
 }
 
-/// The chunks of the log in `dir` that hold something, oldest first.
+/// The non-empty chunk files of the log in `dir`, oldest first.
 fn chunks(dir: &std::path::Path) -> Vec<std::path::PathBuf> {
     let files = std::fs::read_dir(dir).unwrap().map(|f| f.unwrap().path());
     let mut chunks: Vec<_> =
@@ -162,7 +162,7 @@ fn last_chunk(dir: &std::path::Path) -> std::path::PathBuf {
     chunks(dir).pop().unwrap()
 }
 
-/// An entry that fills a chunk.
+/// Builds an entry that is large enough to fill a chunk.
 fn filling(index: u64) -> Entry {
     entry(1, index, *super::log::CHUNK_BYTES.start() as usize)
 }
@@ -205,7 +205,7 @@ async fn a_gap_between_chunks_is_damage_unless_all_before_it_was_purged() {
         log.log.drain().await.unwrap();
         log.log.purge(LogId::new_term_index(1, purged)).await.unwrap();
         drop(log);
-        // Of two removals only the second one has reached the disk.
+        // Simulate a crash after which only the second of two file removals is durable.
         std::fs::write(&before[0], first).unwrap();
         std::fs::remove_file(&before[1]).ok();
         assert_eq!(Survey::of(&path, false).unwrap().damage().is_some(), is_damage);
@@ -252,7 +252,7 @@ async fn an_unfinished_write_of_which_any_sectors_are_missing_is_cut_off() {
             assert!((3..6).contains(&log.bounds().1), "{missing:b}: {:?}", log.bounds());
         }
     }
-    // What was acknowledged must be there.
+    // Zeros within acknowledged entries are corruption, not a torn write.
     let mut bytes = whole.clone();
     bytes[synced - 120..synced].fill(0);
     std::fs::write(&chunk, &bytes).unwrap();
@@ -271,7 +271,7 @@ async fn damage_to_acknowledged_entries_stops_the_node_and_changes_nothing() {
     let chunk = last_chunk(&path);
     let whole = std::fs::read(&chunk).unwrap();
     for damage in [whole.len() - 5, whole.len() / 2] {
-        // cut short, or a flipped bit in the middle
+        // Either truncate the file or flip a bit in its middle.
         let mut bytes = whole.clone();
         if damage > whole.len() / 2 {
             bytes.truncate(damage);

@@ -15,7 +15,7 @@ use crate::sys::scheduler::{Job, JobKind, Scheduler};
 /// After a transfer, the log is retained for as long as the transfer took, and at least this long.
 const MIN_CATCH_UP: Duration = Duration::from_secs(5);
 
-/// The snapshots that this node is sending.
+/// Tracks the outgoing snapshot transfers, which delay purging of the log.
 pub struct Transfers {
     scheduler: Arc<Scheduler>,
     totals: Mutex<Totals>,
@@ -66,7 +66,7 @@ impl Transfers {
     }
 }
 
-/// A snapshot that is being sent.
+/// One outgoing snapshot transfer.
 pub struct Transfer {
     transfers: Arc<Transfers>,
     job: Job,

@@ -12,7 +12,7 @@ use crate::state::Outcome;
 pub type Runtime = DeterministicRng<TokioRuntime>;
 
 openraft::declare_raft_types!(
-    /// The types of this cluster's Raft.
+    /// The type parameters of openraft.
     pub TypeConfig:
         D = Proposal,
         R = Reply,
@@ -22,7 +22,7 @@ openraft::declare_raft_types!(
         AsyncRuntime = Runtime,
 );
 
-/// Membership and the entry it came from.
+/// A membership, with the id of the log entry that established it.
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 /// A snapshot's last log id and membership.
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;

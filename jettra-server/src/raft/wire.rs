@@ -1,4 +1,4 @@
-//! The calls of Raft between nodes.
+//! The wire format of Raft's calls between nodes.
 //!
 //! Every call names its cluster, sender and target. Calls are JSON, except for appends, which are frequent and use big-endian
 //! numbers around the unchanged commands.
@@ -23,7 +23,7 @@ use super::types::TypeConfig;
 /// A call with its cluster, sender and target.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Envelope<T> {
-    /// The cluster that both belong to.
+    /// The id of the sender's cluster, which must also be the target's.
     pub cluster: String,
     /// The sender's Raft id.
     pub from: u64,
@@ -105,13 +105,13 @@ fn length(length: usize) -> io::Result<[u8; 4]> {
     u32::try_from(length).map(u32::to_be_bytes).map_err(|_| io::Error::other("an append exceeds 4 GiB"))
 }
 
-/// Reads what [`write_append`] wrote; its commands are slices of `bytes`.
+/// Decodes the output of [`write_append`]. The commands share the buffer of `bytes` instead of being copied.
 pub fn read_append(mut bytes: Bytes) -> io::Result<AppendEntriesRequest<TypeConfig>> {
     let bytes = &mut bytes;
     let vote = Vote::new_committed(number(bytes)?, number(bytes)?);
     let (prev_log_id, leader_commit) = (log_id(bytes)?, log_id(bytes)?);
     let count = bytes.try_get_u32().map_err(broken)?;
-    // Each takes 21 bytes at least: a wrong number must not allocate.
+    // An entry takes at least 21 bytes, which limits the allocation that a corrupt count can cause.
     let mut entries = Vec::with_capacity((count as usize).min(bytes.len() / 21));
     for _ in 0..count {
         let log_id = LogId::new_term_index(number(bytes)?, number(bytes)?);

@@ -17,10 +17,7 @@ use crate::raft::types::TypeConfig;
 use crate::sys::task;
 
 impl Consensus {
-    /// Adds a node that replicates and does not vote. Idempotent.
-    ///
-    /// # Errors
-    /// As [`Consensus::propose`].
+    /// Adds a learner, which receives the log but does not vote. Idempotent.
     pub async fn add_learner(&self, id: u64, member: Member, limit: Duration) -> Result<()> {
         let raft = self.raft.clone();
         self.change(limit, async move { raft.add_learner(id, member, false).await }).await
@@ -28,19 +25,13 @@ impl Consensus {
 
     /// Updates the record of member `id`, such as its URL. The caller must have verified that it is the same incarnation.
     /// Idempotent.
-    ///
-    /// # Errors
-    /// As [`Consensus::propose`].
     pub async fn set_member(&self, id: u64, member: Member, limit: Duration) -> Result<()> {
         let raft = self.raft.clone();
         let change = ChangeMembers::SetNodes(BTreeMap::from([(id, member)]));
         self.change(limit, async move { raft.change_membership(change, true).await }).await
     }
 
-    /// Makes a learner a voter. Idempotent.
-    ///
-    /// # Errors
-    /// As [`Consensus::propose`].
+    /// Promotes a learner to voter. Idempotent.
     pub async fn promote(&self, id: u64, limit: Duration) -> Result<()> {
         let raft = self.raft.clone();
         let change = ChangeMembers::AddVoterIds([id].into());
@@ -48,9 +39,6 @@ impl Consensus {
     }
 
     /// Makes a voter a learner. Idempotent.
-    ///
-    /// # Errors
-    /// As [`Consensus::propose`].
     pub async fn demote(&self, id: u64, limit: Duration) -> Result<()> {
         let raft = self.raft.clone();
         let change = ChangeMembers::RemoveVoters([id].into());
@@ -66,6 +54,7 @@ impl Consensus {
         debug_assert!(!basis.is_joint(), "a joint configuration must end before the next change");
         let raft = self.raft.clone();
         let change = ChangeMembers::ReplaceAllVoters(voters);
+        // openraft checks these when it makes the change, so a decision based on an outdated membership has no effect.
         let preconditions: [Precondition<TypeConfig>; 2] = [
             Precondition::CommittedLeaderId { committed_leader_id: CommittedLeaderId::new(basis.term) },
             Precondition::LastMembershipLogId { last_membership_log_id: *basis.membership.log_id() },
@@ -74,19 +63,14 @@ impl Consensus {
     }
 
     /// Leaves a joint configuration that an earlier leader began. Outgoing voters stay as learners if `retain` is set.
-    ///
-    /// # Errors
-    /// As [`Consensus::propose`].
     pub async fn finish_change(&self, retain: bool, limit: Duration) -> Result<()> {
         let raft = self.raft.clone();
+        // An empty change adds no voter, and only moves from the joint configuration to its new half.
         let change = ChangeMembers::AddVoterIds(BTreeSet::new());
         self.change(limit, async move { raft.change_membership(change, retain).await }).await
     }
 
-    /// Removes a member, voter or not. Idempotent.
-    ///
-    /// # Errors
-    /// As [`Consensus::propose`].
+    /// Removes a voter or a learner. Idempotent.
     pub async fn remove(&self, id: u64, limit: Duration) -> Result<()> {
         let raft_status = self.raft_status();
         let change = if raft_status.voters().contains(&id) {

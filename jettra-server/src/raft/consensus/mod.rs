@@ -1,4 +1,4 @@
-//! Raft for the rest of the node: propose a command, confirm a read, change the membership.
+//! The node's interface to Raft: proposing commands, confirming reads and changing the membership.
 //!
 //! openraft's errors are converted to API errors here.
 //!
@@ -104,7 +104,7 @@ pub struct Consensus {
     pub(super) comparison: tokio::sync::Mutex<()>,
     /// The end of any promise to a leader that this node made before it started.
     promised_until: Instant,
-    /// The snapshots that this node is sending.
+    /// The outgoing snapshot transfers.
     pub(super) transfers: Arc<Transfers>,
     keeper: LogKeeper,
     /// A paused node votes but does not campaign.
@@ -119,10 +119,7 @@ pub struct Consensus {
 const KIB: usize = 1 << 10;
 
 impl Consensus {
-    /// Opens Raft as member `id` of `cluster`.
-    ///
-    /// # Errors
-    /// I/O errors and corruption.
+    /// Starts Raft as member `id` of `cluster`.
     pub async fn open(
         id: u64,
         cluster: &str,
@@ -132,6 +129,9 @@ impl Consensus {
         peers: Arc<Peers>,
         scheduler: Arc<Scheduler>,
     ) -> std::result::Result<Arc<Self>, FatalError> {
+        // Before a restart, this node may have acknowledged a leader whose lease still runs. It has forgotten that
+        // contact, so it assumes the promise for a whole election timeout. A node with an empty log cannot have
+        // made one.
         let promised = if log.is_pristine() { Duration::ZERO } else { settings.election_max };
         inject!(VoteTooEarly, promised = Duration::ZERO);
 
@@ -202,9 +202,6 @@ impl Consensus {
     }
 
     /// Starts the log of a new cluster with `voters`, by Raft id. Does nothing on a node that has state.
-    ///
-    /// # Errors
-    /// openraft's error.
     pub async fn initialize(&self, voters: BTreeMap<u64, Member>) -> std::result::Result<(), String> {
         if self.raft.is_initialized().await.map_err(|e| e.to_string())? {
             return Ok(());
@@ -242,7 +239,7 @@ impl Consensus {
         &self.store
     }
 
-    /// openraft's handle, for the incoming calls of Raft.
+    /// The openraft handle, for serving incoming Raft calls.
     pub(crate) fn raft(&self) -> &Raft {
         &self.raft
     }
@@ -277,7 +274,7 @@ impl Consensus {
         &self.contact
     }
 
-    /// Index of the last entry applied.
+    /// The index of the last applied entry.
     pub fn applied_index(&self) -> u64 {
         *self.applied.borrow()
     }
@@ -287,7 +284,7 @@ impl Consensus {
         &self.unapplied
     }
 
-    /// Waits until the entry at `index` is applied here; false when `limit` runs out before.
+    /// Waits until this node has applied the entry at `index`. Returns false if `limit` passes first.
     pub async fn wait_applied(&self, index: u64, limit: Duration) -> bool {
         let mut applied = self.applied.clone();
         if *applied.borrow() >= index {
@@ -296,7 +293,7 @@ impl Consensus {
         matches!(tokio::time::timeout(limit, applied.wait_for(|at| *at >= index)).await, Ok(Ok(_)))
     }
 
-    /// Stops Raft and waits until its tasks have ended.
+    /// Stops Raft, waits for its tasks and the queued log writes, and updates the durable-log watermark.
     pub async fn shutdown(&self) {
         if let Err(e) = self.raft.try_shutdown().await {
             tracing::warn!(error = %e, "Raft did not stop cleanly");
@@ -365,7 +362,7 @@ fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
         state_machine_channel_size: Some(1 << 16),
         replication_lag_threshold: settings.retain_entries.saturating_mul(2),
         snapshot_policy: SnapshotPolicy::Never,
-        // `bound_log` decides what is purged.
+        // openraft must not purge on its own, because `bound_log` enforces the retention limits.
         max_in_snapshot_log_to_keep: u64::MAX,
         backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..openraft::Config::default()

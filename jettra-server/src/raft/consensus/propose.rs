@@ -23,7 +23,7 @@ use crate::sys::task;
 
 const MAX_SMALL_BYTES: usize = 64 << 10;
 
-/// A command that was applied.
+/// The result of a command that was committed and applied.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Committed {
     /// Its log index.
@@ -41,7 +41,7 @@ pub struct Committed {
     pub is_lease_expired: bool,
 }
 
-/// This node does not lead.
+/// The error for leader-only work on a node that is not the leader.
 #[derive(Debug, Clone)]
 pub struct NotLeader {
     /// The leader, if known.
@@ -59,8 +59,8 @@ impl Consensus {
     /// `on_applied` with the time that `apply` took, even if the caller has stopped waiting.
     ///
     /// # Errors
-    /// Outer: `busy`, or `timeout` when the outcome is unknown. Inner: this node does not lead, and
-    /// nothing was proposed.
+    /// The outer error is `busy`, `too_large`, or `timeout` if the outcome is unknown. The inner error means that this node
+    /// is not the leader and has proposed nothing.
     pub async fn propose(
         &self,
         command: Bytes,
@@ -140,11 +140,11 @@ impl Consensus {
         Err(NotLeader { leader: metrics.current_leader.and_then(member) })
     }
 
-    /// The index that a read must have applied to be linearizable, confirmed by a majority (or by
-    /// the leader's lease), asked here on the leader.
+    /// Returns the index that a linearizable read must wait for. A majority confirms that this node still leads, unless
+    /// `lease` is set and the leader's lease is valid.
     ///
     /// # Errors
-    /// Outer: no majority answered. Inner: this node does not lead.
+    /// The outer error means that no majority responded. The inner error means that this node is not the leader.
     pub async fn read_index(&self, lease: bool) -> Result<std::result::Result<u64, NotLeader>> {
         // If the lease has expired, this falls back to a round of heartbeats.
         let how = if lease { LinearizerOption::new(Some(self.lease), true) } else { ReadPolicy::ReadIndex.into() };

@@ -26,27 +26,27 @@ pub struct RaftStatus {
     pub state: ServerState,
     /// The current term.
     pub term: u64,
-    /// The leader's Raft id, where known. Raft remembers it for as long as nobody else is elected.
+    /// The leader's Raft id, if known. Raft remembers a leader even after it has lost contact with it.
     pub leader: Option<u64>,
     /// `leader`, if there was contact within [`Consensus::leader_timeout`].
     pub live_leader: Option<u64>,
     /// On the leader: the time since a majority last acknowledged it.
     pub quorum_silence: Option<Duration>,
-    /// Index of the last log entry.
+    /// The index of the last log entry.
     pub last: u64,
-    /// Index of the last entry known to be committed.
+    /// The highest index known to be committed.
     pub committed: u64,
-    /// Index of the last entry applied.
+    /// The index of the last applied entry.
     pub applied: u64,
     /// The index of the last checkpoint.
     pub snapshot: u64,
     /// Members and voters.
     pub membership: Arc<StoredMembership>,
-    /// On the leader: the last index known to be on each peer's disk; none before its first answer.
+    /// On the leader: the last index known to be durable on each peer; `None` before the peer's first response.
     pub matched: BTreeMap<u64, Option<u64>>,
-    /// On the leader: the time since each peer was last heard.
+    /// On the leader: the time since each peer last responded.
     pub silence: BTreeMap<u64, Option<Duration>>,
-    /// Why Raft has stopped, where it has because of an error.
+    /// The fatal error that has stopped Raft, if any.
     pub halted: Option<FatalError>,
 }
 
@@ -65,7 +65,7 @@ impl RaftStatus {
         self.membership.voter_ids().collect()
     }
 
-    /// The Raft ids of the members that do not vote.
+    /// The Raft ids of the non-voting members.
     pub fn learners(&self) -> Vec<u64> {
         let voters = self.voters();
         self.membership.nodes().map(|(id, _)| *id).filter(|id| !voters.contains(id)).collect()
@@ -92,7 +92,7 @@ impl RaftStatus {
         self.membership.get_joint_config().len() > 1
     }
 
-    /// The member with Raft id `id`.
+    /// Looks up the record of the member with Raft id `id`.
     pub fn member(&self, id: u64) -> Option<&Member> {
         self.membership.get_node(&id)
     }

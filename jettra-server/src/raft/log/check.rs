@@ -19,28 +19,28 @@ use raft_log::{ChunkId, RaftLogAction, RaftWalTypes, WALRecord};
 
 use super::library::LogTypes;
 
-/// A record of the log's files.
+/// One record in a chunk file.
 pub(super) type Record = WALRecord<RaftWalTypes<LogTypes>>;
 
 /// How the readable part of a log ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
-    /// All records can be read.
+    /// Every record is intact.
     Whole,
-    /// The last record is an unfinished write, which may be cut off.
+    /// The log ends with a torn write, which can be truncated.
     Torn {
         /// The file.
         path: PathBuf,
-        /// The byte at which the record begins.
+        /// The file offset of the torn record.
         at: u64,
     },
     /// A record is corrupt, or a file is missing.
     Damaged {
         /// The file.
         path: PathBuf,
-        /// The byte at which the unreadable record begins.
+        /// The file offset of the unreadable record.
         at: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         why: String,
     },
 }
@@ -52,9 +52,9 @@ const NO_KIND: usize = 4;
 /// Covers a record's kind and length.
 const RECORD_HEAD_BYTES: usize = 64;
 
-/// A file of the log.
+/// One file of the log.
 pub(super) struct Chunk {
-    /// The position in the log at which it begins.
+    /// The byte offset of the file's start within the whole log.
     offset: u64,
     length: u64,
     pub path: PathBuf,
@@ -97,10 +97,7 @@ pub(super) fn left_by_purge(chunks: &[Chunk]) -> io::Result<&[Chunk]> {
     Ok(if purged.is_some() && last_before.is_some_and(|last| last <= purged) { before } else { &[] })
 }
 
-/// Reads all records in order until the end or the first one that cannot be read.
-///
-/// # Errors
-/// I/O errors only.
+/// Visits the records in order, up to the end of the log or the first unreadable record.
 pub(super) fn walk(dir: &Path, visit: impl FnMut(ChunkId, Record)) -> io::Result<End> {
     let chunks = chunks(dir)?;
     walk_over(&chunks[left_by_purge(&chunks)?.len()..], visit)
@@ -132,7 +129,7 @@ fn walk_over(chunks: &[Chunk], mut visit: impl FnMut(ChunkId, Record)) -> io::Re
     Ok(End::Whole)
 }
 
-/// Whether the last file's first record can be read; the crate removes a file whose first record is cut short.
+/// Whether the first record of the last file is readable. If that record is torn, `raft_log` removes the file.
 pub(super) fn last_begins_whole(chunks: &[Chunk]) -> io::Result<bool> {
     let Some(Chunk { path, .. }) = chunks.last() else { return Ok(true) };
     let mut head = Vec::new();
@@ -169,8 +166,8 @@ fn unreadable(path: &Path, bytes: &[u8], at: usize, is_last: bool, error: &io::E
     End::Torn { path, at: at as u64 }
 }
 
-/// Whether a sector of the file's `bytes` was not written from `at` on. Records have no such runs of zeros: entries are
-/// JSON, and a checksum ends each of them.
+/// Whether `bytes` has an unwritten sector at or after offset `at`. Valid records have no such runs of zeros,
+/// because entries are JSON and each record ends with a checksum.
 fn lacks_a_sector(bytes: &[u8], at: usize) -> bool {
     let mut from = at;
     while from < bytes.len() {
@@ -221,7 +218,7 @@ mod tests {
     use super::super::entry::{LogId, Vote};
     use super::*;
 
-    /// The bytes of a record whose last one has a single bit, so that it reads as zero where it was not written.
+    /// Encodes a record whose last byte has exactly one bit set, so that an unwritten last byte looks like a flipped bit.
     fn ends_with_one_bit(record: impl Fn(u64) -> Record) -> Vec<u8> {
         (1..)
             .map(|n| {
@@ -236,7 +233,7 @@ mod tests {
     #[test]
     fn a_sector_that_is_missing_behind_all_but_one_bit_of_a_record_is_a_torn_tail() {
         let is_torn = |record: Vec<u8>| {
-            // All but the last byte stand at the end of a sector; the next one was not written.
+            // Only the record's last byte falls into the next sector, which was not written.
             let at = SECTOR + 1 - record.len();
             let mut bytes = [vec![b'x'; at], record].concat();
             *bytes.last_mut().unwrap() = 0;

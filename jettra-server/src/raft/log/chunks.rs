@@ -20,18 +20,15 @@ use crate::sys::fd_limit;
 /// File descriptors needed to create a chunk.
 const FILES: usize = 2;
 
-/// Whether the log waits for a new chunk.
+/// Tracks whether the log is waiting for a new chunk file.
 #[derive(Default)]
 pub struct Chunks {
-    /// The chunk in use is full and the next one could not be opened.
+    /// Set while the current chunk is full and the next one cannot be opened.
     awaited: AtomicBool,
 }
 
 impl Chunks {
     /// Writes one record. A lack of descriptors for the next chunk is not an error.
-    ///
-    /// # Errors
-    /// Other I/O errors.
     pub fn write(&self, log: &mut dyn Wal, record: WalRecord) -> io::Result<()> {
         let Err(e) = log.write(record) else { return Ok(()) };
         if fd_limit::shortage(&e).is_none() {

@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 use super::entry::{Content, LogId, Proposal, Vote};
 use super::json;
 
-/// A log id in the log's files.
+/// The on-disk encoding of a log id: the term, then the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StoredLogId(pub LogId);
 
@@ -27,7 +27,7 @@ impl Decode for StoredLogId {
     }
 }
 
-/// A vote in the log's files.
+/// The on-disk encoding of a vote: the term, the candidate, and whether the vote is committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredVote(pub Vote);
 
@@ -52,7 +52,7 @@ impl Decode for StoredVote {
     }
 }
 
-/// An entry's content in the log's files: a tag byte, then a length and the bytes.
+/// The on-disk encoding of an entry's payload: a tag byte, a length, then the bytes.
 #[derive(Debug, Clone)]
 pub struct StoredPayload(pub Content);
 
@@ -90,7 +90,7 @@ impl Decode for StoredPayload {
     fn decode<R: Read>(mut r: R) -> io::Result<Self> {
         let tag = u8::decode(&mut r)?;
         let len = u32::decode(&mut r)?;
-        // `take` and not a buffer of `len`: a damaged length must not allocate.
+        // The buffer grows with the bytes actually read, so a corrupt length cannot cause a huge allocation.
         let mut bytes = Vec::with_capacity(len.min(1 << 20) as usize);
         if r.by_ref().take(u64::from(len)).read_to_end(&mut bytes)? != len as usize {
             return Err(io::ErrorKind::UnexpectedEof.into());

@@ -14,9 +14,9 @@ pub type LeaderId = openraft::impls::leader_id_std::LeaderId<u64, u64>;
 /// The term of a log entry.
 pub type Term = openraft::vote::leader_id_std::CommittedLeaderId<u64>;
 
-/// A position in the log: term and index.
+/// The term and index that identify a log entry.
 pub type LogId = openraft::LogId<Term>;
-/// A vote as Raft stores it.
+/// A node's vote, which is marked as committed once a majority has granted it.
 pub type Vote = openraft::Vote<LeaderId>;
 /// One log entry.
 pub type Entry = openraft::Entry<Term, Content>;
@@ -33,7 +33,7 @@ pub fn is_leadership(content: &[u8]) -> bool {
     content.starts_with(LEADERSHIP_PREFIX)
 }
 
-/// A command as a JSON object, carried as bytes from the request to the log, the wire and the state.
+/// A command encoded as a JSON object. The same bytes pass from the request to the log, the followers and the state machine.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Proposal(pub Bytes);
 
@@ -49,12 +49,12 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// A member as the Raft membership carries it.
+/// A member's record in the Raft membership.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Member {
     /// The member's `NodeID`.
     pub name: String,
-    /// Where it is reached.
+    /// Its URL.
     pub url: String,
     /// The incarnation of its data directory.
     pub incarnation: String,

@@ -198,7 +198,7 @@ fn config(dir: &Path, retain_bytes: u64, cut_torn_tail: bool) -> Arc<raft_log::C
     config.wal.flush_batch_wait = Some(Duration::ZERO);
     // Raft limits the bytes in flight. The writer thread queues flushes itself, so a limit here could deadlock it.
     config.wal.flush_queue_max_bytes = Some(usize::MAX / 2);
-    // Payloads are shared with `Recent`; what is older is read from the file.
+    // A small cache suffices, because `Recent` holds the newest payloads and older ones are read from the files.
     config.log_cache_capacity = Some(1 << 20);
     Arc::new(config)
 }

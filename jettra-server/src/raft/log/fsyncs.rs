@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Time is cut into slots of this length; the last six count.
+/// The duration of one time slot. The statistics cover the last [`SLOTS`] slots.
 const SLOT: Duration = Duration::from_secs(10);
 const SLOTS: u64 = 6;
 /// Bucket `n` counts times up to `1.25^n` times [`MIN_SECONDS`].
@@ -13,7 +13,7 @@ const BUCKETS: usize = 64;
 const MIN_SECONDS: f64 = 0.000_05;
 const STEP: f64 = 1.25;
 
-/// The fsyncs of the last minute by how long they took.
+/// A histogram of the fsync latencies in the last minute.
 #[derive(Debug)]
 pub struct Fsyncs {
     began: Instant,
@@ -22,7 +22,7 @@ pub struct Fsyncs {
 
 #[derive(Debug, Clone, Copy)]
 struct Slot {
-    /// Which slot since the beginning it counts for.
+    /// The sequence number of the time slot that these counts belong to.
     number: u64,
     counts: [u32; BUCKETS],
 }

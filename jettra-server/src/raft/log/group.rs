@@ -18,13 +18,13 @@ use crate::sys::supervise::DropGuard;
 /// Called once, when an append is durable or has failed.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// An append that waits to be on disk.
+/// An append that is waiting for its fsync.
 pub struct Waiting {
     /// The completion callback.
     pub done: Done,
     /// Its last entry.
     pub last: LogId,
-    /// The log's epoch when it was appended.
+    /// The number of truncations at the time of the append.
     pub epoch: u64,
     /// When the append began.
     pub asked: Instant,
@@ -49,9 +49,10 @@ impl Writer {
     /// Queues `waiting` for the next fsync, and starts one if none is in progress.
     ///
     /// # Errors
-    /// When the log's writer thread has ended.
+    /// The log's writer thread has stopped.
     pub fn commit(&mut self, waiting: Waiting, shared: &Weak<Shared>) -> io::Result<()> {
         self.waiting.push(waiting);
+        // The fsync in progress may have started before this append was written, so only the next one can acknowledge it.
         if self.is_flushing {
             return Ok(());
         }
@@ -62,7 +63,7 @@ impl Writer {
     /// commit record on its disk.
     ///
     /// # Errors
-    /// When the log's writer thread has ended.
+    /// The log's writer thread has stopped.
     pub fn flush_commit(&mut self, shared: &Weak<Shared>) -> io::Result<()> {
         if self.has_unflushed_commit && !self.is_flushing { self.start(shared) } else { Ok(()) }
     }
@@ -94,7 +95,7 @@ pub enum FlushWaiters {
         group: Vec<Waiting>,
         /// Weak, because dropping the log joins the writer thread.
         shared: Weak<Shared>,
-        /// When the flush was asked for.
+        /// When the flush was requested.
         started: Instant,
     },
     /// A vote, truncation or purge.
@@ -170,6 +171,7 @@ fn fail_waiters(shared: &Shared) {
 pub(super) fn tell(group: Vec<Waiting>, shared: &Shared, result: &io::Result<()>) {
     if let (Ok(()), Some(last)) = (result, group.last()) {
         shared.durable.send_if_modified(|durable| {
+            // After a truncation the epoch differs, and the synced entries may no longer be in the log.
             let holds = durable.epoch == last.epoch && durable.last < Some(last.last);
             if holds {
                 durable.last = Some(last.last);

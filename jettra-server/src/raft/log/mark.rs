@@ -14,7 +14,8 @@ use crate::sys::environment::{Disk, InPlaceFile};
 const SLOT: usize = 40;
 const MAGIC: u64 = 0x6a65_7474_7261_3031;
 
-/// The mark's file: two slots written in turn, so that a torn write leaves the older one.
+/// The file of the durable-log watermark. Its two slots are written alternately, so a torn write leaves the older
+/// value intact.
 #[derive(Debug)]
 pub struct Mark {
     file: Box<dyn InPlaceFile>,
@@ -42,7 +43,7 @@ impl Mark {
         Ok(mark)
     }
 
-    /// The highest log id known to have been acknowledged.
+    /// The watermark: the highest log id that is known to have been acknowledged.
     pub fn get(&self) -> Option<LogId> {
         self.current
     }
@@ -66,16 +67,13 @@ impl Mark {
 /// The result of [`read`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reading {
-    /// The highest log id known to have been acknowledged; `None` also where there is no mark.
+    /// The watermark; `None` if it is unset or the file does not exist.
     Says(Option<LogId>),
-    /// Neither slot can be read.
+    /// The file is corrupt and has no valid slot.
     Lost,
 }
 
-/// Reads the mark in `path`, which stays as it is.
-///
-/// # Errors
-/// I/O errors.
+/// Reads the watermark in `path` without modifying the file.
 #[allow(clippy::disallowed_methods, reason = "only a survey of the log's files calls this")]
 pub fn read(path: &Path) -> io::Result<Reading> {
     let file = match File::open(path) {
@@ -108,7 +106,7 @@ fn newest(file: &dyn InPlaceFile) -> (Option<(u64, Option<LogId>)>, bool) {
     (newest, broken)
 }
 
-/// Whether each slot of a mark's file is whole or was never written.
+/// Whether every slot of a watermark file is either valid or unwritten.
 pub fn is_whole(bytes: &[u8]) -> bool {
     let whole =
         |slot: &[u8]| slot.try_into().is_ok_and(|slot: &[u8; SLOT]| *slot == [0; SLOT] || decode(slot).is_some());
@@ -116,7 +114,7 @@ pub fn is_whole(bytes: &[u8]) -> bool {
 }
 
 fn encode(sequence: u64, id: Option<LogId>) -> [u8; SLOT] {
-    // An absent id is stored as index u64::MAX, which no log reaches.
+    // `None` is encoded as the index `u64::MAX`, which no log reaches.
     let (term, index) = id.map_or((0, u64::MAX), |id| (id.committed_leader_id().term, id.index));
     let mut bytes = [0u8; SLOT];
     for (i, word) in [MAGIC, sequence, term, index].into_iter().enumerate() {

@@ -59,13 +59,13 @@ use crate::sys::blocking::off_runtime;
 use crate::sys::environment::Environment;
 use crate::sys::fatal::FatalError;
 
-/// A chunk is closed at a size between these; purging frees whole chunks. The library holds all of the newest one in memory, and an open
-/// file for each.
+/// The range of sizes at which a chunk is closed. A purge frees only whole chunks. The library keeps the newest chunk in
+/// memory, and an open file for every chunk.
 pub(super) const CHUNK_BYTES: RangeInclusive<u64> = 8 << 20..=32 << 20;
 /// The chunk size aims at this many chunks in a full log.
 const RETAINED_CHUNKS: u64 = 32;
 
-/// The log of one node. Clones share it.
+/// A node's Raft log. Clones share the same log.
 #[derive(Clone)]
 pub struct LogStore {
     shared: Arc<Shared>,
@@ -76,7 +76,7 @@ pub fn mark_path(dir: &Path) -> PathBuf {
     dir.with_extension("acked")
 }
 
-/// How far the log is on disk.
+/// The durable end of the log.
 #[derive(Debug, Clone, Copy)]
 struct Durable {
     last: Option<LogId>,
@@ -105,13 +105,13 @@ struct Shared {
     environment: Environment,
     /// See [`Wal::sync_driver`].
     sync_driver: Option<SyncDriver>,
-    /// The first error of a write, which ends raft.
+    /// The first write error, which stops Raft.
     fault: OnceLock<FatalError>,
     /// The first read error. openraft decides whether it is fatal.
     unread: OnceLock<FatalError>,
     /// Notified when `fault` is set.
     failed: Notify,
-    /// The next flush that is done panics.
+    /// Makes the completion of the next flush panic.
     #[cfg(test)]
     dies: AtomicBool,
 }
@@ -136,7 +136,7 @@ impl Shared {
 
 #[cfg(test)]
 impl LogStore {
-    /// The writer dies at the end of its next flush.
+    /// Makes the writer thread panic when it completes its next flush.
     pub fn die(&self) {
         self.shared.dies.store(true, std::sync::atomic::Ordering::SeqCst);
     }
@@ -149,7 +149,7 @@ impl LogStore {
         (file_limit as u64 / 32).max(RETAINED_CHUNKS).saturating_mul(*CHUNK_BYTES.end())
     }
 
-    /// Opens the log in `dir`, which is made if absent. Blocks.
+    /// Opens the log in `dir`, and creates it if it does not exist. Blocks.
     ///
     /// # Errors
     /// I/O errors, and corruption of acknowledged entries. A corrupt log is not changed.
@@ -214,7 +214,7 @@ impl LogStore {
         })
     }
 
-    /// Waits until all that was appended before the call is on disk, 30 s at most. Blocks, on any thread.
+    /// Blocks for up to 30 s, until all entries appended before the call are durable. Any thread may call this.
     ///
     /// # Errors
     /// The log has failed, or the wait times out.
@@ -274,7 +274,7 @@ impl LogStore {
         if durable > mark.get() { mark.set(durable) } else { Ok(()) }
     }
 
-    /// How long the last minute's fsyncs took.
+    /// The fsync latencies of the last minute.
     pub fn fsyncs(&self) -> FsyncTimes {
         self.shared.fsyncs.last_minute()
     }
@@ -284,7 +284,7 @@ impl LogStore {
         self.shared.fsyncs.unloaded_time()
     }
 
-    /// Bytes the log takes on disk.
+    /// The size of the log on disk, in bytes.
     pub fn disk_bytes(&self) -> u64 {
         self.shared.summary.lock().disk_bytes
     }
@@ -311,7 +311,7 @@ impl LogStore {
         self.shared.purged.load(Ordering::Relaxed)
     }
 
-    /// Whether the log holds nothing at all, not even a vote.
+    /// Whether the log has never held an entry or a vote.
     pub fn is_pristine(&self) -> bool {
         let summary = self.shared.summary.lock();
         summary.last.is_none() && summary.vote.is_none()
@@ -338,10 +338,10 @@ impl LogStore {
         self.shared.summary.lock().committed
     }
 
-    /// Saves a vote, and returns when it is on disk.
+    /// Saves a vote, and returns once it is durable. A vote that a crash erased could be granted twice in one term.
     ///
     /// # Errors
-    /// I/O errors, which end the log.
+    /// I/O errors, which are fatal for the log.
     pub(super) async fn save_vote(&self, vote: Vote) -> io::Result<()> {
         inject!(ForgetAVote => return self.keep_vote_in_memory(vote));
         self.write_synced(WalRecord::Vote(vote)).await
@@ -350,7 +350,7 @@ impl LogStore {
     /// Notes that entries are committed. It is on disk with the next append or [`LogStore::write_mark`].
     ///
     /// # Errors
-    /// I/O errors, which end the log.
+    /// I/O errors, which are fatal for the log.
     pub(super) fn save_committed(&self, committed: LogId) -> io::Result<()> {
         let writer = &mut *self.shared.writer.lock();
         let known = writer.log.state();
@@ -392,7 +392,7 @@ impl LogStore {
     /// Durably removes the entries after `last`. The watermark is lowered first.
     ///
     /// # Errors
-    /// I/O errors, which end the log.
+    /// I/O errors, which are fatal for the log.
     pub(super) async fn truncate_after(&self, last: Option<LogId>) -> io::Result<()> {
         // After a crash, a log that ends before its watermark would count as corrupt.
         let shared = self.shared.clone();
@@ -425,7 +425,7 @@ impl LogStore {
     /// Durably removes the entries up to and including `upto`.
     ///
     /// # Errors
-    /// I/O errors, which end the log.
+    /// I/O errors, which are fatal for the log.
     pub(super) async fn purge(&self, upto: LogId) -> io::Result<()> {
         let log = self.clone();
         let purged = self.shared.environment.blocking.spawn_write(move || log.purge_blocking(upto));
@@ -497,10 +497,7 @@ impl LogStore {
         Ok(())
     }
 
-    /// The log id of the entry at `index`; `None` where the log has none.
-    ///
-    /// # Errors
-    /// I/O errors.
+    /// The log id of the entry at `index`; `None` if the log does not contain that index.
     pub(super) async fn id_at(&self, index: u64) -> io::Result<Option<LogId>> {
         let (first, next) = self.bounds();
         if index < first || index >= next {
@@ -509,15 +506,14 @@ impl LogStore {
         Ok(self.read(index, index + 1, usize::MAX).await?.first().map(|entry| entry.log_id))
     }
 
-    /// Entries from `start` on, up to `end` (not included), at most about `max_bytes` and at least one.
-    ///
-    /// # Errors
-    /// I/O errors.
+    /// Reads the entries from `start` up to but excluding `end`. It stops at about `max_bytes`, but not before the
+    /// first entry.
     pub(super) async fn read(&self, start: u64, end: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {
         if let Some(entries) = self.shared.recent.lock().read(start, end, max_bytes) {
             return Ok(entries);
         }
 
+        // Queued writes must reach the log before its files are read.
         self.drain().await?;
         let log = self.clone();
         let read = self.shared.environment.blocking.spawn(move || {

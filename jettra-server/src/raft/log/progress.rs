@@ -25,7 +25,7 @@ impl LogStore {
     /// Syncs the log without adding a record.
     ///
     /// # Errors
-    /// I/O errors, which end the log.
+    /// I/O errors, which are fatal for the log.
     pub(crate) async fn probe_disk(&self) -> io::Result<()> {
         let (sender, synced) = oneshot::channel();
         let shared = self.shared.clone();

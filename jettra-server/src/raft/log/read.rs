@@ -16,7 +16,7 @@ use super::check::Record;
 use super::codec::content_bytes;
 use super::entry::Entry;
 
-/// Entries read from disk in one go, while appends wait.
+/// The number of entries read from disk per batch. Appends wait during a batch.
 const READ_ENTRIES: u64 = 64;
 /// Bytes that [`LogStore::verify`] reads at a time.
 const VERIFY_BYTES: usize = 8 << 20;

@@ -1,14 +1,14 @@
-//! The newest entries, in memory: what replication and apply read nearly always.
+//! An in-memory cache of the newest entries, which serves nearly all reads for replication and apply.
 
 use std::collections::VecDeque;
 
 use super::codec::content_bytes;
 use super::entry::Entry;
 
-/// Bytes of entries kept, about.
+/// The approximate size limit of the cache, in bytes.
 const CAPACITY: usize = 8 << 20;
 
-/// A run of consecutive entries that ends with the log's last one, or nothing.
+/// Consecutive entries that end with the last entry of the log. The cache may be empty.
 #[derive(Default)]
 pub struct Recent {
     entries: VecDeque<Entry>,
@@ -19,6 +19,7 @@ impl Recent {
     /// Appends entries, and evicts the oldest beyond the capacity.
     pub fn push(&mut self, entries: Vec<Entry>) {
         for entry in entries {
+            // `read` locates entries by their offset from the first one, so the cache must have no gaps.
             if self.entries.back().is_some_and(|last| last.log_id.index + 1 != entry.log_id.index) {
                 self.clear();
             }
@@ -30,7 +31,7 @@ impl Recent {
         }
     }
 
-    /// Drops the entries from index `next` on.
+    /// Removes the entries with index `next` or higher, for a truncation.
     pub fn cut(&mut self, next: u64) {
         while self.entries.back().is_some_and(|e| e.log_id.index >= next) {
             if let Some(entry) = self.entries.pop_back() {
@@ -39,15 +40,15 @@ impl Recent {
         }
     }
 
-    /// Drops the entries up to index `upto`.
+    /// Removes the entries up to and including index `upto`, for a purge.
     pub fn forget(&mut self, upto: u64) {
         while self.entries.front().is_some_and(|e| e.log_id.index <= upto) {
             self.pop_front();
         }
     }
 
-    /// Entries from `start` to `end` (not included), at most about `max_bytes` and at least one;
-    /// `None` when the first of them is not here.
+    /// Returns the entries from `start` up to but excluding `end`, or `None` if `start` is not cached. It stops at about
+    /// `max_bytes`, but not before the first entry.
     pub fn read(&self, start: u64, end: u64, max_bytes: usize) -> Option<Vec<Entry>> {
         if start >= end {
             return Some(Vec::new());

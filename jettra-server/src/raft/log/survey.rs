@@ -39,7 +39,7 @@ impl std::fmt::Display for Position {
 pub struct Survey {
     /// Whether the files are intact, torn or corrupt.
     pub end: End,
-    /// How many records were read.
+    /// The number of readable records.
     pub records: u64,
     /// The watermark.
     pub acknowledged: Option<Position>,
@@ -57,7 +57,7 @@ pub struct Survey {
 }
 
 impl Survey {
-    /// Reads the log in `dir`; `with_commands` keeps the commands that are not known to be committed. Blocks.
+    /// Inspects the log in `dir`. With `with_commands`, it also collects the commands not known to be committed. Blocks.
     ///
     /// # Errors
     /// I/O errors. Corruption is part of the result.
@@ -127,7 +127,7 @@ impl Survey {
         self.last
     }
 
-    /// Where the last entry stands.
+    /// The term and index of the last entry.
     pub fn last_position(&self) -> Option<Position> {
         self.last.map(Position::from)
     }
@@ -137,7 +137,7 @@ impl Survey {
         self.term
     }
 
-    /// The index of the first entry that is kept.
+    /// The index of the first entry that has not been purged.
     pub fn first_index(&self) -> u64 {
         self.purged.map_or(0, |id| id.index + 1)
     }
@@ -158,7 +158,7 @@ impl Survey {
     }
 }
 
-/// The entries from index `next` on of the log in `dir`, up to the first record that cannot be read. All are in memory.
+/// Loads into memory the entries of the log in `dir`, from index `next` up to the first unreadable record.
 pub(in crate::raft) fn entries_from(dir: &Path, next: u64) -> io::Result<BTreeMap<u64, Entry>> {
     let mut entries: BTreeMap<u64, Entry> = BTreeMap::new();
     check::walk(dir, |_, record| match record {

@@ -1,4 +1,4 @@
-//! openraft's outgoing calls, over [`crate::peers`].
+//! Implements openraft's outgoing calls on [`crate::peers`].
 
 mod commit_notices;
 mod pipeline;
@@ -49,7 +49,7 @@ const MAX_SNAPSHOT_PAUSE: Duration = Duration::from_secs(8);
 /// A vote waits for an fsync, and counts for as long as the campaign lasts. It may take this many election timeouts.
 const VOTE_TIMEOUT_FACTOR: u32 = 4;
 
-/// Makes a client for each peer.
+/// Creates openraft's connection to each peer.
 #[derive(Clone)]
 pub(super) struct Network {
     pub peers: Arc<Peers>,
@@ -123,7 +123,7 @@ struct Sent {
 }
 
 impl Connection {
-    /// The client of the peer where it is now: a member may have moved since this connection was made.
+    /// The client for the peer's current URL, which may have changed since this connection was created.
     fn peer(&self) -> Arc<Peer> {
         match self.network.peers.moved_from(self.head.to, &self.peer.target().url) {
             Some(url) => self.network.peers.get(&Target { url, raft_id: self.head.to }),
