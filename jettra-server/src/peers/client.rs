@@ -24,7 +24,7 @@ const MAX_RESPONSE_BYTES: usize = crate::limits::FORWARDED;
 pub type OwnLine = Line<ReadHalf<Upgraded>, WriteHalf<Upgraded>>;
 
 impl Peer {
-    /// Calls `path` with a JSON body and returns the JSON answer.
+    /// Calls `path` with a JSON body, and parses the JSON response.
     ///
     /// # Errors
     /// See [`PeerError`].
@@ -239,7 +239,7 @@ impl Peer {
         Ok(node)
     }
 
-    /// Whether the node has proved that it knows the secret.
+    /// Whether a session is open, which means that the peer has proved knowledge of the cluster secret.
     pub fn is_proved(&self) -> bool {
         self.slot.is_open()
     }

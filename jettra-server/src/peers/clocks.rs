@@ -16,7 +16,7 @@ const MAX_CLOCKS: usize = 256;
 pub struct Clocks(Mutex<BTreeMap<u64, (u64, Instant)>>);
 
 impl Clocks {
-    /// At `then` the clock of member `raft_id` was at `ms`, milliseconds since 1970.
+    /// Records that the clock of member `raft_id` read `ms` milliseconds since 1970 at the instant `then`.
     pub fn note(&self, raft_id: u64, ms: u64, then: impl Into<Instant>) {
         let mut samples = self.0.lock();
         if raft_id != 0 && ms != 0 && (samples.len() < MAX_CLOCKS || samples.contains_key(&raft_id)) {

@@ -26,7 +26,7 @@ use crate::sys::opaque::Opaque;
 pub struct Target {
     /// Scheme, host and port.
     pub url: String,
-    /// Its Raft id; 0 when unknown.
+    /// The expected Raft id of the node; 0 if unknown.
     pub raft_id: u64,
 }
 
@@ -53,7 +53,7 @@ pub struct Peers {
     /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
     table: Opaque<Mutex<BTreeMap<Target, Arc<Peer>>>>,
-    /// Where members are, by Raft id.
+    /// The members' URLs, by Raft id.
     addresses: RwLock<BTreeMap<u64, Address>>,
     /// The last contact with each member.
     pub hearing: Hearing,
@@ -63,7 +63,7 @@ pub struct Peers {
     pub(crate) round_trips: RoundTrips,
 }
 
-/// The client of one other node.
+/// A client for calls to one other node.
 #[derive(Clone)]
 pub struct Peer {
     pub(super) peers: Arc<Peers>,
@@ -119,7 +119,7 @@ struct Address {
 const MAX_CLIENTS: usize = 256;
 
 impl Peers {
-    /// A set of clients without cluster or secret yet, which calls by `https` with `tls`.
+    /// Creates an empty set of clients that uses `tls` for `https` URLs. It has no cluster id or secret yet.
     ///
     /// # Errors
     /// None at present.
@@ -223,12 +223,12 @@ impl Peers {
         }
     }
 
-    /// The log index by which this node was removed from its cluster, if a member has said so.
+    /// A log index that covers this node's removal from its cluster, if a member has reported the removal.
     pub fn removed_at(&self) -> Option<u64> {
         *self.removed.lock()
     }
 
-    /// Notes that a member said that this node was removed.
+    /// Records a member's report that this node was removed at or before log index `index`.
     pub fn note_removed(&self, index: u64) {
         *self.removed.lock() = Some(index);
     }
@@ -279,7 +279,7 @@ impl Peers {
         self.get(&Target { url: self.moved_to(raft_id).unwrap_or_else(|| url.to_owned()), raft_id })
     }
 
-    /// The client of `target`, at exactly that URL.
+    /// The client for exactly the URL of `target`. Unlike [`Peers::member`], this ignores a noted move.
     pub fn get(self: &Arc<Self>, target: &Target) -> Arc<Peer> {
         let mut table = self.table.lock();
         if let Some(peer) = table.get(target) {

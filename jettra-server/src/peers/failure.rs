@@ -1,4 +1,4 @@
-//! Why a call to another node failed.
+//! The errors of calls to other nodes.
 
 use crate::error::{Cause, Error, Refusal};
 
@@ -13,7 +13,7 @@ pub enum PeerError {
         /// The network error.
         why: String,
     },
-    /// The call may or may not have arrived.
+    /// No valid response arrived, so the peer may or may not have executed the call.
     #[error("no response from {url}: {why}")]
     NoAnswer {
         /// The node's URL.

@@ -1,4 +1,4 @@
-//! How the calling side opens a session.
+//! The caller's side of the handshake that opens a session.
 
 use std::sync::Arc;
 use std::time::Duration;

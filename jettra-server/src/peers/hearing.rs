@@ -12,7 +12,7 @@ pub struct Hearing(Mutex<HashMap<u64, MemberContact>>);
 
 #[derive(Debug, Clone, Copy)]
 struct MemberContact {
-    /// When this node learned that there is such a member.
+    /// When this node learned of the member.
     known: Instant,
     heard: Option<Instant>,
     /// The node that last responded at its URL instead, and when.
@@ -26,7 +26,7 @@ struct MemberContact {
 pub enum Other {
     /// A node that belongs to no cluster.
     Empty,
-    /// A node that belongs to another cluster, or does not know this one's secret.
+    /// A node that belongs to another cluster or has a different secret.
     Foreign,
     /// Another member of this cluster.
     Else,
@@ -36,7 +36,7 @@ pub enum Other {
 const OBSERVATION_LIFETIME: Duration = Duration::from_secs(10);
 
 impl Other {
-    /// For the end of a sentence about the member.
+    /// A clause that describes this node, to be appended to a sentence about the unreachable member.
     pub fn said(self) -> &'static str {
         match self {
             Other::Empty => ", and the node at its address has no data and belongs to no cluster",

@@ -11,7 +11,7 @@ use super::StreamKey;
 use super::seal::SEAL;
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
-/// Bytes of the length before a message.
+/// The size of a message's length prefix.
 const LENGTH_BYTES: usize = 4;
 /// Bytes written between two reports of progress.
 const PROGRESS_BYTES: usize = 256 << 10;
@@ -42,7 +42,7 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
         Sender { io, key, position: 0, message: Vec::new() }
     }
 
-    /// Sends the message that `write` makes.
+    /// Encrypts and sends the message that `write` appends to the buffer.
     ///
     /// # Errors
     /// Errors of `write` and of the connection, which is unusable afterwards.

@@ -83,7 +83,7 @@ pub const LINE: &str = "jettra-line";
 /// The value of [`PEER_HEADER`] in a response.
 pub const SEALED: &str = "sealed";
 
-/// Version of the calls between nodes. Nodes of different versions refuse each other.
+/// The version of the RPC protocol. Nodes with different versions reject each other.
 pub const RPC_VERSION: u32 = 4;
 
 /// Marks `error` as a rejection of the caller for `reason`, and counts it.
@@ -96,7 +96,7 @@ pub fn not_let_in(reason: &'static str, error: Error) -> Error {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeInfo {
-    /// Version of the calls between nodes.
+    /// Its [`RPC_VERSION`].
     pub rpc_version: u32,
     /// Version of the program.
     pub version: String,
@@ -109,13 +109,13 @@ pub struct NodeInfo {
     pub instance: String,
     /// Its `AdvertiseUrl`.
     pub url: String,
-    /// The cluster it belongs to; absent while it waits to be registered.
+    /// The id of its cluster; absent while it waits to be registered.
     pub cluster_id: Option<String>,
     /// Its Raft id in that cluster.
     pub raft_id: Option<u64>,
-    /// Whether it is distributed at all.
+    /// Whether it is configured as `distributed` rather than standalone.
     pub distributed: bool,
-    /// The highest feature level that it supports.
+    /// The highest feature level that its version supports.
     #[serde(default = "first_level")]
     pub feature_level: u64,
     /// Its clock, in milliseconds since 1970; 0 if it was not sent.
@@ -138,28 +138,28 @@ pub struct IdentityRequest {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct IdentityAnswer {
-    /// Version of the calls between nodes.
+    /// The node's [`RPC_VERSION`].
     #[serde(default)]
     pub rpc_version: u32,
     /// Version of the program.
     pub version: String,
     /// The node's nonce, hex.
     pub nonce: String,
-    /// Whether the node has a cluster secret to prove.
+    /// Whether the node has a cluster secret.
     #[serde(default)]
     pub secret: bool,
 }
 
-/// `prove`: shows that the caller knows the secret.
+/// The request of `prove`, in which the caller proves that it knows the cluster secret.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ProveRequest {
     /// The caller's nonce, hex.
     pub caller: String,
     /// The called node's nonce.
     pub called: String,
-    /// The caller's cluster; empty while it belongs to none.
+    /// The caller's cluster id; empty if it is not a member of any cluster.
     pub cluster: String,
-    /// The caller's Raft id; 0 while it has none.
+    /// The caller's Raft id; 0 if it has none yet.
     pub from: u64,
     /// The expected Raft id of the called node; 0 if unknown.
     pub to: u64,
@@ -172,9 +172,9 @@ pub struct ProveRequest {
 /// The called node's proof and identity.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ProveAnswer {
-    /// The HMAC, hex, under the secret that the caller proved; empty while the node has none.
+    /// The HMAC in hex, under the secret that the caller proved; empty if the called node has no secret.
     pub proof: String,
-    /// The log index by which the caller was removed from the cluster: there is no session then.
+    /// If the caller was removed from the cluster: a log index that covers the removal. No session is opened then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed: Option<u64>,
     /// A [`NodeInfo`], in the exact bytes that the proof covers.

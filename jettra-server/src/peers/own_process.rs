@@ -16,7 +16,7 @@ use super::{IdentityAnswer, NodeInfo, Peer, PeerError, ProveAnswer, ProveRequest
 use crate::limits::PEER_FIRST_CONTACT;
 use crate::sys::environment::Environment;
 
-/// A connection to a process of this user that runs a node without a secret.
+/// A connection to a local node of the same user, for calls that need no cluster secret.
 pub struct OwnProcess {
     pool: Arc<Pool>,
     /// `None` during a call, and after one has failed.

@@ -1,4 +1,4 @@
-//! The proof of the cluster secret.
+//! The HMACs with which two nodes prove knowledge of the cluster secret and derive their session keys.
 
 use aws_lc_rs::hmac;
 use subtle::ConstantTimeEq;
@@ -38,7 +38,7 @@ impl Nonce {
     }
 }
 
-/// All that a session's proofs and keys depend on besides the secret.
+/// The inputs, other than the secret, from which a session's proofs and keys are derived.
 #[derive(Debug, Clone)]
 pub struct Handshake<'a> {
     /// The caller's nonce.

@@ -11,7 +11,7 @@ pub const SEAL: usize = 16;
 /// The room that a growing message keeps for the end of its JSON and for the tag.
 const TAIL_BYTES: usize = 256;
 
-/// The key of one session. A sequence number belongs to one call, so no nonce is used twice under a key.
+/// The encryption keys of one session. Each call has its own sequence number, so no nonce is reused under a key.
 #[derive(Clone)]
 pub struct Key(Arc<Keys>);
 
@@ -81,7 +81,7 @@ impl Key {
     }
 }
 
-/// The key of one stream of chunks, each sealed at its position.
+/// The key of one stream. Each chunk is encrypted with its position as the nonce, so chunks cannot be reordered.
 pub struct StreamKey(LessSafeKey);
 
 impl StreamKey {
@@ -97,7 +97,7 @@ impl StreamKey {
 
     /// Encrypts `message[start..]` in place as the chunk at `position`.
     pub fn seal_behind(&self, start: usize, position: u64, message: &mut Vec<u8>) {
-        // It fails beyond 64 GiB only, and no message comes near that.
+        // AES-GCM fails only above 64 GiB, far beyond the size limit of a message.
         #[allow(clippy::expect_used)]
         let tag = self.0.seal_in_place_separate_tag(nonce(position), Aad::from(b"chunk"), &mut message[start..]);
         #[allow(clippy::expect_used)]
@@ -130,7 +130,7 @@ impl io::Write for Message {
 }
 
 fn aes(key: &[u8; 32]) -> LessSafeKey {
-    // It takes keys of 32 bytes, so this cannot fail.
+    // This fails only for a wrong key length, which the parameter's type rules out.
     #[allow(clippy::expect_used)]
     LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).expect("AES-256 takes a key of 32 bytes"))
 }
@@ -148,7 +148,7 @@ fn seal(key: &LessSafeKey, number: u64, about: &[u8], body: &[u8]) -> Bytes {
 }
 
 fn seal_in_place(key: &LessSafeKey, number: u64, about: &[u8], mut body: Vec<u8>) -> Bytes {
-    // It fails beyond 64 GiB only, and no body comes near that.
+    // AES-GCM fails only above 64 GiB, far beyond the size limit of a body.
     #[allow(clippy::expect_used)]
     key.seal_in_place_append_tag(nonce(number), Aad::from(about), &mut body).expect("a body of less than 64 GiB");
     body.into()

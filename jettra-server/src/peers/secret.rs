@@ -43,7 +43,7 @@ impl Secret {
         &self.0
     }
 
-    /// Reads the secret kept in `path`, if there is one; an error where the file is damaged.
+    /// Reads the secret from `path`. Returns `None` if there is no file, and an error if the file is corrupt.
     pub fn load(path: &Path) -> io::Result<Option<Self>> {
         Secret::load_in(path, &SystemDisk)
     }
@@ -55,7 +55,7 @@ impl Secret {
         Ok(Secret::new(text))
     }
 
-    /// Keeps the secret in `path`, readable by this user only. Blocks until it is on disk.
+    /// Writes the secret to `path`, readable only by the owner. Blocks until it is durable.
     pub fn store(&self, path: &Path) -> io::Result<()> {
         self.store_in(path, &SystemDisk)
     }

@@ -14,13 +14,13 @@ use crate::error::Refusal;
 use crate::sys::environment::Random;
 use crate::sys::log_limiter::LogLimiter;
 
-/// How long a handshake may take.
+/// The time limit for a handshake, after which the called node's nonce expires.
 const HANDSHAKE: Duration = Duration::from_secs(10);
 /// At this number, the least recently used session is closed.
 const MAX_SESSIONS: usize = 1024;
-/// Handshakes that may succeed within [`HANDSHAKE`]; more than all members together ever make.
+/// The maximum number of successful handshakes within [`HANDSHAKE`]. It far exceeds the needs of a cluster.
 const MAX_RECENT_HANDSHAKES: usize = 4096;
-/// Addresses remembered from which the secret was proved.
+/// The maximum number of remembered addresses from which a caller has proved the secret.
 const MAX_KNOWN_ADDRESSES: usize = 1024;
 /// How far a call's sequence number may lag the highest one seen.
 const WINDOW: u64 = 4096;
@@ -28,20 +28,20 @@ const WINDOW: u64 = 4096;
 /// Why a call is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refused {
-    /// No such session: the caller opens a new one.
+    /// The session does not exist. The caller should open a new one.
     UnknownSession,
     /// The body fails authentication.
     BadSeal,
-    /// The call was seen before.
+    /// The call or handshake is a replay of an earlier one.
     Replayed,
-    /// The caller does not know the secret.
+    /// The caller's proof matches no accepted secret.
     BadProof,
-    /// A web page sent it.
+    /// The request came from a web browser.
     WebPage,
 }
 
 impl Refused {
-    /// A word for logs and metrics.
+    /// The label for logs and metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Refused::UnknownSession => Refusal::UnknownSession.as_str(),
@@ -85,11 +85,11 @@ struct Tables {
 /// An admitted call.
 #[derive(Clone)]
 pub struct Admitted {
-    /// The Raft id that the caller proved to speak for.
+    /// The Raft id that the caller authenticated as.
     pub from: u64,
-    /// The session's key, for the answer.
+    /// The session key, which encrypts the response.
     pub key: Key,
-    /// The call's sequence number, for the answer.
+    /// The call's sequence number, to which the response is bound.
     pub sequence: u64,
 }
 
@@ -130,10 +130,10 @@ impl Sessions {
         if is_known { &self.members } else { &self.strangers }
     }
 
-    /// The secret that the caller proves.
+    /// Verifies the caller's proofs, and returns the secret that one of them matches.
     ///
     /// # Errors
-    /// [`Refused::BadProof`] where it is none of these.
+    /// [`Refused::BadProof`] if no proof matches any of `secrets`.
     pub fn check<'a>(&self, secrets: &'a Secrets, request: &ProveRequest) -> Result<&'a Secret, Refused> {
         let handshake = Handshake::of(request);
         let proves = |secret: &&Secret| {
@@ -144,14 +144,16 @@ impl Sessions {
         secrets.iter().find(proves).ok_or(Refused::BadProof)
     }
 
-    /// Opens the session of a handshake that was checked, for a caller at `address`.
+    /// Opens the session for a verified handshake from `address`.
     ///
     /// # Errors
-    /// [`Refused::Replayed`] where it was opened before.
+    /// [`Refused::Replayed`] if the handshake was used before, or if there are too many recent handshakes to record it.
     pub fn open(&self, secret: &Secret, request: &ProveRequest, address: IpAddr) -> Result<(), Refused> {
         let key = Handshake::of(request).key(secret);
         let now = Instant::now();
         let mut tables = self.tables.lock();
+        // A replayed handshake would reset the session's replay window. Older ones need no record: their nonces
+        // have expired.
         tables.proved.retain(|_, at| at.elapsed() < HANDSHAKE);
         if tables.proved.contains_key(&request.called) || tables.proved.len() >= MAX_RECENT_HANDSHAKES {
             return Err(Refused::Replayed);
@@ -165,7 +167,7 @@ impl Sessions {
         Ok(())
     }
 
-    /// Whether the session that `header` names is open. Proves nothing: its name is no secret.
+    /// Whether the session that `header` names is open. This authenticates nothing, because session names are not secret.
     pub fn knows(&self, header: &str) -> bool {
         self.tables.lock().open.contains_key(name_in(header))
     }
@@ -183,7 +185,8 @@ impl Sessions {
             let session = tables.open.get(name).ok_or(Refused::UnknownSession)?;
             (session.key.clone(), session.from)
         };
-        // Outside the lock: this reads the whole body.
+        // Decrypt outside the lock, because the body may be large. Only an authentic call may then advance the
+        // replay window.
         let body = key.open_call(path, sequence, sealed).ok_or(Refused::BadSeal)?;
         let mut tables = self.tables.lock();
         let session = tables.open.get_mut(name).ok_or(Refused::UnknownSession)?;
@@ -217,7 +220,8 @@ fn evict_oldest<K: Clone + Ord, V>(table: &mut BTreeMap<K, V>, limit: usize, use
     }
 }
 
-/// Nonces that need not be remembered: the time, something random, and a MAC over both and the caller's nonce.
+/// Issues nonces that can be verified without being stored: a timestamp, a random number, and a MAC over both and the
+/// caller's nonce.
 struct Nonces {
     key: [u8; 32],
     began: Instant,
@@ -238,7 +242,7 @@ impl Nonces {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         hasher.update(&time.to_be_bytes()).update(&random.to_be_bytes()).update(caller.as_bytes());
         let mac = crate::sys::random::to_hex(&hasher.finalize().as_bytes()[..16]);
-        // 64 hex digits, as many as a nonce may have.
+        // The result has 64 hex digits, the maximum length of a nonce.
         Nonce::from_hex(format!("{time:016x}{random:016x}{mac}"))
     }
 
@@ -302,7 +306,7 @@ mod tests {
         assert!(seen.first_time(10 * WINDOW - 1));
     }
 
-    /// A request of a caller that knows `theirs`.
+    /// Builds the `prove` request of a caller that knows the secrets `theirs`.
     fn request(sessions: &Sessions, theirs: &[&Secret]) -> ProveRequest {
         let caller = Nonce::random();
         let called = sessions.nonce(&caller);

@@ -23,7 +23,7 @@ impl Session {
         Session { name, key, epoch, sequence: AtomicU64::new(1) }
     }
 
-    /// The number of the next call.
+    /// Allocates the sequence number of the next call.
     pub(super) fn next(&self) -> u64 {
         self.sequence.fetch_add(1, Ordering::Relaxed)
     }
