@@ -13,9 +13,9 @@ use crate::peers::{ProveRequest, not_let_in};
 use crate::raft::incoming;
 use crate::sys::environment::Network;
 
-/// How long resolving a name may take.
+/// The time limit for a DNS lookup.
 const RESOLVE: Duration = Duration::from_secs(1);
-/// Names remembered under which members have reached this node.
+/// The maximum number of remembered host names under which members have reached this node.
 const REACHED: usize = 16;
 
 /// Checks that a caller means this node.
@@ -30,11 +30,11 @@ impl Admission {
         Arc::new(Admission { local: local.clone(), reached: RwLock::default() })
     }
 
-    /// Makes sure that a caller that has proved the secret means this node, and is not this node itself. `local` is the
-    /// connection's address here. Gives the index by which the caller was removed from the cluster, if it was.
+    /// Checks that an authenticated caller intends to reach this node, and is not this node itself. `local` is the local
+    /// address of the connection. If the caller was removed from the cluster, returns a log index that covers the removal.
     ///
     /// # Errors
-    /// Which of cluster, target, sender and URL is wrong, and what to do about it.
+    /// The cluster, target, sender or URL is wrong. The message says which, and what to do.
     pub async fn may_open_session(&self, request: &ProveRequest, local: SocketAddr) -> Result<Option<u64>> {
         let conflict = |reason, message: String| Err(not_let_in(reason, Error::conflict(message)));
         let membership = self.local.identity.get().membership;
@@ -104,13 +104,13 @@ impl Admission {
         names.filter_map(|name| url::Url::parse(&format!("http://{name}")).ok()).collect()
     }
 
-    /// Whether a caller that has proved the secret reached this node under this host, beside its configured ones.
+    /// Whether an authenticated caller has recently reached this node under `host`.
     pub fn was_reached_as(&self, host: &str) -> bool {
         self.reached.read().iter().any(|known| known.eq_ignore_ascii_case(host))
     }
 
-    /// Makes sure that `url`, which a caller dialled, is this node's own and not that of something that stands between:
-    /// its port is ours, and its host is loopback on this machine, a configured name, or one of this machine's addresses.
+    /// Checks that the dialled `url` belongs to this node and not to a relay. The port must be this node's, and the
+    /// host must be a configured name, an address of this machine, or loopback on a local connection.
     async fn check_own_url(&self, url: &str, local: SocketAddr) -> Result<()> {
         let options = self.local.options();
         let refused = || {
@@ -137,7 +137,7 @@ impl Admission {
         let bare = host.trim_matches(['[', ']']);
         let address = bare.parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
         if is_loopback(host) {
-            // Another machine's loopback leads here only through something that stands between.
+            // A remote caller that dialled a loopback address can have arrived only through a relay.
             return if local.ip().to_canonical().is_loopback() { Ok(()) } else { Err(refused()) };
         }
         let is_ours = self.is_configured(url)

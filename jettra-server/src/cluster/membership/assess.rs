@@ -12,19 +12,19 @@ use crate::cluster::status::report::fetch_report;
 use crate::cluster::status::view::{MembershipView, Unready, heard_within, is_behind, lag};
 use crate::raft::Consensus;
 
-/// A voter silent for so long does not count for a majority that is to be kept.
+/// A voter without contact for this long does not count toward the majority that must remain after a change.
 const SILENT: Duration = Duration::from_secs(1);
-/// How long a leader waits for a word of voters that it does not hear, before it refuses anything.
+/// How long a leader waits for contact with unreachable voters before it rejects a change.
 const FIRST_HEARD: Duration = Duration::from_secs(1);
 /// How long a voter may take to store the newest entries, on a long link and a slow disk.
 const REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
-/// A learner not heard for so long is not promoted: its vote would be needed and not come.
+/// A learner without contact for this long is not promoted, because it would raise the majority without voting.
 const HEARD: Duration = Duration::from_secs(1);
 
-/// What `action` would do to the members as they are now. A voter that was silent for a second does not count, though
-/// it is ACTIVE yet: a stop right after a crash must not cost the majority. But nothing is refused for a voter that
-/// is heard again in a moment, or that a leader just elected has not heard yet.
+/// Assesses the effect of `action` on the current members. A voter without contact for a second does not count even if
+/// it is still ACTIVE, so that a stop right after a crash cannot cost the majority. The assessment waits briefly before it
+/// rejects, because a voter may be about to respond, especially to a newly elected leader.
 ///
 /// A voter is relied on only if it is not draining, has no fault, and has stored every entry that the log held when the
 /// assessment began. This includes the leader, which can commit entries without its own disk.
@@ -92,7 +92,7 @@ async fn draining_voters(local: &LocalNode, consensus: &Consensus) -> Vec<u64> {
     calls.join_all().await.into_iter().flatten().chain(own).collect()
 }
 
-/// Whether a learner has something of the log, is heard, and has no lag to speak of.
+/// Whether a learner can be promoted: it has acknowledged entries, is reachable and has nearly caught up.
 pub fn is_ready(consensus: &Consensus, id: u64) -> bool {
     let raft_status = consensus.raft_status();
     heard_within(&raft_status, id, HEARD)

@@ -27,7 +27,7 @@ use crate::error::{Error, Result};
 use crate::raft::Consensus;
 use crate::sys::task;
 
-/// How long a leader waits until it has applied what its log holds.
+/// How long a leader waits for its log to be applied before it handles a membership call.
 const SETTLES: Duration = Duration::from_secs(2);
 
 /// The entry point for membership calls.
@@ -53,7 +53,7 @@ impl Dispatcher {
         })
     }
 
-    /// Runs a cluster call where the leader is.
+    /// Runs a cluster call on the leader, and forwards it there if necessary.
     ///
     /// # Errors
     /// `busy`, `no_leader`, `not_leader`, `timeout`, and the errors of the call itself.
@@ -61,6 +61,7 @@ impl Dispatcher {
         if request.dry_run || !call.is_audited() {
             return self.route(call, request).await;
         }
+        // The call runs in its own task, so that it is audited even if the client disconnects.
         let (node, call, audited) = (self.clone(), call.clone(), (request.call.name(), request.call.target()));
         let doing = async move {
             let done = node.route(&call, request).await;
@@ -91,21 +92,21 @@ impl Dispatcher {
         }
     }
 
-    /// The Raft id of the member that `request` removes.
+    /// The Raft id of the member that `request` removes, if it is a deregistration and not a dry run.
     fn who_leaves(&self, request: &ClusterRequest) -> Result<Option<u64>> {
         let ClusterCall::Deregister { node, .. } = &request.call else { return Ok(None) };
         Ok(self.local.find_member(node)?.filter(|_| !request.dry_run).map(|member| member.raft_id))
     }
 
-    /// Whether a removal that ended with `e` was done all the same: an attempt that lost its leader in the middle is
-    /// repeated, and the next one finds the member no more.
+    /// Whether a removal succeeded although it failed with `e`. An attempt that loses its leader is retried, and the retry
+    /// may find the member already gone.
     fn has_left(&self, raft_id: u64, e: &Error) -> bool {
         let is_gone =
             || self.local.lifecycle.running().is_some_and(|c| c.state().members().iter().all(|m| m.raft_id != raft_id));
         e.code() == ErrorCode::NotFound || is_gone()
     }
 
-    /// Carries out `request` where this node leads.
+    /// Executes `request` on this node, or returns the known leader if this node is not the leader.
     pub fn run_on_leader<'a>(
         &'a self,
         consensus: Arc<Consensus>,
@@ -124,6 +125,7 @@ impl Dispatcher {
             }
             let mut unconfirmed = None;
             if !request.dry_run {
+                // A deposed leader could report success from stale state without a write, so a majority must confirm it.
                 if request.call.may_find_it_done() {
                     match consensus.read_index(false).await {
                         Ok(Ok(_)) => {}
@@ -131,11 +133,12 @@ impl Dispatcher {
                         Err(e) => unconfirmed = Some(e),
                     }
                 }
-                // What an earlier leader has committed counts here too. One that commits nothing changes no membership either.
+                // The member documents must reflect the entries of earlier leaders. A timeout is ignored: a leader
+                // that cannot commit cannot change the membership either.
                 consensus.wait_applied(consensus.raft_status().last, limit.min(SETTLES)).await;
             }
             check_forwarded_permission(&self.local, &consensus, who.by.as_ref(), limit).await?;
-            // What stands in the way is said without a majority, too.
+            // Without a confirmation, an allowed change fails here. A disallowed one continues, to report its own reason.
             if let Some(e) = unconfirmed
                 && self.plan(&consensus, request.call.clone()).await?.allowed
             {
@@ -178,7 +181,7 @@ impl Dispatcher {
                     transfer_to(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
                 }
                 ClusterCall::Upgrade { level } => {
-                    // No node may join meanwhile that does not support the level.
+                    // The lock keeps a node that lacks support for the new level from joining during the upgrade.
                     let _queue = self.changes.lock(limit).await?;
                     self.changes.events.record_intent(principal, "upgrade", "the cluster").await?;
                     upgrade(&self.changes, &consensus, level, false).await.map(Ok)
@@ -187,7 +190,7 @@ impl Dispatcher {
         })
     }
 
-    /// What `call` would do, by the same computation that the deed goes by.
+    /// Computes the verdict for a dry run of `call`, with the same assessment that the real call uses.
     async fn plan(&self, consensus: &Arc<Consensus>, call: ClusterCall) -> Result<Verdict> {
         let (node, action): (String, fn(u64) -> Action) = match call {
             ClusterCall::Deregister { node, .. } => (node, Action::Remove),

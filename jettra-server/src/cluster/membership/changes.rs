@@ -20,13 +20,13 @@ use crate::state::{Command, Op};
 /// The time limit for one change of the Raft membership.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The same for a node that was down already: it is heard only if it has been started again.
+/// How long a node that was already down counts as stopping. This is short, because any contact means that it has restarted.
 const DOWN: Duration = Duration::from_secs(1);
 
 /// A node that was asked to stop has stopped once it misses two heartbeats and this margin.
 const GONE_MARGIN: Duration = Duration::from_millis(200);
 
-/// The nodes that were asked to stop lately, and until when that explains whatever is heard of them.
+/// The nodes that were recently asked to stop, each with the time until which contact with it does not mean a restart.
 pub type Stopping = BTreeMap<u64, Instant>;
 
 /// Serializes membership changes, and gives them the components that they act through.
@@ -66,7 +66,7 @@ impl Changes {
         self.writer.submit(&call, &command).await?.outcome.into_result().map(drop)
     }
 
-    /// A place in the queue of changes.
+    /// Takes the lock that serializes membership changes, or fails with `busy` after `limit`.
     pub async fn lock(&self, limit: Duration) -> Result<tokio::sync::MutexGuard<'_, ()>> {
         let place = tokio::time::timeout(limit, self.queue.lock()).await;
         place.map_err(|_| Error::busy("another membership change is in progress: try again in a moment"))
@@ -82,8 +82,8 @@ impl Changes {
         self.queue.lock().await
     }
 
-    /// The same for a change of who belongs to the cluster. One that another leader left between its two steps is finished first:
-    /// openraft would do so with the wishes of the next one.
+    /// Like [`Self::lock`], and first finishes a joint configuration that an earlier leader left behind. Otherwise openraft
+    /// would finish it with the next change's choice of whether outgoing voters stay as learners.
     pub async fn lock_settled(
         &self,
         consensus: &Consensus,
@@ -99,12 +99,12 @@ impl Changes {
         2 * self.local.options().raft.heartbeat + GONE_MARGIN
     }
 
-    /// Notes that a node was asked to stop.
+    /// Records that a node was asked to stop. It may keep responding while it drains and shuts down.
     pub fn note_stopping(&self, raft_id: u64) {
         self.stopping.lock().insert(raft_id, Instant::now() + self.local.options().drain + limits::STOP);
     }
 
-    /// Notes that a node that was asked to stop was down already.
+    /// Records that a node was already down when it was asked to stop.
     pub fn note_down(&self, raft_id: u64) {
         self.stopping.lock().insert(raft_id, Instant::now() + DOWN);
     }
@@ -121,7 +121,8 @@ impl Changes {
 
     /// The nodes that were asked to stop and still respond. `known_for` gives the time since this leader has known a node.
     pub fn stopping_now(&self, raft_status: &RaftStatus, known_for: impl Fn(u64) -> Duration) -> Stopping {
-        // One that a new leader has not heard at all may still answer.
+        // A node that has not responded to this leader yet may still be running, so the time since it is known
+        // counts instead.
         let silent =
             |id| raft_status.silence.get(&id).copied().flatten().unwrap_or_else(|| known_for(id)) >= self.gone_after();
         let mut stopping = self.stopping.lock();

@@ -12,7 +12,7 @@ use crate::peers::{IdentityAnswer, NodeInfo, OwnProcess, Peer, PeerError, RPC_VE
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
-/// Who answers at `url`, if it may join. Nothing is written yet: a node that cannot be let in leaves no trace.
+/// Identifies the node at `url` and checks that it may join. This writes nothing, so a rejected node leaves no trace.
 pub async fn identify_joiner(local: &LocalNode, consensus: &Consensus, url: &str) -> Result<NodeInfo> {
     let info = identify(local, consensus, url).await?;
     check_is_distinct(local, consensus, url, &info)?;
@@ -70,7 +70,7 @@ fn check_joiner(local: &LocalNode, consensus: &Consensus, url: &str, info: &Node
         )));
     }
     let members = consensus.state().members();
-    // A Raft id is the revision of a registration: who is not there though that is applied, was removed.
+    // A Raft id is the revision of its registration. If that is applied and no member has the id, the node was removed.
     if let Some(id) = info.raft_id
         && consensus.applied_index() >= id
         && members.iter().all(|member| member.raft_id != id)
@@ -109,7 +109,7 @@ fn check_is_distinct(local: &LocalNode, consensus: &Consensus, url: &str, info: 
     Ok(())
 }
 
-/// Tells the node which member it is; the secret only to a node that has none and is ours.
+/// Sends a joining node its Raft id. The cluster secret goes only to a local process of the same user that has none.
 pub async fn send_membership(
     local: &LocalNode,
     consensus: &Consensus,
@@ -128,11 +128,11 @@ pub async fn send_membership(
             secret: None,
         },
     };
-    // It opens its stores before it answers.
+    // The node opens its stores before it responds.
     let limit = Duration::from_secs(10);
     match peer.call_json::<Value>("/raft/rpc/join", &call, limit).await {
         Ok(_) => return Ok(()),
-        // It has no secret to open a session with.
+        // No session could be opened, probably because the node has no secret yet.
         Err(PeerError::Unproved(_)) => {}
         Err(e) => return Err(e),
     }
@@ -143,6 +143,7 @@ pub async fn send_membership(
             "{url} acquired a cluster secret during the registration: register it again"
         )));
     };
+    // Identify the node again on the connection that will carry the secret: another process may have taken the port.
     let there = process.who(consensus.cluster(), consensus.id(), 0).await?;
     if (&there.name, &there.incarnation, &there.instance) != (&info.name, &info.incarnation, &info.instance) {
         return Err(PeerError::Unproved(format!(
@@ -155,7 +156,7 @@ pub async fn send_membership(
     Ok(())
 }
 
-/// The secret, if it may be handed to a node that has none.
+/// Returns the cluster secret if it was generated. A configured secret is never sent to another node.
 fn shareable_secret(local: &LocalNode, url: &str) -> Result<Secret> {
     local.identity.secrets().map(|secrets| secrets.now).filter(|_| local.identity.may_share_secret()).ok_or_else(|| {
         Error::forbidden(format!(
@@ -165,12 +166,12 @@ fn shareable_secret(local: &LocalNode, url: &str) -> Result<Secret> {
     })
 }
 
-/// The error where a node is to register itself.
+/// The error for a request that a node register itself.
 pub fn itself(url: &str) -> Error {
     Error::conflict(format!("{url} is this node itself, which is already a member"))
 }
 
-/// The error where a node was a member before.
+/// The error for the registration of a node that was removed from this cluster.
 pub fn was_removed() -> Error {
     Error::conflict(
         "it is a former member that was removed: stop it, remove its data directory, start it with \
@@ -178,7 +179,7 @@ pub fn was_removed() -> Error {
     )
 }
 
-/// The error for the client that asked for the registration, from what the node itself answered.
+/// Converts a failed call to the joining node into an error for the client that requested the registration.
 pub fn cannot_register(url: &str, e: PeerError) -> Error {
     match e {
         PeerError::Unreachable { why, .. } | PeerError::NoAnswer { why, .. }
@@ -193,7 +194,7 @@ pub fn cannot_register(url: &str, e: PeerError) -> Error {
             Error::bad_request(format!("{url} does not respond as a JettraDB node ({why}): check the URL"))
         }
         PeerError::Unproved(why) => Error::forbidden(why),
-        // It is the node that does not let this one in. The client's own credentials are right, so it is no 401.
+        // The joining node rejected this node's secret. The client's credentials are valid, so the status must not be 401.
         PeerError::NotLetIn(e) if e.code() == ErrorCode::Unauthorized => Error::forbidden(format!(
             "{url} has a different cluster secret: if it is standalone or has created its own cluster, stop it, \
              remove its data directory and start it with \"distributed\": true, \"Bootstrap\": false; otherwise \
@@ -204,7 +205,8 @@ pub fn cannot_register(url: &str, e: PeerError) -> Error {
              with \"Bootstrap\": false"
         )),
         PeerError::Refused(e) | PeerError::NotLetIn(e) => {
-            // What went wrong there, or whom it does not know, says nothing of the client here.
+            // These codes concern the joining node, and the client would mistake them for errors of this node or of
+            // its login.
             let code = match e.code() {
                 ErrorCode::Unauthorized | ErrorCode::Internal => ErrorCode::BadRequest,
                 code => code,

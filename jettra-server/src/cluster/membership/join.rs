@@ -17,17 +17,17 @@ use crate::feature;
 use crate::peers::{Secret, Target};
 use crate::raft::{Envelope, Member};
 
-/// `join`: you are member `raft_id` of the envelope's cluster.
+/// The request of `join`, which makes the recipient member `raft_id` of the envelope's cluster.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct JoinRequest {
-    /// The Raft id that the node gets, for good.
+    /// The Raft id assigned to the node.
     pub raft_id: u64,
-    /// Who says so.
+    /// The leader that sends the request.
     pub leader: Member,
     /// The cluster's feature level.
     #[serde(default)]
     pub feature_level: u64,
-    /// The cluster's secret, for a node of the same user that has none.
+    /// The cluster secret, sent only to a local process of the same user that has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
@@ -41,7 +41,7 @@ impl std::fmt::Debug for JoinRequest {
     }
 }
 
-/// Between two rounds of asking the configured peers.
+/// The pause between two rounds of registration requests to the configured peers.
 pub const ASK_AGAIN: Duration = Duration::from_secs(1);
 /// A cluster that calls this node outweighs an alias in `Peers` for this long. It may only have used the same URL before.
 const MAX_STALE_TIME: Duration = Duration::from_secs(60);
@@ -108,8 +108,7 @@ fn check_offer(local: &LocalNode, offered: &Membership, feature_level: u64) -> R
     feature::check_against(feature_level, "the cluster", local.environment.feature_level).map_err(Error::conflict)
 }
 
-/// Asks the configured peers in turn to register this node, as a read replica unless it is to be a `voter`, until it
-/// is a member.
+/// Asks the configured `peers` in turn to register this node, as a voter or a read replica, until it is a member.
 pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, voter: bool) {
     let mut stopped = local.lifecycle.stopped();
     let mut told = None;
@@ -171,7 +170,7 @@ pub async fn ask_peer(local: &LocalNode, url: &str, voter: bool) -> Result<()> {
     const PATH: &str = "/raft/rpc/register-me";
     let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
     let call = Envelope { cluster: String::new(), from: 0, to: 0, body: json!({"url": local.url(), "voter": voter}) };
-    // A node without the secret is heard only by a node of the same user on this machine.
+    // Without the secret there is no session. Only a local node of the same user accepts such a request.
     let asked = if local.identity.secrets().is_some() {
         peer.call_json::<Value>(PATH, &call, Duration::from_secs(5)).await
     } else {

@@ -14,7 +14,7 @@ use crate::sys::log_limiter::LogLimiter;
 use crate::sys::supervise::DropGuard;
 use crate::sys::task;
 
-/// Nodes that may be registered at once because they asked for it.
+/// The maximum number of concurrent self-registrations.
 const ASKING: usize = 64;
 
 /// The self-registrations in progress.
@@ -35,11 +35,11 @@ impl JoinRequests {
         })
     }
 
-    /// Registers the node at `url`, which has asked for it, in the background; once at a time, however often it asks.
-    /// `voter` is what its configuration wants it to be.
+    /// Registers the node at `url` in the background, at its own request. Repeated requests are ignored while one is in
+    /// progress. `voter` is the role in the node's configuration.
     ///
     /// # Errors
-    /// `busy` where many are registered already.
+    /// `busy` if too many registrations are in progress.
     pub fn submit(self: &Arc<Self>, url: String, voter: bool) -> Result<()> {
         {
             let mut asking = self.asking.lock();
@@ -52,7 +52,7 @@ impl JoinRequests {
         }
         let node = self.clone();
         task::spawn(async move {
-            // What it is told once counts from then on: it may have been promoted since.
+            // `None` makes a new node a voter, but leaves the role of an existing member unchanged.
             let voter = if voter { None } else { Some(false) };
             let call = ClusterCall::Register { url: url.clone(), description: None, asked: None, voter };
             let request = ClusterRequest { call, dry_run: false };
@@ -62,7 +62,7 @@ impl JoinRequests {
             let registered = node.dispatcher.call(&Call::internal(limits::JOIN), request).await;
             drop(asked);
             if let Err(e) = registered {
-                // It asks again each second.
+                // The node retries every second, so the warning is rate-limited.
                 node.unregistered.tell(move |times| {
                     tracing::warn!(url, times, error = %e, "failed to register a node that asked to join");
                 });

@@ -16,11 +16,11 @@ use crate::error::{Error, Result};
 use crate::raft::{Consensus, NotLeader, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
-/// How long handing over may take.
+/// The time limit for a leadership transfer caused by clock skew.
 const HAND_OVER: Duration = Duration::from_secs(2);
 const ELIGIBILITY_WAIT: Duration = Duration::from_secs(1);
 
-/// Hands leadership to the voter best able to take it. True when this node does not lead then.
+/// Transfers leadership to the most suitable voter. Returns whether this node no longer leads.
 pub async fn transfer_leadership(local: &LocalNode, consensus: &Arc<Consensus>, limit: Duration) -> bool {
     transfer_leadership_among(local, consensus, limit, |_| true).await
 }
@@ -102,7 +102,8 @@ async fn becomes_eligible(local: &LocalNode, consensus: &Consensus, target: u64)
     false
 }
 
-/// Hands the lead over where a change is about this node, which leads: the next leader makes it then.
+/// Transfers leadership if a change targets this node, the leader. The caller then forwards the change to the returned
+/// successor. Returns `None` if the change targets another member.
 pub async fn stand_aside(
     local: &LocalNode,
     consensus: &Arc<Consensus>,
@@ -142,7 +143,7 @@ pub async fn transfer_if_skewed(
     transfer_leadership_among(local, consensus, HAND_OVER, agrees).await
 }
 
-/// Who leads instead, where this node does not.
+/// Returns `None` on the leader. On other nodes, returns the redirection to the leader, which may be unknown.
 pub fn not_leading(consensus: &Consensus) -> Option<NotLeader> {
     let raft_status = consensus.raft_status();
     if raft_status.state == ServerState::Leader {

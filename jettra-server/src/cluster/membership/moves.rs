@@ -85,12 +85,12 @@ async fn announce_to(
     }
 }
 
-/// The URL at which a member answers: one that has moved proves where it is some seconds before it is registered there.
+/// A member's current URL. A member that has moved authenticates at its new URL a few seconds before it is registered there.
 fn current_url(local: &LocalNode, doc: &MemberDoc) -> String {
     local.peers.moved_to(doc.raft_id).unwrap_or_else(|| doc.url.clone())
 }
 
-/// Whether another member has found this node at its own URL, or there is none.
+/// Whether another voter has verified this node at its advertised URL. This is also true if there is no other voter.
 async fn is_reached_by_others(local: &LocalNode, consensus: &Consensus) -> bool {
     let is_other = |doc: &MemberDoc| doc.raft_id != consensus.id() && doc.voter == Some(true);
     let others: Vec<_> = consensus.state().members().into_iter().filter(is_other).collect();
@@ -120,10 +120,10 @@ async fn send_move(local: &LocalNode, consensus: &Consensus, url: &str) -> std::
     peer.call_json::<Value>("/raft/rpc/moved", &call, Duration::from_secs(5)).await.map(|_| true)
 }
 
-/// Member `raft_id` says that it is at `url`: it is dialled there, and believed if it proves who it is.
+/// Handles the announcement that member `raft_id` is at `url`. The move is recorded only if the member authenticates there.
 ///
 /// # Errors
-/// `bad_request` for no URL, `conflict` where another node answers there.
+/// `bad_request` if `url` is invalid; `conflict` if a different node responds there.
 pub async fn check_move(local: &LocalNode, raft_id: u64, url: &str) -> Result<()> {
     let url = normalize_url(url)?;
     let member = local.members()?.into_iter().find(|doc| doc.raft_id == raft_id);
@@ -133,11 +133,11 @@ pub async fn check_move(local: &LocalNode, raft_id: u64, url: &str) -> Result<()
     Ok(())
 }
 
-/// Makes sure that it is member `doc` that answers at `url`, and no other process as the same member where that is
-/// registered: two nodes on copies of one data directory would vote twice.
+/// Verifies that member `doc` responds at `url`, and that no second process responds as that member at its registered URL.
+/// Two nodes on copies of one data directory could vote twice in a term.
 ///
 /// # Errors
-/// `conflict` where another node answers, or two do as one; as every call to a node where none answers at `url`.
+/// `conflict` if a different node or a copy responds; the error of the call if `url` is unreachable.
 async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()> {
     let at = |url: &str| local.peers.get(&Target { url: url.to_owned(), raft_id: doc.raft_id });
     let is_it = |info: &NodeInfo| info.raft_id == Some(doc.raft_id) && info.incarnation == doc.incarnation;
@@ -167,8 +167,8 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()>
     Ok(())
 }
 
-/// Registers members where they answer now: each is dialled there once more, and all go into one command, since one
-/// may be where another was.
+/// Registers the new URLs of members, after verifying each again. One command carries all moves, because a member may have
+/// taken over another's URL.
 pub async fn follow_moves(
     changes: &Changes,
     consensus: &Arc<Consensus>,
@@ -177,7 +177,7 @@ pub async fn follow_moves(
     let mut proved = Vec::new();
     for (doc, url) in moves {
         if doc.raft_id == consensus.id() {
-            // What it calls itself may lead others elsewhere, such as to their own machines.
+            // This node cannot verify its own URL: a name such as localhost leads other members to their own machines.
             if is_reached_by_others(&changes.local, consensus).await {
                 proved.push((doc, url));
             }
@@ -211,8 +211,9 @@ pub async fn follow_moves(
     Ok(())
 }
 
-/// Those of `moves` after which each URL is one member's: a place is free where its member moves away too.
+/// Drops the moves that would give two members the same URL. A URL is available if its member moves away too.
 fn without_clashes(members: &[MemberDoc], mut moves: Vec<(MemberDoc, String)>) -> Vec<(MemberDoc, String)> {
+    // A dropped move leaves its member at the old URL, which can block another move, so repeat until nothing clashes.
     loop {
         let stays = |member: &&MemberDoc| moves.iter().all(|(doc, _)| doc.raft_id != member.raft_id);
         let taken: Vec<&str> = members.iter().filter(stays).map(|member| member.url.as_str()).collect();

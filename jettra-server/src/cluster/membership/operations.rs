@@ -20,7 +20,7 @@ use crate::peers::{Peer, PeerError};
 use crate::raft::{Consensus, Envelope, NotLeader, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
-/// How long a member that was heard of late is looked for before it counts as being down.
+/// How long a stop request to an ACTIVE member is retried before the member counts as down.
 const MOVING: Duration = Duration::from_secs(2);
 /// A voter counts toward the majority that outlasts a stop if it has responded within this time, or does so soon.
 const RECENT_CONTACT: Duration = Duration::from_secs(1);
@@ -33,6 +33,7 @@ pub async fn deregister(
     principal: &str,
     limit: Duration,
 ) -> Attempt<Value> {
+    // The lock is held from the assessment to the removal, so no other change on this leader can invalidate the verdict.
     let _queue = changes.lock_settled(&consensus, limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, &consensus, Action::Remove(doc.raft_id)).await.permit(force)?;
@@ -40,6 +41,7 @@ pub async fn deregister(
         return Ok(Err(moved));
     }
     changes.events.record_intent(principal, "deregister", &doc.id).await?;
+    // Raft changes first. If this leader fails in between, the document remains, so a retry still finds the member.
     consensus.remove(doc.raft_id, limit).await?;
     match changes.delete_member(&doc.id, doc.raft_id).await {
         // The request goes to the next leader, which repeats these steps.
@@ -49,7 +51,7 @@ pub async fn deregister(
         deleted => deleted?,
     }
 
-    // It hears nothing more of the cluster: tell it. If it is away, members tell it when it calls.
+    // Replication to the removed node has ended, so notify it. If it is down, the members inform it when it next calls them.
     let (peer, call) = call_to(&changes.local, &consensus, &doc, json!({"index": consensus.applied_index()}));
     let told = peer.call_json::<Value>("/raft/rpc/removed", &call, Duration::from_secs(1)).await;
     tracing::info!(node = doc.id, told = told.is_ok(), "removed a member from the cluster");
@@ -78,7 +80,7 @@ pub async fn stop_node(
         changes.local.lifecycle.request_drain();
         return Ok(json!({"status": "stop_sent"}));
     }
-    // A member that has moved is heard a moment before it has proved where it is.
+    // Other changes may proceed during the retries. The URL is read each time, because the member may have just moved.
     drop(queue);
     let until = Instant::now() + MOVING.min(limit);
     loop {
@@ -93,7 +95,7 @@ pub async fn stop_node(
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
             Err(PeerError::NoAnswer { url, why }) => {
-                // Asking again would come to the same.
+                // This is a `conflict`, which is not retried, because a retry would have the same result.
                 return Err(Error::conflict(format!(
                     "{url} accepts connections but does not respond ({why}): it may still be running; stop its \
                      process on its machine"
@@ -145,10 +147,10 @@ async fn confirm_majority_without(changes: &Changes, consensus: &Consensus, targ
     }
 }
 
-/// Ends a standalone node's process. It has no majority to lose, so nothing is to be forced.
+/// Stops a standalone node. There is no majority to protect, so the stop needs no `force`.
 ///
 /// # Errors
-/// `not_found` where `node` is not this node's id, URL or `host:port`.
+/// `not_found` if `node` is not this node's id, URL or `host:port`.
 pub async fn stop_standalone(changes: &Changes, node: &str, principal: &str, dry_run: bool) -> Result<Value> {
     let doc = changes.local.known_member(node)?;
     let (before, after) = (Quorum::new(1, 1), Quorum::new(1, 0));
@@ -182,7 +184,8 @@ pub async fn pause_node(
     if doc.raft_id != consensus.id() {
         return Ok(Ok(json!({"status": "paused"})));
     }
-    // A paused node does not lead; who leads next finds it paused already.
+    // A paused node must not lead. The pause is committed first, so the next leader knows of it; a failed transfer
+    // undoes it.
     if !transfer_leadership(&changes.local, &consensus, limit.min(Duration::from_secs(5))).await {
         set_paused(changes, &doc, false).await?;
         return Err(Error::conflict(

@@ -12,63 +12,63 @@ use crate::cluster::status::zones::{describe_risk, zones};
 use crate::error::{Error, Result};
 use crate::state::MemberDoc;
 
-/// A follower may lag so many entries behind and still be made a voter or be handed leadership.
+/// The maximum lag, in entries, of a member that is promoted to voter or receives leadership.
 pub const CAUGHT_UP: u64 = 100;
-/// Leadership is not handed to a voter that was silent for so long.
+/// Leadership is not transferred to a voter without contact for this long.
 const HEARD: Duration = Duration::from_secs(1);
 
-/// What is to be done; nodes are named by Raft id.
+/// An operation on the membership. Members are identified by Raft id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// A new node becomes a voter.
+    /// Add a new node as a voter.
     Add,
-    /// A new node becomes a read replica.
+    /// Add a new node as a read replica.
     AddReplica,
-    /// A member that does not vote becomes a voter.
+    /// Promote a non-voting member to voter.
     Promote(u64),
-    /// A member votes no more: it is a read replica.
+    /// Demote a voter to read replica.
     Demote(u64),
-    /// It is a member already.
+    /// Register a node that is already a member, which changes nothing.
     Keep,
-    /// It leads; who votes stays.
+    /// Transfer leadership to the member. The voters do not change.
     Lead(u64),
-    /// Its process ends; it stays a member.
+    /// Stop the member's process. It remains a member.
     Stop(u64),
-    /// It is a member no more.
+    /// Remove the member from the cluster.
     Remove(u64),
-    /// It is not elected any more and leads no more; it still votes.
+    /// Prevent the member from leading. It still votes.
     Pause(u64),
-    /// It may be elected again.
+    /// Allow a paused member to lead again.
     Resume(u64),
 }
 
-/// What an action costs.
+/// Whether an action is allowed, and how it affects the quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Verdict {
-    /// Whether it is done.
+    /// Whether the action may proceed.
     pub allowed: bool,
-    /// Before the action.
+    /// The quorum before the action.
     pub before: Quorum,
-    /// After it.
+    /// The quorum after the action.
     pub after: Quorum,
-    /// Why, or why not, in words.
+    /// A human-readable explanation of the verdict.
     pub reason: String,
-    /// Where it is refused: what to do first, as a command where there is one.
+    /// For a rejected action: the step to take first, with a command if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
     /// For a stop: the zones afterwards.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     zones: Vec<ZoneStatus>,
-    /// How a refusal is answered.
+    /// The error code of a rejection.
     #[serde(skip)]
     code: ErrorCode,
-    /// Whether `"force":true` overrules the refusal.
+    /// Whether `"force":true` overrides the rejection.
     #[serde(skip)]
     pub forceable: bool,
 }
 
 impl Verdict {
-    /// The same change, refused for another reason than votes.
+    /// Turns this verdict into a rejection with `error`, for a reason that is unrelated to the quorum.
     #[must_use]
     pub fn refused(self, error: &Error) -> Self {
         let reason = error.message().to_owned();
@@ -88,10 +88,10 @@ impl Verdict {
         self
     }
 
-    /// Goes on where the action is allowed, or `force` overrules what is against it.
+    /// Succeeds if the action is allowed, or if `force` is set and the rejection can be overridden.
     ///
     /// # Errors
-    /// The refusal as the answer to a call.
+    /// The rejection, with the quorum before and after the action and the suggested next step.
     pub fn permit(self, force: bool) -> Result<()> {
         if self.allowed || (force && self.forceable) { Ok(()) } else { Err(self.into_error()) }
     }
@@ -114,7 +114,7 @@ impl Verdict {
         }
     }
 
-    /// The same for who asks what would happen: without a majority now, nobody can confirm a change of members, whatever it leaves.
+    /// Adjusts the verdict of a dry run: without a current majority, no membership change can commit, whatever its result.
     pub fn where_confirmed(self) -> Verdict {
         if self.before.holds() || !self.allowed {
             return self;
@@ -126,7 +126,7 @@ impl Verdict {
     }
 }
 
-/// Computes what `action` would do to the members. Commands in the answer are sent to the node at `url`.
+/// Computes the verdict for `action`. The suggested commands address the node at `url`.
 pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
     let then = after(view, action);
     let (before, after) = (view.quorum(), then.quorum());
@@ -184,6 +184,7 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
         let next = Some(format!("start {} at {}", target.id, target.url));
         return if silent { Verdict { next, ..refuse(reason, ErrorCode::Conflict, false) } } else { done };
     }
+    // The remaining actions threaten the quorum only if they affect a voter. Stopping an inactive voter changes nothing.
     let takes_its_vote = matches!(action, Action::Remove(_) | Action::Demote(_));
     let touches_a_voter = target.voter && (target.active() || takes_its_vote || matches!(action, Action::Pause(_)));
     if !touches_a_voter || matches!(action, Action::Resume(_)) {
@@ -194,10 +195,11 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
         return refuse(format!("{what} would remove the last voter"), ErrorCode::QuorumAtRisk, false);
     }
     if !after.holds() && !matches!(action, Action::Pause(_)) {
-        // A change of membership is committed by the new majority, too: without one it could not be finished.
+        // A membership change also needs a majority of the new voters to commit, so only a stop can be forced.
         let forceable = matches!(action, Action::Stop(_));
         return refuse(format!("{counts}: writes would stop"), ErrorCode::QuorumAtRisk, forceable);
     }
+    // Being reachable is not enough: commits would wait for a voter that lags, is draining or has a fault.
     let ready = then.voters().filter(|m| m.active() && m.unready.is_none()).count() as u64;
     if target.active()
         && !matches!(action, Action::Pause(_))
@@ -224,7 +226,7 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
     done
 }
 
-/// The members as `action` leaves them.
+/// Predicts the membership after `action`.
 fn after(view: &MembershipView, action: Action) -> MembershipView {
     let mut then = view.clone();
     let member = |members: &mut Vec<MemberState>, id: u64, change: &dyn Fn(&mut MemberState)| {
@@ -258,7 +260,7 @@ fn after(view: &MembershipView, action: Action) -> MembershipView {
     then
 }
 
-/// Leadership goes only to a voter that is reachable, not paused and has no lag to speak of.
+/// The reason why `member` cannot take over leadership, or `None` if it can.
 pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
     if !member.voter {
         return Some("does not vote");
@@ -278,7 +280,7 @@ pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
     member.unready.map(Unready::describe)
 }
 
-/// What would let a member lead that now may not.
+/// Suggests the step that would make `target` eligible for leadership.
 fn next_to_lead(target: &MemberState, url: &str) -> String {
     let MemberState { id, url: at, .. } = target;
     if target.is_quarantined {
@@ -299,14 +301,14 @@ fn next_to_lead(target: &MemberState, url: &str) -> String {
     format!("wait until {id} has caught up; check its lag: curl {url}/api/cluster")
 }
 
-/// What would make a refused action possible.
+/// Suggests the step that would make a rejected action possible.
 fn next_step(view: &MembershipView, target: Option<u64>, url: &str) -> String {
     let others = || view.voters().filter(|m| Some(m.raft_id) != target);
     let call = |call: &str, id: &str| format!("curl -X POST {url}/api/cluster/{call} -d '{{\"node\":\"{id}\"}}'");
     if let Some(silent) = others().find(|m| !m.active()) {
         let since = silent.silence.map_or_else(String::new, |s| format!(" (unreachable for {} s)", s.as_secs()));
         let start = format!("start {} at {}{since}", silent.id, silent.url);
-        // Without a majority nothing is removed.
+        // A removal needs a majority, so it is suggested only if there is one.
         return match view.quorum().holds() {
             true => format!("{start}, or remove it: {}", call("deregister", &silent.id)),
             false => start,
@@ -329,7 +331,7 @@ mod tests {
 
     const URL: &str = "http://localhost:8080";
 
-    /// Voters with ids from 1 on, of which the first leads; true is active.
+    /// A view of voters with ids from 1, active as given. The first is the leader.
     fn voters(active: &[bool]) -> MembershipView {
         let members = active.iter().zip(1..).map(|(active, id)| MemberState {
             id: format!("node{id}"),

@@ -28,37 +28,37 @@ use crate::state::{Answer, MemberDoc, NodeChange, Op, Placement, PlacementUpdate
 use crate::sys::task;
 use crate::{feature, limits};
 
-/// How far a registration has come.
+/// The progress of a registration.
 pub enum Joined {
-    /// The Raft membership has the node, which replicates and will vote.
+    /// The node is in the Raft membership and receives the log. It may still be a learner.
     Member {
         /// Its `NodeID`.
         name: String,
         /// Its Raft id.
         raft_id: u64,
     },
-    /// It is registered, and was gone when it was told; it is told again as soon as it answers.
+    /// The node is registered, but has not confirmed its Raft id. The leader sends the id again when the node responds.
     Waiting {
         /// Its `NodeID`.
         name: String,
-        /// What its call said.
+        /// Why the `join` call failed.
         why: String,
     },
 }
 
-/// A node that is to become a member.
+/// A request to make a node a member.
 pub struct Registration {
-    /// Where it is.
+    /// The node's URL.
     pub url: String,
-    /// What to say of it.
+    /// A free-text description for the member document.
     pub description: Option<String>,
-    /// The URL of the node that a client asked for this.
+    /// The URL of the node that received the client's request.
     pub asked: Option<String>,
-    /// Whether it is to vote, where that is said.
+    /// Whether the node should vote, if specified.
     pub voter: Option<bool>,
 }
 
-/// The URL of a node that is to be a member: it speaks TLS where this one does.
+/// Normalizes the URL of a joining node, which must use TLS if this node does.
 fn joiners_url(local: &LocalNode, url: &str) -> Result<String> {
     let url = normalize_url(url)?;
     if local.tls.server().is_some() && url.starts_with("http:") {
@@ -70,7 +70,7 @@ fn joiners_url(local: &LocalNode, url: &str) -> Result<String> {
     Ok(url)
 }
 
-/// What registering the node at `url` would do.
+/// Computes the verdict for a dry run of the registration of `url`.
 pub async fn plan_register(
     local: &LocalNode,
     consensus: &Consensus,
@@ -109,7 +109,7 @@ pub async fn plan_register(
     }
 }
 
-/// Makes the node at `url` a member, and waits until it votes.
+/// Registers a node, and waits until it votes or, as a read replica, has caught up.
 pub async fn register(
     changes: &Arc<Changes>,
     consensus: Arc<Consensus>,
@@ -122,7 +122,8 @@ pub async fn register(
         return Err(itself(&url));
     }
     if url == changes.local.url() {
-        // A call that is repeated after the leader's death may find that the node has joined and leads.
+        // After a leader failure, the retry may arrive at the registered node itself, which has joined and become
+        // the leader.
         return Ok(json!({"status": "registered", "node": member_view(&changes.local, &changes.local.name())?}));
     }
     if principal != NODE_PRINCIPAL {
@@ -131,7 +132,7 @@ pub async fn register(
 
     let (node, at, principal) = (changes.clone(), url.clone(), principal.to_owned());
     let joining = async move {
-        // Only its steps are queued: a node that takes long to catch up holds up nobody.
+        // The lock is released before the node catches up, so a slow node does not block other changes.
         let joined = {
             let _queue = node.lock(limits::JOIN).await?;
             let mut placement = Placement::default();
@@ -208,7 +209,8 @@ async fn inherit_placement(changes: &Changes, joined: &Joined, old: Placement) -
     changes.writer.propose(Op::ClusterUpdateNode { nodes: vec![change] }).await.map(drop)
 }
 
-/// Every step may be repeated: a registration that broke off is finished by the next one.
+/// Registers the node at `url`, sends it its Raft id and adds it as a learner. Every step is idempotent, so another call
+/// finishes an interrupted registration.
 pub async fn join_node(
     changes: &Changes,
     consensus: &Arc<Consensus>,
@@ -221,6 +223,7 @@ pub async fn join_node(
     let id = NodeName::parse(&info.name)?;
     let incarnation = info.incarnation.clone();
     skip_founder_ids(changes, consensus).await?;
+    // The document is committed first. It fixes the Raft id, and lets the next leader finish if this one fails.
     let op = Op::ClusterRegister { id, url: url.to_owned(), incarnation, description, replica };
     let (raft_id, existed) = match changes.writer.propose(op).await? {
         Answer::Member { raft_id, existed } => (raft_id, existed),
@@ -229,6 +232,7 @@ pub async fn join_node(
             return Err(Error::internal(what));
         }
     };
+    // The node stores its Raft id before Raft replicates to it. A node that already has this id needs no second call.
     if info.raft_id != Some(raft_id) {
         let told = match info.raft_id {
             Some(_) => Err(PeerError::Refused(was_removed())),
@@ -239,11 +243,12 @@ pub async fn join_node(
             Err(PeerError::Unreachable { why, .. } | PeerError::NoAnswer { why, .. }) => {
                 return Ok(Joined::Waiting { name: info.name, why });
             }
-            // It may know already that it is a member, and goes on once it can.
+            // The node may have stored its membership before it failed, so the registration must stay.
             Err(PeerError::Refused(e)) if e.code() == ErrorCode::Internal => {
                 return Ok(Joined::Waiting { name: info.name, why: e.message().to_owned() });
             }
             Err(e) => {
+                // The node rejected the call. Undo the registration only if this attempt created it.
                 if !existed {
                     changes.delete_member(&info.name, raft_id).await?;
                 }
@@ -251,6 +256,7 @@ pub async fn join_node(
             }
         }
     }
+    // A learner does not count toward the majority, so adding it cannot stall writes. `tasks::promotion` makes it a voter.
     let member = Member { name: info.name.clone(), url: url.to_owned(), incarnation: info.incarnation };
     match consensus.raft_status().member(raft_id) {
         None => consensus.add_learner(raft_id, member, CHANGE_TIMEOUT).await?,
@@ -289,13 +295,13 @@ pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member:
     }
 }
 
-/// As [`role_conflict`], of a member that is called by another URL than before.
+/// Like [`role_conflict`], for a member that is being registered under a new URL.
 fn moved_role_conflict(local: &LocalNode, info: &NodeInfo, voter: Option<bool>) -> Result<Option<Error>> {
     let known = local.find_member(&info.name)?.filter(|doc| info.raft_id == Some(doc.raft_id));
     Ok(known.and_then(|doc| role_conflict(local, &doc, voter)))
 }
 
-/// The error where `voter` was asked for and a member is the other thing.
+/// The error if the requested role, `voter`, differs from the role of the existing member.
 fn role_conflict(local: &LocalNode, doc: &MemberDoc, voter: Option<bool>) -> Option<Error> {
     let (is, call) = match voter {
         Some(true) if doc.replica => ("a read replica", "promote"),

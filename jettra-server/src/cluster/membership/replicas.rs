@@ -17,8 +17,8 @@ use crate::limits;
 use crate::raft::Consensus;
 use crate::state::{MemberDoc, NodeChange, Op};
 
-/// Makes a member that does not vote a voter: at once in its document, in fact as soon as it has caught up. Does
-/// nothing to one that votes.
+/// Promotes a non-voting member. Its document changes immediately, and it votes once it has caught up. Does nothing to a
+/// voter.
 pub async fn promote(
     changes: &Changes,
     consensus: Arc<Consensus>,
@@ -35,6 +35,7 @@ pub async fn promote(
         }
         doc
     };
+    // The lock must be free during the wait, because `tasks::promotion` takes it to change the Raft membership.
     let waiting = wait_until_joined(&changes.local, &consensus, &doc.id, doc.raft_id);
     match tokio::time::timeout(limits::JOIN.min(limit), waiting).await {
         Ok(done) => done.map(|()| json!({"status": "promoted"})),
@@ -45,7 +46,8 @@ pub async fn promote(
     }
 }
 
-/// Makes a voter a read replica; a leader hands over first, and who leads then does it. Does nothing to one that is.
+/// Demotes a voter to read replica. If the voter is the leader, it transfers leadership and its successor demotes it. Does
+/// nothing to a read replica.
 pub async fn demote(
     changes: &Changes,
     consensus: Arc<Consensus>,
@@ -59,6 +61,8 @@ pub async fn demote(
     if let Some(moved) = stand_aside(&changes.local, &consensus, &doc, limit).await? {
         return Ok(Err(moved));
     }
+    // The document changes first, or `tasks::promotion` would promote the learner again. That task also finishes the
+    // demotion if this leader fails in between.
     if !doc.replica {
         set_replica(changes, &doc, true, "demote", principal).await?;
     }

@@ -12,7 +12,7 @@ use crate::feature;
 use crate::raft::Consensus;
 use crate::state::Op;
 
-/// How long a member has to say what it supports.
+/// The time limit for a member to report its supported feature level.
 const ASK: Duration = Duration::from_secs(2);
 
 /// The remedy for members that cannot communicate because their RPC versions differ.
@@ -20,12 +20,12 @@ pub const FULL_STOP: &str = "a rolling upgrade between these versions is not pos
     stop all nodes, install the same version on each, start them all, then run \
     jettra-shell -c \"cluster upgrade\"";
 
-/// What a member said of itself.
+/// The version and feature level that one member supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Support {
     id: String,
     url: String,
-    /// Version and supported level; what went wrong where it did not say.
+    /// The version and the highest supported level, or the reason why the member did not report them.
     told: std::result::Result<(String, u64), String>,
 }
 
@@ -46,7 +46,7 @@ pub fn incompatible_members(local: &LocalNode, consensus: &Consensus) -> Option<
     (!ids.is_empty()).then(|| format!("incompatible version on {}: {FULL_STOP}", ids.join(", ")))
 }
 
-/// Raises the feature level to `level`, or to the highest that all members support.
+/// Raises the feature level to `level`, or by default to the highest level that every member supports.
 pub async fn upgrade(changes: &Changes, consensus: &Consensus, level: Option<u64>, dry_run: bool) -> Result<Value> {
     let now = consensus.state().feature_level();
     let members = ask_support(&changes.local, consensus).await?;
@@ -107,7 +107,8 @@ async fn ask_support(local: &LocalNode, consensus: &Consensus) -> Result<Vec<Sup
     Ok(all)
 }
 
-/// The level that the cluster goes to.
+/// Chooses the new feature level. Every member must have reported its support, because it must apply the commands
+/// of that level.
 fn decide(now: u64, wanted: Option<u64>, members: &[Support]) -> Result<u64> {
     let refuse = |why: String| Err(Error::conflict(format!("the feature level remains {now}: {why}")));
     let mut highest = u64::MAX;

@@ -11,25 +11,25 @@ use super::leases::LeaseId;
 use crate::document::ValueModel;
 use crate::state::{Audit, By, State};
 
-/// The principal of what nodes do by themselves. No user has this name.
+/// The principal of a node's internal operations. No user can have this name.
 pub const NODE_PRINCIPAL: &str = "_node";
 
-/// What a request may cost and how far it may go.
+/// The context of a request: its caller, deadline and routing options.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// In whose name.
+    /// The user on whose behalf the request runs.
     pub principal: String,
-    /// By which right; `None` for what nodes do by themselves.
+    /// The caller's authorization; `None` for internal operations.
     pub by: Option<By>,
-    /// Until when.
+    /// The time at which the request times out.
     pub deadline: Instant,
-    /// Whether another node may be asked.
+    /// Whether the request may be forwarded to the leader.
     pub forward: bool,
-    /// The request's id, for the log; empty for what nodes do by themselves.
+    /// The request id for log lines; empty for internal operations.
     pub id: String,
-    /// From where, where that is known.
+    /// The client's address, if known.
     pub address: Option<IpAddr>,
-    /// Whether it is a step of something larger, which is told of as a whole.
+    /// Whether this is one step of a job that is audited as a whole.
     pub is_step: bool,
     /// The audit entry that its command carries. In a step, it is that of the whole job, and is not carried.
     pub audit: Option<Arc<Audit>>,
@@ -46,7 +46,7 @@ pub struct Call {
 }
 
 impl Call {
-    /// A call of the node itself.
+    /// The context of an internal operation that may take up to `limit`.
     pub fn internal(limit: Duration) -> Self {
         let deadline = Instant::now() + limit;
         Call {
@@ -71,7 +71,7 @@ impl Call {
         Requester { principal: self.principal.clone(), by: self.by.clone() }
     }
 
-    /// Whether what it asks for is told: not what nodes do by themselves, nor the steps of something larger.
+    /// Whether the request is audited. Internal operations and the steps of a job are not.
     pub fn is_audited(&self) -> bool {
         self.principal != NODE_PRINCIPAL && !self.is_step
     }
@@ -87,13 +87,13 @@ impl Call {
         Some(Box::new(Call { by: Some(by), ..self.clone() }))
     }
 
-    /// How long it may still take.
+    /// The time remaining until the deadline.
     pub fn left(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }
 }
 
-/// In whose name a cluster call is made, and by which right.
+/// The principal of a cluster call, and its authorization.
 #[derive(Debug, Clone)]
 pub struct Requester {
     pub principal: String,

@@ -4,71 +4,71 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::names::shown;
 
-/// A change of membership, as the leader is asked for it.
+/// An administrative operation on the cluster, which the leader executes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "call", rename_all = "snake_case")]
 pub enum ClusterCall {
-    /// Make the node at `url` a member.
+    /// Add the node at `url` to the cluster.
     Register {
-        /// Where it is.
+        /// The node's URL.
         url: String,
-        /// What to say of it.
+        /// A free-text description for the member document.
         description: Option<String>,
-        /// The URL of the node that a client asked for this: it cannot be made a member of its own cluster.
+        /// The URL of the node that received the client's request. A node cannot be asked to register itself.
         #[serde(default)]
         asked: Option<String>,
-        /// Whether it is to vote; where nothing is said a new node does, and a member stays what it is.
+        /// Whether the node should vote. By default, a new node votes and an existing member keeps its role.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         voter: Option<bool>,
     },
-    /// Make a read replica a voter.
+    /// Promote a read replica to voter.
     Promote {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
     },
-    /// Make a voter a read replica.
+    /// Demote a voter to read replica.
     Demote {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
     },
-    /// Make a node a member no more.
+    /// Remove a member from the cluster.
     Deregister {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
-        /// Even if writing stops then.
+        /// Overrides a rejection if that is possible. A removal that would leave no active majority cannot be forced.
         force: bool,
     },
-    /// End a node's process.
+    /// Stop a node's process.
     Stop {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
-        /// Even if writing stops then.
+        /// Stops the node even if the cluster can no longer commit writes afterwards.
         force: bool,
     },
-    /// Let a node lead no more.
+    /// Prevent a node from leading.
     Pause {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
     },
-    /// Let a paused node lead again.
+    /// Allow a paused node to lead again.
     Resume {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
     },
-    /// Hand leadership to a node.
+    /// Transfer leadership to a node.
     Transfer {
-        /// Its id or URL.
+        /// The member's id or URL.
         node: String,
     },
     /// Raise the feature level.
     Upgrade {
-        /// To what; to the highest that all members support, where nothing is said.
+        /// The new level. The default is the highest level that all members support.
         level: Option<u64>,
     },
 }
 
 impl ClusterCall {
-    /// A word for the log: what the caller sent may hold a password.
+    /// The name of the operation, for logs. The arguments are omitted, because a URL may contain a password.
     pub fn name(&self) -> &'static str {
         match self {
             ClusterCall::Register { .. } => "register",
@@ -83,9 +83,9 @@ impl ClusterCall {
         }
     }
 
-    /// The member it is about, as it was called.
+    /// The target of the operation as the caller named it, for the audit log.
     pub fn target(&self) -> String {
-        // What stands before an @ may be a password.
+        // Omit the text before an @, which may contain a password.
         let named = |node: &str| shown(node.rsplit('@').next().unwrap_or_default()).trim_matches('"').to_owned();
         match self {
             ClusterCall::Register { url, .. } => named(url),
@@ -100,8 +100,8 @@ impl ClusterCall {
         }
     }
 
-    /// Whether it is answered without a write where the cluster is as it wants already. Only a leader that a majority
-    /// confirms can say so: one that was cut off knows the cluster as it was.
+    /// Whether the call can succeed without a write because the cluster is already in the requested state. A majority must
+    /// then confirm the leader, because a partitioned leader has a stale view.
     pub fn may_find_it_done(&self) -> bool {
         match self {
             ClusterCall::Register { .. }
@@ -110,18 +110,18 @@ impl ClusterCall {
             | ClusterCall::Deregister { .. }
             | ClusterCall::Pause { .. }
             | ClusterCall::Resume { .. } => true,
-            // These do something to nodes, also where there is no majority, or always write.
+            // These either act on nodes even without a majority, or always write.
             ClusterCall::Stop { .. } | ClusterCall::Transfer { .. } | ClusterCall::Upgrade { .. } => false,
         }
     }
 }
 
-/// A cluster call, or the question what it would do.
+/// A cluster call, or its dry run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ClusterRequest {
     /// The call.
     pub call: ClusterCall,
-    /// Change nothing, tell what would happen.
+    /// Whether to report the expected effect without changing anything.
     #[serde(default)]
     pub dry_run: bool,
 }

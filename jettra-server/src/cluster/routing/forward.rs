@@ -20,7 +20,7 @@ use crate::sys::log_limiter::LogLimiter;
 /// The longest interval at which a waiting request checks that this node still leads.
 const LEADER_CHECK: Duration = Duration::from_millis(250);
 
-/// One attempt: done, or who leads instead.
+/// The result of one attempt at leader-only work: its output, or a redirection to the leader.
 pub type Attempt<T> = Result<std::result::Result<T, NotLeader>>;
 
 /// Where leader-only work was done.
@@ -49,7 +49,8 @@ impl Forwarder {
         Arc::new(Forwarder { local: local.clone(), distrust: LogLimiter::default(), batcher: Arc::default() })
     }
 
-    /// Tries `here` until it is done; where this node does not lead, sends `work` to who does.
+    /// Runs `here` on this node or, if it is not the leader, sends `work` to the leader. Retries until the call's deadline.
+    /// An attempt with an unknown outcome is retried only if the work is `repeatable`.
     pub async fn at_leader<T, F, Fut>(
         &self,
         call: &Call,
@@ -63,7 +64,7 @@ impl Forwarder {
     {
         let consensus = self.local.consensus()?;
         let mut last: Option<String> = None;
-        // Whether an earlier attempt may have been carried out: then no error may say that nothing was.
+        // Set once an attempt may have been executed. From then on, no error may claim that nothing happened.
         let mut doubt = false;
         loop {
             let left = call.left();
@@ -105,7 +106,8 @@ impl Forwarder {
                 Err(e) => return Err(e),
             };
             if !call.forward {
-                // Raft remembers a leader that is dead: nobody is sent there.
+                // Raft remembers a leader after it has died, so the client is redirected only to one that is still
+                // in contact.
                 let nobody = || Error::no_leader("no leader is known to this node: try again, or use another node");
                 return Err(if consensus.standing().1.is_some() { not_leader(&not) } else { nobody() });
             }
@@ -114,6 +116,7 @@ impl Forwarder {
                     let first = work()?;
                     let sent = async {
                         match self.send(&consensus, id, &member, call, first, Transport::Batch).await? {
+                            // The leader did not propose a deferred command, so sending it again cannot apply it twice.
                             Forwarded::Deferred => {
                                 let again = work().map_err(PeerError::Refused)?;
                                 self.send(&consensus, id, &member, call, again, Transport::Alone).await
@@ -124,21 +127,23 @@ impl Forwarder {
                     let sent = async {
                         tokio::select! {
                             done = sent => done,
-                            // Who stands still answers late, or never.
+                            // A stalled leader may never respond, so stop waiting once it has been replaced.
                             why = self.replaced(&consensus, id, &member, repeatable) => {
                                 Err(PeerError::NoAnswer { url: member.url.clone(), why })
                             }
                         }
                     };
-                    // In a box, or each write on the leader would carry the room for it.
+                    // Boxed, so that this large future does not enlarge the future of every write on the leader.
                     match sent.boxed().await {
                         Ok(done) => return Ok(Reached::There(done)),
                         Err(PeerError::Refused(e)) if !never_begun(&e) && (!repeatable || !may_repeat(&e)) => {
                             return Err(if doubt { Error::in_doubt(e.message()) } else { e });
                         }
+                        // The leader may have executed the work, and a retry could execute it again.
                         Err(PeerError::NoAnswer { url, why }) if !repeatable => {
                             return Err(Error::in_doubt(&format!("no response from the leader at {url}: {why}")));
                         }
+                        // A retry is safe: either the leader executed nothing, or the work is repeatable.
                         Err(e) => {
                             doubt |= match &e {
                                 PeerError::NoAnswer { .. } => true,
@@ -163,7 +168,7 @@ impl Forwarder {
         health.own_stall().map_or_else(|| "this node was stalled".to_owned(), ToString::to_string)
     }
 
-    /// Clients are told little of what nodes say to each other about who they are: so it stands in the log.
+    /// Logs an authentication failure between this node and the leader, because the client's error omits the details.
     fn note_distrust(&self, member: &Member, e: &PeerError) {
         let (url, why) = (member.url.clone(), e.to_string());
         self.distrust
@@ -202,7 +207,7 @@ impl Forwarder {
         if may_batch && consensus.state().feature_level() >= feature::FORWARD_BATCHES {
             return self.batcher.send(peer, envelope, limit).await;
         }
-        // A read's round is repeated anyway: it must not hang on a leader that has just gone.
+        // A read index can be requested again safely, so a short timeout avoids waiting for a leader that has just failed.
         let limit = if path == "/raft/rpc/read-index" {
             limit.min(self.local.peers.round_trips.timeout(id, limits::LEADER_ROUND))
         } else {
@@ -240,14 +245,14 @@ pub async fn wait_as_leader<F: Future + Unpin>(consensus: &Consensus, mut ready:
     }
 }
 
-/// Errors after which a repeatable request is simply tried again.
+/// Whether a repeatable request is retried after this error.
 fn may_repeat(e: &Error) -> bool {
     matches!(e.code(), ErrorCode::Timeout | ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Unavailable)
         && !e.has_cause(Cause::TransferFailed)
         && !e.has_cause(Cause::NotStarted)
 }
 
-/// Errors that say that nothing was done.
+/// Whether this error guarantees that the work was not executed.
 fn never_begun(e: &Error) -> bool {
     matches!(e.code(), ErrorCode::NotLeader | ErrorCode::Unavailable)
 }

@@ -13,10 +13,10 @@ use crate::raft::Committed;
 use crate::state::{By, PlacementUpdate};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
-/// A collection by its database's name and its own.
+/// A database name and a collection name.
 pub type Namespace = (String, String);
 
-/// Work that only the leader does.
+/// Work that only the leader can execute.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Work {
@@ -32,7 +32,7 @@ pub enum Work {
     Lease(LeaseRequest),
     /// End a lease without a command.
     Release(LeaseId),
-    /// Confirm leadership (by the lease if true) and tell the read index.
+    /// Confirm leadership and return the read index. If true, the leader's lease suffices as confirmation.
     ReadIndex(bool),
 }
 
@@ -80,18 +80,18 @@ pub struct LeaseRequest {
     pub attempt_ms: u64,
 }
 
-/// `forward`: work from a node that a client asked, with the client's principal and deadline.
+/// The request of `forward`: work for the leader, with the client's principal and time limit.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Forward {
-    /// In whose name.
+    /// The user on whose behalf the work runs.
     pub principal: String,
-    /// By which right. From feature level 2 on a command carries it itself, too.
+    /// The caller's authorization. From feature level 2, a command also carries it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<By>,
-    /// The request's id, for the log.
+    /// The request id for log lines.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub id: String,
-    /// Milliseconds that the work may still take.
+    /// The remaining time limit in milliseconds.
     pub limit_ms: u64,
     /// The lease under which a command is proposed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -100,15 +100,15 @@ pub struct Forward {
     pub work: Work,
 }
 
-/// What became of forwarded work.
+/// The result of forwarded work.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Forwarded {
     /// A command was applied.
     Committed(Committed),
-    /// A cluster call's answer.
+    /// The response to a cluster call.
     Answer(serde_json::Value),
-    /// The index that a read must have applied.
+    /// The log index that a node must apply before it serves the read.
     ReadIndex(u64),
     /// A lease has ended.
     Released,

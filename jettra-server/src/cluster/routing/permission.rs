@@ -7,10 +7,10 @@ use crate::error::{Error, Result};
 use crate::raft::Consensus;
 use crate::state::By;
 
-/// How long a node that is asked by another one waits until it knows as much of the user as that one.
+/// How long a node waits to apply the revision at which the forwarding node authorized a request.
 const KNOWS: Duration = Duration::from_secs(1);
 
-/// Refuses somebody whose right has ended, as far as this node knows.
+/// Rejects a caller whose permission has been revoked, according to this node's state.
 ///
 /// # Errors
 /// `unauthorized` with the cause `UserChanged`.
@@ -19,11 +19,11 @@ pub fn check_permission(local: &LocalNode, by: Option<&By>) -> Result<()> {
     local.state()?.may_continue(by).map_err(|e| Error::internal(e.to_string()))?
 }
 
-/// The same for a right that another node has let in: it may know more than this one has applied, which must not be
-/// taken for less.
+/// Like [`check_permission`], for a caller that another node has authorized. That node may be ahead, so this one catches up
+/// first. Otherwise a new permission would look like a revoked one.
 ///
 /// # Errors
-/// As [`check_permission`]; `unavailable` where this node does not catch up with the right in time: nothing was done.
+/// As [`check_permission`]; `unavailable` if this node does not catch up in time. The request was not executed.
 pub async fn check_forwarded_permission(
     local: &LocalNode,
     consensus: &Consensus,

@@ -74,7 +74,7 @@ impl Writer {
         })
     }
 
-    /// Proposes `op` here and returns its answer.
+    /// Proposes `op` as an internal operation, through the leader, and returns its result.
     pub async fn propose(self: &Arc<Self>, op: Op) -> Result<Answer> {
         let call = Call::internal(Duration::from_secs(10));
         self.submit(&call, &Command::new(op)).await?.outcome.into_result()
@@ -228,7 +228,7 @@ impl Writer {
             self.preflight(call, command).boxed().await?;
         }
         let own = call.principal == NODE_PRINCIPAL;
-        // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
+        // An idempotent command takes effect at most once, so it may be sent again if its response is lost.
         let repeatable = command.is_idempotent();
         let raw = &unstamped;
         let here = move |consensus: Arc<Consensus>, limit: Duration| async move {
@@ -297,12 +297,13 @@ impl Writer {
         self.check_feature_level(call, level).await
     }
 
-    /// Refuses what a member of the cluster's feature level could not read. The level only rises, so what this node's
-    /// state has is enough; where that is too low, the state may be old.
+    /// Fails unless the cluster has reached the `needed` feature level, below which a member could not read the command.
     pub async fn check_feature_level(&self, call: &Call, needed: u64) -> Result<()> {
+        // The level only rises, so a sufficient local level needs no confirmation.
         if needed == 1 || needed <= self.local.state()?.feature_level() {
             return Ok(());
         }
+        // The local state may be stale, so catch up before rejecting.
         self.reads.ready_to_read(call, Consistency::Linearizable, None).boxed().await?;
         let level = self.local.state()?.feature_level();
         if needed <= level {

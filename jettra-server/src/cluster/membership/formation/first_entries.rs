@@ -13,9 +13,6 @@ const RETRY: Duration = Duration::from_millis(50);
 
 /// Gives an empty log its first membership if this node is a founder, and returns whether it is one. All founders write the
 /// same entry. This must precede any call from a peer, because a node that has voted cannot be initialized.
-///
-/// # Errors
-/// I/O errors, as one line.
 pub async fn initialize(local: &LocalNode, consensus: &Consensus) -> Result<bool, String> {
     let founders = match local.promise.of_cluster(consensus.cluster()) {
         // A founder that has rejoined with a new Raft id still has the plan.

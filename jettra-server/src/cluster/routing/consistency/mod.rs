@@ -29,16 +29,16 @@ use crate::limits;
 use crate::planted::inject;
 use crate::raft::{Consensus, ServerState};
 
-/// How new an answer must be.
+/// The freshness that a read requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consistency {
-    /// It reflects every write that was acknowledged before the read began: a majority confirms who leads.
+    /// The read reflects every write that was acknowledged before it began. A majority confirms the leader.
     Linearizable,
-    /// The same, resting on the leader's lease.
+    /// Like `Linearizable`, but the leader's lease replaces the confirmation by a majority.
     Lease,
-    /// Whatever this node has, at most so many entries behind.
+    /// The read uses this node's current state, which may be stale.
     Local {
-        /// Entries; `None` is any number.
+        /// The maximum lag in log entries; `None` allows any lag.
         max_lag: Option<u64>,
     },
 }
@@ -71,12 +71,12 @@ impl ReadBarrier {
         })
     }
 
-    /// Waits until this node may answer a read that is to be as new as `consistency` says, and has applied the log index
-    /// `min_index`; returns the index that the answer reflects at least.
+    /// Waits until this node satisfies `consistency` and has applied the log index `min_index`. Returns an index that the
+    /// read is guaranteed to reflect.
     ///
     /// # Errors
-    /// `no_leader` when the leader cannot be reached or this node does not catch up in time; `unavailable` when it is too
-    /// far behind; `timeout` when `min_index` is not reached; `unauthorized` when the right of who asks has ended.
+    /// `no_leader` if the leader is unreachable or this node does not catch up in time; `unavailable` if it lags too far;
+    /// `timeout` if `min_index` is not reached; `unauthorized` if the caller's permission has been revoked.
     pub async fn ready_to_read(
         self: &Arc<Self>,
         call: &Call,
@@ -88,9 +88,6 @@ impl ReadBarrier {
 
     /// Like [`Self::ready_to_read`]. With a `reach`, the returned index holds only for those documents, and need not be
     /// applied yet.
-    ///
-    /// # Errors
-    /// As [`Self::ready_to_read`].
     pub async fn ready_to_read_within(
         self: &Arc<Self>,
         call: &Call,
@@ -137,8 +134,8 @@ impl ReadBarrier {
         Ok(applied.max(read_index.unwrap_or(0)))
     }
 
-    /// Makes sure that this node's state has been as new as the leader's once since it joined: before,
-    /// it does not know which users there are, and what the cluster's members have agreed on.
+    /// Ensures that this node has caught up with the leader at least once since it started. Until then, its users
+    /// and cluster settings may be missing or stale.
     ///
     /// # Errors
     /// As [`Self::ready_to_read`]; `unavailable` while the cluster has no identity.
@@ -154,8 +151,8 @@ impl ReadBarrier {
         Ok(())
     }
 
-    /// Waits until the cluster has its id, its settings, its feature level and the key that signs tokens, as it has a
-    /// moment after its first start; says whether it has.
+    /// Waits until the cluster has its id, settings, feature level and token key, which it gets shortly after its first
+    /// start. Returns false after `limit`.
     pub async fn wait_for_identity(&self, limit: Duration) -> bool {
         let deadline = Instant::now() + limit;
         let has_none =
@@ -169,8 +166,8 @@ impl ReadBarrier {
         true
     }
 
-    /// The same for what is answered from this node's own state: it does not wait for a leader that is not there, and
-    /// then goes by what this node knows. One that has just started gives a leader a moment to be heard.
+    /// A best-effort [`Self::catch_up_once`] for requests that are served from local state. Without a leader it
+    /// does not wait, except that a node that has just started allows a moment for the leader's first contact.
     pub async fn catch_up_if_led(self: &Arc<Self>) {
         const LED: Duration = Duration::from_secs(1);
         const HEARD: Duration = Duration::from_secs(2);
@@ -190,7 +187,7 @@ impl ReadBarrier {
         }
     }
 
-    /// Waits until this node has applied what the leader had committed when it was asked.
+    /// Waits until this node has applied everything that the leader had committed when this call began.
     async fn catch_up(self: &Arc<Self>, call: &Call, consensus: &Consensus, lease: bool) -> Result<()> {
         self.catch_up_within(call, consensus, lease, None).await.map(drop)
     }
@@ -203,6 +200,7 @@ impl ReadBarrier {
         lease: bool,
         reach: Option<Reach<'_>>,
     ) -> Result<u64> {
+        // The only member cannot have been deposed, and has applied every acknowledged write, so it needs no confirmation.
         let index = if consensus.leads_alone() {
             let state = consensus.state();
             state.index_of(state.applied().rev)
@@ -228,8 +226,8 @@ impl ReadBarrier {
     /// The commit index, confirmed by a majority or by the leader's lease after this call began.
     async fn read_index(self: &Arc<Self>, lease: bool) -> Result<u64> {
         let node = self.clone();
-        // Shared by all that wait: so neither this reader's time limit nor its wish not to be forwarded
-        // counts, which is about requests and not about confirming who leads.
+        // All waiting reads share the round, so it ignores this reader's deadline. It also ignores a ban on
+        // forwarding, which applies to requests and not to the confirmation of the leader.
         let round = move || {
             let node = node.clone();
             async move {
@@ -246,7 +244,7 @@ impl ReadBarrier {
     async fn ask_read_index(&self, call: &Call, lease: bool) -> Result<u64> {
         let here = move |consensus: Arc<Consensus>, _| async move { consensus.read_index(lease).await };
         let asked = self.forwarder.at_leader(call, true, here, || Ok(Work::ReadIndex(lease))).await;
-        // Nothing was written, so nothing is in doubt.
+        // A read index writes nothing, so a timeout must not be reported as an unknown outcome.
         let asked = asked.map_err(|e| if e.code() == ErrorCode::Timeout { unconfirmed() } else { e });
         match asked? {
             Reached::Here(index) => Ok(index),

@@ -1,7 +1,7 @@
-//! One confirmation of leadership for all reads that wait for one.
+//! Shares one confirmation of leadership among concurrent reads.
 //!
-//! A read may use only a confirmation that was asked for after the read arrived. So those that
-//! arrive while one is under way share the next.
+//! A read may use only a confirmation that was requested after the read arrived: an earlier one could miss a write that was
+//! acknowledged in between. Reads that arrive during a round therefore share the next one.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ struct Rounds {
 }
 
 impl Rounds {
-    /// The round under way, for who takes its answer though it began before: a bug, and in no other build.
+    /// For the injected bug `ShareAnEarlierRound`: lets a read use the round that is already in progress.
     #[cfg(feature = "planted-bugs")]
     fn earlier(&self) -> Option<watch::Receiver<Answer>> {
         use crate::planted::{Bug, has};
@@ -45,10 +45,10 @@ pub struct ReadRounds {
 }
 
 impl ReadRounds {
-    /// The read index of a round that begins after this call; `round` asks for one.
+    /// Returns the read index of a round that begins after this call. `round` performs one round.
     ///
     /// # Errors
-    /// What the round says.
+    /// The error of the round, which all its reads share.
     pub async fn join<F, Fut>(&self, round: F) -> Result<u64>
     where
         F: Fn() -> Fut + Send + 'static,
@@ -79,12 +79,13 @@ impl ReadRounds {
         F: Fn() -> Fut,
         Fut: Future<Output = Result<u64>>,
     {
-        // A round that dies takes those with it who wait for it and for the next one.
+        // If a round panics, the reset fails the reads that wait for the next one, and lets a later read start a new task.
         let ended = DropGuard::new(|| *self.rounds.lock() = Rounds::default());
         loop {
             let waiting = {
                 let mut rounds = self.rounds.lock();
                 debug_assert!(rounds.running, "one task runs the rounds");
+                // Taking `next` closes the round before its request is sent, so later reads join the following one.
                 let Some(waiting) = rounds.next.take() else {
                     rounds.running = false;
                     break;
