@@ -50,7 +50,7 @@ impl Cluster {
     /// The running Raft.
     ///
     /// # Errors
-    /// `unavailable` while the node waits to be registered or starts: the message says what to do.
+    /// `unavailable` while the node is starting or waiting to be registered. The message says what to do.
     pub fn consensus(&self) -> Result<Arc<Consensus>> {
         self.local.consensus()
     }
@@ -61,9 +61,6 @@ impl Cluster {
     }
 
     /// The state in use.
-    ///
-    /// # Errors
-    /// As [`Cluster::consensus`].
     pub fn state(&self) -> Result<State> {
         self.local.state()
     }
@@ -102,7 +99,7 @@ impl Cluster {
     /// Proposes `command` on the leader and waits until it is applied there. Administrative commands are audited.
     ///
     /// # Errors
-    /// `busy`, `no_leader`, `not_leader` (forwarding forbidden), `timeout` (outcome unknown).
+    /// `busy`; `no_leader`; `not_leader` if forwarding is disabled; `timeout` if the outcome is unknown.
     pub async fn write(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         self.status.audit.write(call, command).await
     }
@@ -110,8 +107,8 @@ impl Cluster {
     /// Waits until this node satisfies `consistency` and has applied `min_index`. Returns the index that a read reflects.
     ///
     /// # Errors
-    /// `no_leader` when the leader cannot be reached or this node does not catch up in time; `unavailable` when it is too
-    /// far behind; `timeout` when `min_index` is not reached; `unauthorized` when the right of who asks has ended.
+    /// `no_leader` if the leader is unreachable or this node does not catch up in time; `unavailable` if it lags too far;
+    /// `timeout` if `min_index` is not reached; `unauthorized` if the caller's permission has been revoked.
     pub async fn ready_to_read(
         self: &Arc<Self>,
         call: &Call,
@@ -123,9 +120,6 @@ impl Cluster {
 
     /// Like [`Self::ready_to_read`]. With a `reach`, the returned index holds only for those documents, and need not be
     /// applied yet.
-    ///
-    /// # Errors
-    /// As [`Self::ready_to_read`].
     pub async fn ready_to_read_within(
         self: &Arc<Self>,
         call: &Call,
@@ -161,7 +155,7 @@ impl Cluster {
     /// Stops a standalone node.
     ///
     /// # Errors
-    /// `not_found` where `node` is not this node's id, URL or `host:port`.
+    /// `not_found` if `node` is not this node's id, URL or `host:port`.
     pub async fn stop_standalone(self: &Arc<Self>, node: &str, principal: &str, dry_run: bool) -> Result<Value> {
         stop_standalone(&self.membership.changes, node, principal, dry_run).await
     }
@@ -184,7 +178,7 @@ impl Cluster {
     /// Verifies that member `raft_id` is at `url`, and records the move.
     ///
     /// # Errors
-    /// `bad_request` for no URL, `conflict` where another node answers there.
+    /// `bad_request` if `url` is invalid; `conflict` if a different node responds there.
     pub async fn check_move(&self, raft_id: u64, url: &str) -> Result<()> {
         check_move(&self.local, raft_id, url).await
     }
@@ -218,7 +212,7 @@ impl Cluster {
     /// This node's digests at a `digest_check` entry.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub fn digests(&self, request: DigestRequest) -> Result<DigestAnswer> {
         digests(&self.local, request)
     }
@@ -231,7 +225,7 @@ impl Cluster {
     /// The backup schedule without its `last`, and the candidates for that: the logged backups, newest first.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub async fn backup_schedule(self: &Arc<Self>) -> Result<(BackupSchedule, Vec<Logged>)> {
         backup_schedule(&self.tasks).await
     }

@@ -127,7 +127,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// A node that is not a member of anything until [`Cluster::open`].
+    /// Creates the node's components. Its stores and Raft stay closed until [`Cluster::open`].
     ///
     /// # Errors
     /// The stored promise or fence cannot be read.
@@ -196,9 +196,6 @@ impl Cluster {
 
     /// Like [`Cluster::open`], at the start of the process. If the log is corrupt and the other members can form a majority,
     /// returns `None` and asks them to replace this member; `voter` applies if they no longer know its role.
-    ///
-    /// # Errors
-    /// As [`Cluster::open`].
     pub async fn open_or_rejoin(self: &Arc<Self>, voter: bool) -> std::result::Result<Option<Arc<Consensus>>, String> {
         let local = &self.local;
         // A leader may repeat its `join` meanwhile, which must not open the stores a second time.
@@ -216,10 +213,7 @@ impl Cluster {
         Ok(None)
     }
 
-    /// Opens the stores and Raft as the member that the identity names.
-    ///
-    /// # Errors
-    /// I/O errors and corruption, as one line.
+    /// Opens the stores and starts Raft, with the membership in the node's identity.
     async fn open(self: &Arc<Self>) -> std::result::Result<Arc<Consensus>, String> {
         self.open_with(open_log(&self.local).await.map_err(|fault| self.local.lifecycle.describe(&fault))?).await
     }
@@ -278,17 +272,17 @@ impl Cluster {
         }
     }
 
-    /// Takes the membership that a leader hands over. The caller has checked who calls: a session,
-    /// or, while this node has no secret, a process of the same user.
+    /// Accepts the membership that a leader assigns. The caller must have authenticated the sender: by its session or, while
+    /// this node has no secret, as a process of the same user.
     ///
     /// # Errors
-    /// `conflict` when this node is a member already, of this cluster or another.
+    /// `conflict` if this node already has a different membership, in this cluster or another.
     pub async fn join(self: &Arc<Self>, call: Envelope<JoinRequest>) -> Result<Value> {
         self.local.wait_for_membership(Duration::from_secs(5)).await;
         if self.local.identity.get().membership.is_none() && !self.local.lifecycle.has_started() {
             return Err(Error::unavailable("this node is starting: try again in a moment"));
         }
-        // A task of its own: a caller that goes away must not leave the node half open.
+        // The join runs in its own task, so that a disconnecting caller cannot leave the node half open.
         let node = self.clone();
         let joining = task::spawn(async move {
             accept_membership(&node.membership.changes, call, async { node.open().await.map(drop) }).await
@@ -315,17 +309,17 @@ impl Cluster {
         }
     }
 
-    /// Hands over leadership where this node leads and someone can take it.
+    /// Transfers leadership if this node is the leader and another voter can take over.
     pub async fn hand_over_before_stop(&self) {
         if let Some(consensus) = self.local.lifecycle.running() {
             transfer_leadership(&self.local, &consensus, Duration::from_secs(2)).await;
         }
     }
 
-    /// Does work that another node forwarded: here, or not at all.
+    /// Executes work that another node has forwarded. It is never forwarded again.
     ///
     /// # Errors
-    /// `not_leader`, with the leader's id where known, and what the work says.
+    /// `not_leader`, with the leader's id if known, and the errors of the work itself.
     pub async fn do_forwarded(self: &Arc<Self>, forward: Forward, transport: Transport) -> Result<Forwarded> {
         let span = match &forward.work {
             Work::ReadIndex(_) => tracing::debug_span!("forwarded", id = forward.id, user = forward.principal),

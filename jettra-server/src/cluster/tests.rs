@@ -6,7 +6,7 @@ use crate::cluster::local::identity::Membership;
 use crate::raft::{Settings, SystemBackend};
 use crate::sys::environment::Environment;
 
-/// A node that belongs to nothing and has opened nothing.
+/// Creates a node that belongs to no cluster and has not opened its stores.
 fn alone(dir: &std::path::Path) -> Arc<Cluster> {
     let raft = Settings {
         heartbeat: Duration::from_millis(50),

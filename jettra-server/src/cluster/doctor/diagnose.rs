@@ -7,7 +7,7 @@ use super::{copies, data, faults, machines, non_member, passwords, replication, 
 /// One kind of finding.
 type Finding = fn(&HealthInput, &mut Vec<Found>);
 
-/// Every kind that a member looks for, the gravest first. A new one is a function in its family's file and a line here.
+/// The checks that a member runs, most severe first. To add one, write a function in the file of its topic and list it here.
 const FINDINGS: &[Finding] = &[
     votes::incompatible,
     split_brain::foreign_peers,
@@ -43,7 +43,7 @@ const FINDINGS: &[Finding] = &[
     passwords::wrong_passwords,
 ];
 
-/// What is wrong, the gravest first; nothing where all is well.
+/// Returns the findings, most severe first. A healthy cluster has none.
 pub fn diagnose(input: &HealthInput) -> Vec<Found> {
     match &input.standing {
         Standing::Waits { url } => {

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use jettra_client::wire::{Diagnosis, Finding};
 
-/// What the key begins with of a finding about a collection of a member: then come the member and the collection.
+/// The key prefix of a finding about one member's copy of a collection. The member and the collection follow it.
 pub(super) const OF_COLLECTION: &str = "digest ";
 
-/// A finding before it is known since when it is so.
+/// A finding before [`FirstSeen`] has assigned its start time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// The same for the same finding each time.
+    /// Identifies the finding across runs of the checks.
     pub key: String,
-    /// Since when, where that can be known.
+    /// When the problem began, if the check can determine that.
     pub since: Option<u64>,
     pub what: String,
     pub works: String,
@@ -20,12 +20,12 @@ pub struct Found {
     pub next: String,
 }
 
-/// When each of the present findings was seen first.
+/// The time at which each current finding was first seen, by key.
 #[derive(Debug, Default)]
 pub struct FirstSeen(BTreeMap<String, u64>);
 
 impl FirstSeen {
-    /// Gives findings their time; what is not found any more is forgotten.
+    /// Assigns a start time to each finding, and forgets the findings that have been resolved.
     pub fn settle(&mut self, now_ms: u64, findings: Vec<Found>) -> Diagnosis {
         self.0.retain(|key, _| findings.iter().any(|found| found.key == *key));
         let settle = |found: Found| {

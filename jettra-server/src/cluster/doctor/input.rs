@@ -8,81 +8,81 @@ use crate::cluster::status::report::Report;
 use crate::peers::Other;
 use crate::raft::Replication;
 
-/// What one node sees of the cluster at one moment.
+/// One node's view of the cluster at one moment, from which the checks derive their findings.
 #[derive(Debug, Clone)]
 pub struct HealthInput {
     pub now_ms: u64,
-    /// Which node sees it.
+    /// The name of the observing node.
     pub asked: String,
     pub standing: Standing,
-    /// Whether it leads.
+    /// Whether the observing node is the leader.
     pub leads: bool,
-    /// Who leads, where known.
+    /// The leader's name, if known.
     pub leader: Option<String>,
-    /// Since when nobody leads, where that can be known.
+    /// When the cluster lost its leader, if known.
     pub leaderless_since: Option<u64>,
     pub members: Vec<MemberHealth>,
     /// Stalled nodes and broken links.
     pub faults: Vec<Fault>,
-    /// Alarms of the journal that are not over.
+    /// The open alarms in the cluster event log.
     pub alarms: Vec<ClusterEvent>,
     /// How often the archive was interrupted within the last interval of the backup schedule.
     pub archive_interruptions: usize,
-    /// Another cluster that counts this node as its member.
+    /// The claim of another cluster that this node is its member.
     pub claim: Option<Claim>,
-    /// Where this node keeps its data.
+    /// The observing node's data directory.
     pub data_dir: String,
 }
 
-/// What a node is in its cluster.
+/// The phase of a node's life in its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// A member.
+    /// The node is a member of a distributed cluster.
     Member,
-    /// Standalone: a cluster of one that is to stay so.
+    /// The node is standalone: a single-node cluster that accepts no members.
     Alone,
-    /// It opens its stores.
+    /// The node is opening its stores.
     Starts,
     /// It is replacing its corrupt or lost state.
     Repairs,
-    /// It waits to be registered.
+    /// The node is waiting to be registered.
     Waits { url: String },
     /// It waits for the other founders.
     Founds { reason: String },
     /// It runs on a copied or diverged data directory.
     Fenced { reason: String },
-    /// It was removed, at this index at the latest.
+    /// The node was removed from the cluster at or before log index `index`.
     Removed { index: u64, data_dir: String },
 }
 
-/// A member, as it is seen.
+/// The health of one member, as the observing node sees it.
 #[derive(Debug, Clone)]
 pub struct MemberHealth {
     pub id: String,
     pub url: String,
     pub voter: bool,
-    /// Whether it is a read replica, which is not to vote.
+    /// Whether the member is designated as a read replica, which does not vote.
     pub replica: bool,
-    /// Whether it is in the Raft membership yet.
+    /// Whether the member has been added to the Raft membership.
     pub is_member: bool,
-    /// Whether its document says that it is INACTIVE.
+    /// Whether the member document has the status INACTIVE.
     pub inactive: bool,
     pub heard: bool,
     pub silent_since: Option<u64>,
     pub paused: bool,
-    /// Entries of the log that it does not have, where known.
+    /// The number of log entries that the member lacks, if known.
     pub lag: Option<u64>,
     pub joined_at: Option<u64>,
     pub report: Option<Report>,
-    /// Who answers at its URL instead, where it is another node.
+    /// The kind of node that responds at the member's URL in its place, if any.
     pub other: Option<Other>,
     /// Whether it runs a version with another RPC protocol.
     pub incompatible: bool,
-    /// How far its clock is ahead of the one that looks, in milliseconds.
+    /// How far the member's clock is ahead of the observing node's, in milliseconds.
     pub clock_ahead_ms: i64,
-    /// The last entry of the log that is known.
+    /// The index of the last known log entry.
     pub last: u64,
-    /// How well it follows the node that looks, if that node leads.
+    /// The member's replication progress, if the observing node is the leader.
     pub replication: Replication,
 }
 
@@ -91,7 +91,7 @@ pub(super) fn quorum(input: &HealthInput) -> Quorum {
     Quorum::new(voters.clone().count() as u64, voters.filter(|m| m.heard).count() as u64)
 }
 
-/// Whether nobody leads, or a leader leads no majority.
+/// Whether the cluster has no leader, or no reachable majority of voters.
 pub(super) fn is_headless(input: &HealthInput) -> bool {
     input.leader.is_none() || !quorum(input).holds()
 }

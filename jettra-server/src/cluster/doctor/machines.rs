@@ -10,13 +10,13 @@ use crate::cluster::local::disk_guard::is_almost_full;
 use crate::cluster::status::alarms::{BACKUP_FAILED, BACKUP_NOT_COPIED};
 use crate::cluster::status::report::Report;
 
-/// Clocks may differ by so many milliseconds.
+/// The tolerated difference between two members' clocks, in milliseconds.
 const CLOCKS_MS: i64 = 500;
-/// Microseconds of a minute that fsyncs take on a disk that does little else.
+/// A disk that spends this many microseconds per minute on fsyncs is assessed even if the fsyncs are few.
 const BUSY_US: u64 = 20_000_000;
-/// An fsync that takes longer, at the ninety-ninth of a hundred, holds up every write.
+/// A 99th percentile of fsync latency above this delays writes noticeably.
 const SLOW_FSYNC_US: u64 = 100_000;
-/// Fewer fsyncs than this in a minute say nothing.
+/// The number of fsyncs per minute from which the percentile is meaningful.
 const FSYNCS: u64 = 50;
 /// More unmerged runs than this mean that compactions do not fit on the disk or cannot open their files.
 const MAX_UNMERGED_RUNS: usize = 32;
@@ -106,7 +106,7 @@ pub(super) fn unmerged_runs(input: &HealthInput, found: &mut Vec<Found>) {
 pub(super) fn fsyncs(input: &HealthInput, found: &mut Vec<Found>) {
     for member in &input.members {
         let Some(report) = member.report.as_ref() else { continue };
-        // Few say little, unless they took most of the time that there was for them.
+        // A small sample is not significant, unless it is small because each fsync took very long.
         let is_significant = report.fsyncs >= FSYNCS || report.fsync_all_us >= BUSY_US;
         if !is_significant || report.fsync_p99_us <= SLOW_FSYNC_US {
             continue;
@@ -140,7 +140,7 @@ pub(super) fn clocks(input: &HealthInput, found: &mut Vec<Found>) {
     let mut clocks: Vec<i64> = told.iter().map(|m| m.clock_ahead_ms).collect();
     clocks.sort_unstable();
     let most = clocks[(clocks.len() - 1) / 2];
-    // Of two nobody knows which is right.
+    // With only two clocks, there is no majority that shows which one is wrong.
     let wrong = |m: &&&MemberHealth| told.len() > 2 && m.clock_ahead_ms.abs_diff(most) > MAX_SKEW_MS;
     for member in told.iter().filter(wrong) {
         let by = member.clock_ahead_ms.abs_diff(most) / 1000;

@@ -49,7 +49,7 @@ use super::status::view::{MemberState, observe};
 use crate::error::Result;
 use crate::raft::{Consensus, Envelope};
 
-/// How long the leader has to answer.
+/// The time limit for the leader's diagnosis.
 const ASK: Duration = Duration::from_secs(2);
 
 /// Runs the health checks.
@@ -123,7 +123,7 @@ impl Doctor {
         self.examine().await
     }
 
-    /// What this node itself sees.
+    /// Diagnoses the cluster from this node's own observations.
     pub async fn examine(&self) -> Diagnosis {
         let input = self.gather().await;
         let findings = diagnose(&input);
@@ -236,10 +236,10 @@ impl Doctor {
         }
     }
 
-    /// What the leader's doctor tells another node.
+    /// Returns this node's diagnosis to a member that has requested it from the leader.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub async fn examine_for_peer(&self) -> Result<Diagnosis> {
         self.local.consensus()?;
         Ok(self.examine().await)
@@ -259,7 +259,7 @@ fn add_alarms(input: &mut HealthInput, consensus: &Consensus, events: &[ClusterE
     }
 }
 
-/// When each member joined, as far as the journal knows.
+/// The time at which each member joined, if `events` records it.
 fn joined(events: &[ClusterEvent]) -> BTreeMap<String, u64> {
     let joined = events.iter().filter(|event| event.kind == EventKind::Joined);
     joined.filter_map(|event| Some((event.node.clone()?, event.time))).collect()

@@ -3,10 +3,10 @@
 use super::finding::Found;
 use super::input::HealthInput;
 
-/// More wrong passwords in a minute than a script with an old one sends.
+/// This many wrong passwords per minute suggest guessing rather than a script with an outdated password.
 const FLOOD: u64 = 30;
 
-/// A finding for each node to which many wrong passwords are sent.
+/// Reports each node that receives many wrong passwords.
 pub(super) fn wrong_passwords(input: &HealthInput, found: &mut Vec<Found>) {
     let told = input.members.iter().filter_map(|m| Some((m, m.report.as_ref()?.wrong_passwords)));
     for (member, count) in told.filter(|(_, count)| *count >= FLOOD) {

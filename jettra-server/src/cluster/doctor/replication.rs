@@ -10,13 +10,13 @@ use super::text::{gib, lasting, shell};
 use crate::cluster::membership::plan::CAUGHT_UP;
 use crate::cluster::status::alarms::DIGEST_MISMATCH;
 
-/// A voter so many entries behind would need long to take over.
+/// A voter that lags by this many entries would be slow to take over as the leader.
 const LAGS: u64 = 10_000;
 /// A member that lacks an entry of this age is not keeping up, however few entries that is.
 const MAX_DELAY: Duration = Duration::from_secs(10);
 /// The loss of acknowledged entries is reported for this long, although the member usually catches up in seconds.
 const REVERSION_REPORTED: Duration = Duration::from_secs(600);
-/// A learner has so long to catch up before anybody is told.
+/// The time that a learner may take to catch up before it is reported.
 const CATCHES_UP_MS: u64 = 60_000;
 
 pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
@@ -28,7 +28,7 @@ pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
         let (node, collection) =
             (alarm.node.as_deref().unwrap_or("a member"), text("collection").unwrap_or("a collection"));
         let report = input.members.iter().find(|m| m.id == node).and_then(|m| m.report.as_ref());
-        // A whole state is checked against its own digests: only another one mends it.
+        // A diverged state still matches its own digests, so only a copy from another member repairs it.
         let repair = report.map_or_else(
             || "jettra-server repair --data-dir <its DataDir>".to_owned(),
             |report| crate::sys::fatal::repair_command(std::path::Path::new(&report.data_dir)),

@@ -6,7 +6,7 @@ use super::finding::Found;
 use super::input::HealthInput;
 use crate::cluster::local::split_brain::{Claim, register_anew};
 
-/// Of a node that has nothing, and that a cluster counts as its member.
+/// The finding for an empty node that a cluster claims as its member.
 pub(super) fn lost(input: &HealthInput, claim: &Claim) -> Found {
     Found {
         key: "lost".to_owned(),
@@ -26,7 +26,7 @@ pub(super) fn lost(input: &HealthInput, claim: &Claim) -> Found {
     }
 }
 
-/// Of a node that has begun a second cluster.
+/// The finding for a node that belongs to a second cluster while the first one still claims it.
 pub(super) fn second(input: &HealthInput, claim: &Claim) -> Found {
     Found {
         key: "second".to_owned(),
@@ -66,7 +66,7 @@ pub(super) fn foreign_peers(input: &HealthInput, found: &mut Vec<Found>) {
     }));
 }
 
-/// What to do where another node answers at a member's `url`.
+/// The next step if a different node responds at a member's `url`.
 pub(super) fn of_other(input: &HealthInput, url: &str) -> String {
     let via = input.members.iter().find(|member| member.heard).map_or("http://<a member>", |member| &member.url);
     format!(

@@ -1,4 +1,4 @@
-//! Each finding from a picture that has just that wrong.
+//! Tests each finding on an input that has only the corresponding problem.
 
 use std::time::Duration;
 
@@ -112,7 +112,7 @@ fn where_all_is_well_nothing_is_found() {
         assert_eq!(diagnose(&healthy(voters)), []);
     }
     assert_eq!(diagnose(&HealthInput { standing: Standing::Alone, ..healthy(1) }), []);
-    // What is not worth a word.
+    // Deviations below the thresholds are not reported.
     let mut input = healthy(3);
     input.members[1].lag = Some(9_000);
     input.members[1].clock_ahead_ms = -490;

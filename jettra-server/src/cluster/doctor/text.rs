@@ -2,7 +2,7 @@
 
 use super::input::HealthInput;
 
-/// The start of what is said of something that began at `since`.
+/// Formats the time elapsed since `since`, such as " for 12 s". The text is empty if the start is unknown.
 pub(super) fn lasting(input: &HealthInput, since: Option<u64>) -> String {
     match since.map(|since| input.now_ms.saturating_sub(since) / 1000) {
         None => String::new(),

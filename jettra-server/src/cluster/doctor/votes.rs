@@ -88,7 +88,7 @@ fn how_to_start(node: &str) -> String {
 }
 
 pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
-    // They are part of that finding then.
+    // The finding about the missing leader already covers the unreachable members.
     if is_headless(input) {
         return;
     }
@@ -135,7 +135,7 @@ pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
     }
 }
 
-/// Registered, and never in the Raft membership: neither silent nor a learner.
+/// Reports unreachable nodes that were registered but never entered the Raft membership. The other checks skip them.
 pub(super) fn absent(input: &HealthInput, found: &mut Vec<Found>) {
     for member in input.members.iter().filter(|m| !m.is_member && m.inactive && !m.heard) {
         found.push(Found {
@@ -156,7 +156,7 @@ pub(super) fn absent(input: &HealthInput, found: &mut Vec<Found>) {
 
 pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
     let quorum = quorum(input);
-    // One voter is a choice; two are a trap.
+    // A single voter is deliberate. Two voters look redundant but tolerate no failure, so they are reported.
     if is_headless(input) || quorum.voters < 2 || quorum.failure_tolerance > 0 {
         return;
     }

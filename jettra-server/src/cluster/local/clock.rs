@@ -18,24 +18,26 @@ use tokio::time::Instant;
 use super::node::LocalNode;
 use crate::raft::RaftStatus;
 
-/// Clocks of machines that are looked after are never so far apart, in milliseconds.
+/// A clock that deviates by more than this many milliseconds is considered wrong. Synchronized clocks stay far closer.
 pub const MAX_SKEW_MS: u64 = 10_000;
 
-/// How long a look at the others' clocks counts.
+/// How long the cached median of the voters' clocks is valid.
 const LOOK: Duration = Duration::from_secs(1);
 
 /// Readings that bound the cluster time.
 #[derive(Debug, Default)]
 struct Readings {
-    /// A cluster time that was seen, and when.
+    /// A reference reading of cluster time, and when it was taken.
     seen: Mutex<Option<(u64, Instant)>>,
-    /// What the middle one of the voters' clocks said when it was last looked at, if most of them are known.
+    /// The cached median of the voters' clocks, and when it was computed. `None` unless a majority of them is known.
     looked: Mutex<Option<(u64, Instant)>>,
 }
 
 impl Readings {
-    /// The latest that the time can be, as far as it is known from cluster time, which is at `newest`: what was seen
-    /// first, the time since, and the bound. What this node stamps within that does not move it.
+    /// An upper bound on the current time: the reference reading, plus the time elapsed since, plus the tolerated skew.
+    ///
+    /// `newest` is the cluster time of the newest command. It replaces the reference only if it exceeds the bound, so this
+    /// node's own timestamps cannot push the bound forward.
     fn at_most(&self, newest: u64) -> u64 {
         let mut seen = self.seen.lock();
         let (time, at) = *seen.get_or_insert((newest, Instant::now()));
@@ -47,7 +49,7 @@ impl Readings {
         newest.saturating_add(MAX_SKEW_MS)
     }
 
-    /// What the middle clock says now, where it was looked at lately.
+    /// The cached median, advanced to the present; `None` if it is missing or has expired.
     fn middle(&self) -> Option<u64> {
         let (middle, at) = (*self.looked.lock())?;
         (at.elapsed() < LOOK).then(|| middle.saturating_add(millis(at.elapsed())))
@@ -58,21 +60,21 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The middle one of the clocks, the earlier of two.
+/// The median of `clocks`. For an even count, this is the earlier of the two middle values.
 fn middle(mut clocks: Vec<u64>) -> Option<u64> {
     clocks.sort_unstable();
     clocks.get(clocks.len().checked_sub(1)? / 2).copied()
 }
 
-/// The middle one of all voters' clocks, where this node's says `own` and those of the `others` that are known this; of
-/// fewer than a majority it says nothing.
+/// The median of this node's clock, `own`, and the known clocks of the other voters. Returns `None` unless these are a
+/// majority of the `voters`.
 fn middle_of(own: u64, others: &[u64], voters: usize) -> Option<u64> {
     let is_known = (others.len() + 1) * 2 > voters;
     is_known.then(|| middle(others.iter().copied().chain([own]).collect())).flatten()
 }
 
-/// What the time is where this node's clock says `own` and the middle one says so; before that is known it is `at_most`
-/// something.
+/// Chooses the cluster time: this node's clock, `own`, or the median if the two are too far apart. While the median is
+/// unknown, `at_most` caps this node's clock.
 fn time(own: u64, middle: Option<u64>, at_most: impl FnOnce() -> u64) -> u64 {
     match middle {
         Some(middle) if own.abs_diff(middle) > MAX_SKEW_MS => middle,
@@ -92,7 +94,7 @@ impl ClusterClock {
         Arc::new(ClusterClock { local: local.clone(), readings: Readings::default() })
     }
 
-    /// What the other voters' clocks say now, by Raft id.
+    /// The estimated current time on each other voter, with its Raft id.
     pub fn other_clocks(&self, raft_status: &RaftStatus) -> Vec<(u64, u64)> {
         let voters = raft_status.voters();
         let told = self.local.peers.clocks.now();
@@ -111,7 +113,7 @@ impl ClusterClock {
         median
     }
 
-    /// The time in milliseconds since 1970, as most voters' clocks have it.
+    /// The cluster time in milliseconds since 1970, which agrees with a majority of the voters' clocks.
     pub fn time_ms(&self) -> u64 {
         let clock = &self.local.environment.clock;
         let Some(consensus) = self.local.lifecycle.running() else { return clock.now_ms() };
@@ -142,13 +144,13 @@ mod tests {
         assert_eq!(of(NOW, &[NOW - 300, NOW + 400], 3), NOW);
         assert_eq!(of(NOW + 2 * DAY, &[NOW, NOW + 20], 3), NOW + 20);
         assert_eq!(of(NOW - 2 * DAY, &[NOW, NOW + 20], 3), NOW);
-        // One of the others is wrong.
+        // Another voter's clock is wrong.
         assert_eq!(of(NOW, &[NOW + 2 * DAY, NOW + 20], 3), NOW);
-        // Of three one does not answer, of five one is wrong and one does not.
+        // One of three voters is unreachable. Then one of five is unreachable, and this node's clock is wrong.
         assert_eq!(of(NOW + DAY, &[NOW], 3), NOW);
         assert_eq!(of(NOW, &[NOW + DAY], 3), NOW);
         assert_eq!(of(NOW + DAY, &[NOW, NOW + 1, NOW + 2], 5), NOW + 1);
-        // Most of them say so: then it is so.
+        // The majority decides, even if it is wrong.
         assert_eq!(of(NOW + DAY, &[NOW, NOW + DAY + 5], 3), NOW + DAY);
     }
 
@@ -168,7 +170,7 @@ mod tests {
             let latest = known.at_most(known.at_most(NOW));
             assert!(latest < first + 1_000, "{}", latest - first);
         }
-        // Another leader knew better.
+        // A later time from another leader replaces the reference.
         assert_eq!(known.at_most(NOW + DAY), NOW + DAY + MAX_SKEW_MS);
     }
 }

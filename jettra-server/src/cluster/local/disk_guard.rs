@@ -24,10 +24,10 @@ use crate::raft::{Consensus, ServerState};
 use crate::state::{Op, Settings};
 use crate::storage::{Backlog, Garbage};
 
-/// What is kept for making room, at most, in bytes: some hundred thousand deletes.
+/// The upper limit of the space reserved for commands that free space. It suffices for a few hundred thousand deletes.
 const LAST: u64 = 32 << 20;
 
-/// What is kept for making room, of a reserve of `reserve` bytes.
+/// The part of a `reserve` that must be free even for commands that free space.
 fn last_of(reserve: u64) -> u64 {
     (reserve / 4).min(LAST)
 }
@@ -86,11 +86,11 @@ impl DiskGuard {
             .or_else(|e| if consensus.standing().0 == ServerState::Leader { Err(e) } else { Ok(()) })
     }
 
-    /// Refuses a client's command while the disk is nearly full; `brings_in` says whether it brings something in
-    /// ([`Op::brings_in`]).
+    /// Rejects a client's command while the disk is nearly full. A command that adds data ([`Op::brings_in`]) needs the
+    /// whole reserve to be free, and others need only a part of it.
     ///
     /// # Errors
-    /// `storage_full`, with the place and the bytes.
+    /// `storage_full`, with the node, the directory, and the free and needed bytes.
     fn check_space(&self, brings_in: bool) -> Result<()> {
         let (free, reserve) = (self.disk_free.load(Ordering::Relaxed), self.reserve());
         let (needed, what) = match brings_in {
@@ -119,7 +119,8 @@ impl DiskGuard {
         Err(error.with("node", node).with("directory", dir).with("free", free).with("needed", needed))
     }
 
-    /// What has to be free for writes: as much as was set, and as the store needs to make room of what is deleted.
+    /// The bytes that must be free for writes: the configured reserve, or the space that a compaction needs if that is more.
+    /// A configured reserve of 0 disables the check.
     pub fn reserve(&self) -> u64 {
         match self.local.options().disk_reserve_bytes {
             0 => 0,
@@ -209,7 +210,7 @@ impl DiskGuard {
         self.local.state().map(|state| state.store().backlog()).unwrap_or_default()
     }
 
-    /// Whether writes that bring something in are refused for lack of room on the disk.
+    /// Whether writes that add data are rejected for lack of disk space.
     pub fn is_full(&self) -> bool {
         self.disk_free.load(Ordering::Relaxed) < self.reserve()
     }

@@ -74,9 +74,6 @@ impl PromiseStore {
     }
 
     /// Promises `plan` in place of any earlier one.
-    ///
-    /// # Errors
-    /// I/O errors, as one line.
     pub async fn set(&self, plan: &FoundingPlan) -> Result<(), String> {
         if self.get().as_ref() == Some(plan) {
             return Ok(());

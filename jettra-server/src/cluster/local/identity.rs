@@ -8,38 +8,38 @@ use serde::{Deserialize, Serialize};
 use super::json_file;
 use crate::sys::environment::{Disk, Environment};
 
-/// Version of the file's form.
+/// The format version of `node.json`.
 const FORMAT: u32 = 2;
 
-/// `node.json`: the node's name, its incarnation, and what it is in which cluster.
+/// The content of `node.json`: the node's name, its incarnation and its cluster membership.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Identity {
-    /// Version of this form.
+    /// The format version of the file.
     pub format: u32,
     /// The `NodeID`.
     pub name: String,
-    /// Made once for this data directory: tells a node from another that took its name.
+    /// A random id, generated once per data directory. It distinguishes this node from a later one with the same name.
     pub incarnation: String,
-    /// The feature level of what lies in the data directory: see [`crate::feature`].
+    /// The feature level of the data in the directory: see [`crate::feature`].
     #[serde(default = "first_level", skip_serializing_if = "is_first_level")]
     pub feature_level: u64,
-    /// Whether its log has held a vote or entries: an empty log is a loss then, and never a beginning. Absent in files
-    /// of versions that did not note it.
+    /// Whether the Raft log has ever held a vote or an entry. If so, an empty log means data loss, not a first start.
+    /// The field is omitted from the file while it is false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_promised: bool,
-    /// The cluster it belongs to and its Raft id there; absent while it waits to be registered.
+    /// The node's cluster and Raft id; `None` while it waits to be registered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub membership: Option<Membership>,
 }
 
-/// What a node is in a cluster. Never changes once it is there.
+/// A node's membership in a cluster. A node keeps it unless it must rejoin under a new Raft id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Membership {
     /// The cluster's id.
     pub cluster_id: String,
-    /// The node's Raft id in it.
+    /// The node's Raft id in that cluster.
     pub raft_id: u64,
 }
 
@@ -51,18 +51,18 @@ fn is_first_level(level: &u64) -> bool {
     *level == 1
 }
 
-/// Where the identity of the node in `data_dir` is kept.
+/// The path of the identity file in `data_dir`.
 pub fn path(data_dir: &Path) -> PathBuf {
     data_dir.join("node.json")
 }
 
 impl Identity {
-    /// Reads the identity of the node in `data_dir`, or makes one. `configured` is the `NodeID` of
-    /// the configuration, where it has one. Blocks.
+    /// Reads the identity of the node in `data_dir`, or creates one. `configured` is the `NodeID` from the configuration,
+    /// if set. Blocks.
     ///
     /// # Errors
-    /// I/O errors; a damaged or newer file; a name that differs from the configured one after the
-    /// node has joined a cluster.
+    /// I/O errors; the file is corrupt or from a newer version; `configured` differs from the name under which the node
+    /// joined its cluster.
     pub fn load_or_create(data_dir: &Path, configured: Option<&str>, environment: &Environment) -> io::Result<Self> {
         let Environment { disk, random, .. } = environment;
         let invalid = |what: String| io::Error::new(io::ErrorKind::InvalidInput, what);
@@ -104,7 +104,7 @@ impl Identity {
     /// Checks that a version with the `supported` feature level can open `data_dir`, which has this identity.
     ///
     /// # Errors
-    /// One line that says which version to start.
+    /// The directory needs another version. The one-line message says which version to start.
     pub fn check_version(&self, data_dir: &Path, supported: u64) -> Result<(), String> {
         if self.format != FORMAT {
             return Err(format!(
@@ -120,7 +120,7 @@ impl Identity {
         )
     }
 
-    /// Keeps the identity. Blocks until it is on disk.
+    /// Writes the identity to `data_dir`. Blocks until it is durable.
     ///
     /// # Errors
     /// I/O errors.

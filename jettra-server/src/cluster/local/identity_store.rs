@@ -33,7 +33,7 @@ impl IdentityStore {
         }
     }
 
-    /// Who this node is.
+    /// A copy of this node's current identity.
     pub fn get(&self) -> Identity {
         self.identity.read().clone()
     }
@@ -53,12 +53,12 @@ impl IdentityStore {
         self.identity.read().membership.is_some()
     }
 
-    /// The cluster secret, where there is one, and the one before while it is changed.
+    /// The cluster secret, if any, with the previous one during a rotation.
     pub fn secrets(&self) -> Option<Secrets> {
         self.secrets.read().clone()
     }
 
-    /// Whether the secret was made by the cluster, so that it may go to nodes of the same user.
+    /// Whether the cluster generated the secret. Only such a secret may be sent to local nodes of the same user.
     pub fn may_share_secret(&self) -> bool {
         *self.secret_is_ours.read()
     }
@@ -79,10 +79,7 @@ impl IdentityStore {
         self.retired.read().as_ref().map(|retired| retired.membership.clone())
     }
 
-    /// Makes this node member `membership` of a cluster at `feature_level`, with a `secret` where none is configured.
-    ///
-    /// # Errors
-    /// I/O errors, as one line.
+    /// Durably records that this node has joined a cluster at `feature_level`. A `secret` is given if none is configured.
     pub async fn adopt(
         &self,
         membership: Membership,
@@ -124,10 +121,7 @@ impl IdentityStore {
         self.update(|identity| identity.feature_level = level).await
     }
 
-    /// Keeps that this node's log has held something: see [`Identity::has_promised`].
-    ///
-    /// # Errors
-    /// I/O errors, as one line.
+    /// Durably records that the Raft log has held a vote or an entry: see [`Identity::has_promised`].
     pub async fn record_promised(&self) -> std::result::Result<(), String> {
         if self.identity.read().has_promised {
             return Ok(());

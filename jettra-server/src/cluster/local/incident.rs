@@ -39,9 +39,6 @@ impl Incident {
     }
 
     /// Changes the unreported incident, or a new one with `cause`, and stores it. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors.
     pub fn update(
         data_dir: &Path,
         cause: &str,
@@ -62,18 +59,12 @@ impl Incident {
     }
 
     /// Records a completed repair. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors.
     pub fn record_repair(data_dir: &Path, cause: &str, remedy: &str, environment: &Environment) -> io::Result<()> {
         tracing::warn!(cause, remedy, "repaired corruption");
         Incident::update(data_dir, cause, |incident| incident.remedy = Some(remedy.to_owned()), environment).map(drop)
     }
 
     /// Removes the incident after it was reported. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors.
     pub fn clear(data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
         disk.remove_file(&path(data_dir))
     }

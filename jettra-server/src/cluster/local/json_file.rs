@@ -19,9 +19,6 @@ pub fn read<T: DeserializeOwned>(path: &Path, disk: &dyn Disk) -> io::Result<Opt
 }
 
 /// Replaces the file at `path` atomically. Blocks until it is durable.
-///
-/// # Errors
-/// I/O errors.
 pub fn write<T: Serialize>(path: &Path, value: &T, disk: &dyn Disk) -> io::Result<()> {
     disk.write(path, &checksummed::json(value)?)
 }

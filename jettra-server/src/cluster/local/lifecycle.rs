@@ -13,14 +13,14 @@ use tokio_util::sync::CancellationToken;
 use crate::raft::Consensus;
 use crate::sys::fatal::FatalError;
 
-/// Why the process should end.
+/// Whether the process should exit, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Stop {
-    /// It should not.
+    /// The process keeps running.
     Running,
-    /// It was asked to.
+    /// A stop was requested.
     Asked,
-    /// It cannot go on: what happened.
+    /// A fatal error occurred, with this message.
     Failed(String),
 }
 
@@ -70,7 +70,7 @@ impl Lifecycle {
         }
     }
 
-    /// Says that the node has opened what it is a member of, or waits to be registered.
+    /// Signals that the node has opened its stores or is waiting to be registered.
     pub fn set_started(&self) {
         self.started.send_replace(true);
     }
@@ -80,10 +80,10 @@ impl Lifecycle {
         *self.started.borrow()
     }
 
-    /// Waits until the node has started, at most for `limit`.
+    /// Waits up to `limit` for the node to start.
     pub async fn wait_started(&self, limit: Duration) {
         if !*self.started.borrow() {
-            // Not started in time: the request itself says so.
+            // A timeout is ignored, because the caller's next check reports that the node is still starting.
             tokio::time::timeout(limit, self.started.subscribe().wait_for(|s| *s)).await.ok();
         }
     }
@@ -139,7 +139,7 @@ impl Lifecycle {
         self.consensus.send_replace(None);
     }
 
-    /// The running Raft, if there is one, also while the node stops.
+    /// The Raft instance if it is open, even while the node stops.
     pub fn running(&self) -> Option<Arc<Consensus>> {
         self.consensus.borrow().clone()
     }
@@ -149,7 +149,7 @@ impl Lifecycle {
         self.opened.get().map(Instant::elapsed)
     }
 
-    /// Whether the process should end, and why.
+    /// Subscribes to the signal that the process should exit.
     pub fn stopped(&self) -> watch::Receiver<Stop> {
         self.stop.subscribe()
     }
@@ -174,7 +174,7 @@ impl Lifecycle {
         self.drain.cancelled().await;
     }
 
-    /// Asks the process to end.
+    /// Requests a graceful stop. An earlier failure remains the reported reason.
     pub fn request_stop(&self) {
         self.request_drain();
         self.stop.send_if_modified(|stop| {
@@ -186,7 +186,7 @@ impl Lifecycle {
         });
     }
 
-    /// Ends the process because of `fault`.
+    /// Stops the process because of `fault`, and reports the fault with its recovery hint.
     pub fn halt(&self, fault: &FatalError) {
         self.fail(self.describe(fault));
     }
@@ -199,7 +199,7 @@ impl Lifecycle {
         }
     }
 
-    /// Ends the process; `why` is for the person who is to mend it.
+    /// Stops the process after a fatal error. `why` is the message for the operator.
     pub fn fail(&self, why: String) {
         tracing::error!(why, "fatal error; this node is stopping");
         self.stop.send_if_modified(|stop| {

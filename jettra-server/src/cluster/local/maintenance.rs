@@ -12,9 +12,11 @@ use super::repair::record_corruption;
 use crate::raft::{Consensus, LogStore, RaftStatus};
 use crate::sys::fatal::FatalError;
 
-/// Bytes of the log behind which a durable point is made, at most: a node that died replays what came since the last
-/// one, and what comes while one is being made. After a load of a million documents on a busy machine nodes were ready in
-/// 1.7 s with half as many, 2.1 s with these, 3.5 s with twice as many, in one run each; the loads took about as long.
+/// The log growth that triggers a checkpoint. A large write buffer raises it, and a small `LogRetainBytes` lowers it.
+///
+/// A crashed node replays the entries since its last complete checkpoint. After a load of a million documents on a busy
+/// machine, a restart took 1.7 s with half this value, 2.1 s with this value and 3.5 s with twice this value (one run each).
+/// The duration of the load hardly changed.
 const POINT_BYTES: u64 = 32 << 20;
 
 /// The interval between checkpoints, and the interval while the disk is tight: the log is purged only up to a checkpoint.

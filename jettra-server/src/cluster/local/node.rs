@@ -78,7 +78,7 @@ impl LocalNode {
         }))
     }
 
-    /// What the node was configured with.
+    /// The node's configuration.
     pub fn options(&self) -> &Options {
         &self.options
     }
@@ -93,19 +93,19 @@ impl LocalNode {
         self.identity.name()
     }
 
-    /// The data directory from the root, to be pasted into a command.
+    /// The absolute path of the data directory, for use in suggested commands.
     pub fn full_data_dir(&self) -> String {
         let dir = &self.options.data_dir;
         std::path::absolute(dir).unwrap_or_else(|_| dir.clone()).display().to_string()
     }
 
-    /// This node as Raft's membership carries it.
+    /// This node's record in the Raft membership.
     pub fn member(&self) -> Member {
         let identity = self.identity.get();
         Member { name: identity.name, url: self.options.url.clone(), incarnation: identity.incarnation }
     }
 
-    /// What this node tells of itself after the proof.
+    /// The description that this node sends to a peer in a handshake.
     pub fn info(&self) -> NodeInfo {
         let identity = self.identity.get();
         NodeInfo {
@@ -198,22 +198,19 @@ impl LocalNode {
     }
 
     /// The state in use.
-    ///
-    /// # Errors
-    /// As [`Self::consensus`].
     pub fn state(&self) -> Result<State> {
         Ok(self.consensus()?.state())
     }
 
-    /// The documents of `_clusternodes`, by id.
+    /// The member documents in `_clusternodes`, sorted by id.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub fn members(&self) -> Result<Vec<MemberDoc>> {
         Ok(self.state()?.members())
     }
 
-    /// The member with this id, URL or `host:port`.
+    /// Looks up a member by id, URL or `host:port`.
     pub fn find_member(&self, node: &str) -> Result<Option<MemberDoc>> {
         let urls = match node.contains("://") {
             true => vec![node.to_owned()],
@@ -221,35 +218,35 @@ impl LocalNode {
         };
         let urls: Vec<String> = urls.iter().filter_map(|url| normalize_url(url).ok()).collect();
         let members = self.state()?.members();
-        // Where it is started on another port than it is registered with, that is registered in a moment.
+        // This node's current URL matches too, because a node that restarted on another port is registered there only later.
         let own = urls.iter().any(|url| url == self.url()).then(|| self.name());
         let named = members.iter().position(|m| m.id == node || own.as_ref() == Some(&m.id));
         let found = named.or_else(|| members.iter().position(|m| urls.contains(&m.url)));
         Ok(found.and_then(|at| members.into_iter().nth(at)))
     }
 
-    /// The member with this id, URL or `host:port`.
+    /// Like [`Self::find_member`], but fails with `not_found` if there is no such member.
     pub fn known_member(&self, node: &str) -> Result<MemberDoc> {
         self.find_member(node)?.ok_or_else(|| {
             Error::not_found(format!("no member has the id or URL {}: see GET /api/cluster", shown(node)))
         })
     }
 
-    /// Waits until the node knows whether it belongs to a cluster, at most for `limit`.
+    /// Waits up to `limit` for the node to know whether it belongs to a cluster.
     pub async fn wait_for_membership(&self, limit: Duration) {
         if !self.identity.is_member() {
             self.lifecycle.wait_started(limit).await;
         }
     }
 
-    /// Keeps the cluster's feature level beside the data, so that a version that does not support it stays off them.
+    /// Records the cluster's feature level in the data directory, so that a version without support for it will not open it.
     pub async fn record_feature_level(&self, level: u64) {
         if let Err(e) = self.identity.record_feature_level(level).await {
             self.lifecycle.fail(e);
         }
     }
 
-    /// Runs work that the node cannot be without: where it dies, the node ends.
+    /// Spawns an essential task. If the task panics, the node stops.
     pub fn supervise(self: &Arc<Self>, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
         let node = self.clone();
         supervise::spawn(name, work, move |why| node.lifecycle.fail(why));

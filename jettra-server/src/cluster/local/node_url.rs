@@ -3,9 +3,9 @@
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
-/// Scheme, host and port of a URL; other schemes than `http` and `https`, paths and credentials are refused.
+/// Normalizes a URL to `scheme://host:port`. Rejects paths, queries, credentials, and schemes other than `http` and `https`.
 pub fn normalize_url(text: &str) -> Result<String> {
-    // What stands before an @ may be a password.
+    // Errors omit the text before an @, which may contain a password.
     let public = text.rsplit('@').next().unwrap_or_default();
     let wrong =
         |why: &str| Error::bad_request(format!("url: {} {why}; it should look like http://host:8081", shown(public)));

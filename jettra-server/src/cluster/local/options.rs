@@ -9,7 +9,7 @@ use crate::raft::{Backend, Settings};
 use crate::storage;
 use crate::sys::environment::Environment;
 
-/// What a cluster's node is configured with.
+/// The configuration of a cluster node.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The sizes of the memory that clients share.
@@ -18,13 +18,13 @@ pub struct Options {
     pub environment: Environment,
     /// Opens the log and the storage engine.
     pub backend: Arc<dyn Backend>,
-    /// Where everything lies.
+    /// The data directory.
     pub data_dir: PathBuf,
-    /// Where its backups are.
+    /// The backup directory.
     pub backup_dir: PathBuf,
-    /// The URL at which other nodes and clients reach this one.
+    /// The URL that this node advertises to other nodes and to clients.
     pub url: String,
-    /// The port that it listens on.
+    /// The HTTP listening port.
     pub port: u16,
     /// `Zone`.
     pub zone: Option<String>,
@@ -32,27 +32,27 @@ pub struct Options {
     pub driver_port: Option<u16>,
     /// `MongoAdvertise`, which the other members learn from this node's report.
     pub driver_address: Option<String>,
-    /// Further names under which it is reached, as name or name:port.
+    /// Additional host names of this node, each as `name` or `name:port`.
     pub allowed_hosts: Vec<String>,
-    /// Whether membership calls are open.
+    /// Whether the node accepts membership changes. A standalone node does not.
     pub distributed: bool,
     /// `Bootstrap`.
     pub bootstrap: bool,
     /// `BootstrapExpect`, if this node can be a founder; otherwise 0.
     pub bootstrap_expect: usize,
-    /// The silence after which a member counts as INACTIVE.
+    /// A member becomes INACTIVE after this time without contact.
     pub inactive_after: Duration,
     /// How long the node keeps serving after it was asked to stop.
     pub drain: Duration,
     /// Raft's timings and bounds.
     pub raft: Settings,
-    /// How the state is stored.
+    /// The options of the storage engine.
     pub storage: storage::Options,
-    /// Bytes of disk that must stay free for writes to be taken.
+    /// Writes are rejected unless this many bytes are free on the disk.
     pub disk_reserve_bytes: u64,
-    /// Bytes of log kept behind the newest durable point before the next one is made.
+    /// `LogRetainBytes`: the size limit of the retained Raft log.
     pub retain_bytes: u64,
-    /// URLs of nodes that are asked where nobody else is known, or answers.
+    /// `Peers`: the URLs through which this node finds, founds or rejoins its cluster.
     pub peers: Vec<String>,
 }
 

@@ -27,9 +27,6 @@ pub struct RetiredMember {
 
 impl RetiredMember {
     /// Moves the member's state and log out of the way. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors.
     pub fn set_aside(&self, data_dir: &Path, environment: &Environment) -> io::Result<()> {
         let disk = &*environment.disk;
 
@@ -54,9 +51,6 @@ impl RetiredMember {
 }
 
 /// Deletes the states of retired members, once this node has caught up. Their logs stay. Blocks.
-///
-/// # Errors
-/// I/O errors.
 pub fn discard_states(data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
     for name in disk.list(data_dir)? {
         let state = data_dir.join(&name).join("state");

@@ -8,8 +8,8 @@ use crate::raft::Consensus;
 /// A checkpoint takes nine fsyncs in a row. If they average more than this, it would not finish within the time for a shutdown.
 const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
 
-/// Stops Raft and makes the state durable. The process ends next: the store is left open, since closing
-/// it takes sled a second or two and adds nothing to what is on disk.
+/// Stops Raft and writes a final checkpoint. The store stays open, because the process exits next: closing it can take
+/// seconds with sled, and makes nothing more durable.
 pub async fn close(lifecycle: &Lifecycle) {
     let Some(consensus) = lifecycle.running() else { return };
     consensus.shutdown().await;

@@ -34,28 +34,29 @@ use crate::sys::task;
 
 /// The Raft id of the node that creates a cluster, or of the first founder.
 pub const FIRST_RAFT_ID: u64 = 1;
-/// How long a node listens before it begins a cluster: a leader dials a member that is down each half second.
+/// How long a node waits for a claim before it creates a cluster. A leader dials an unreachable member every 500 ms.
 const LISTENS: Duration = Duration::from_secs(1);
 /// How long a claim on a member counts unless it is repeated.
 const CLAIM_LIFETIME: Duration = Duration::from_secs(10);
-/// Where a recovered cluster's revisions begin, at least: its old members may still be somewhere.
+/// The revisions of a recovered cluster start at or above this. Members of its former cluster may still be running.
 const RECOVERED: u64 = 1 << 40;
 const FENCE_FILE: &str = "fenced.json";
 
-/// What a member of another cluster takes this node for.
+/// Another cluster's claim that this node is one of its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Claim {
     /// The other cluster's id.
     pub cluster: String,
-    /// The Raft id that this node has in it.
+    /// The Raft id that the other cluster expects this node to have.
     pub raft_id: u64,
-    /// The URL that was dialled.
+    /// The URL at which the other cluster called this node.
     pub url: String,
 }
 
 impl Claim {
-    /// The commands by which this node, whose data are in `data_dir`, becomes a member of the other cluster again.
+    /// Instructions for rejoining the other cluster. `is_begun` means that `data_dir` holds a second cluster, which must be
+    /// moved aside first.
     pub fn way_back(&self, data_dir: &str, is_begun: bool) -> String {
         let empty = if is_begun {
             let dir = crate::sys::fatal::shell_word(data_dir);
@@ -67,7 +68,7 @@ impl Claim {
         format!("{empty}run {}", register_anew("http://<a member of that cluster>", &self.url))
     }
 
-    /// What to do where this node has begun a cluster of its own.
+    /// Instructions for the operator of a node that has created a second cluster.
     pub fn ways_out(&self, data_dir: &str) -> String {
         format!(
             "if the node at {} has lost its data, {}; empty the other nodes of its cluster too. If the other cluster \
@@ -90,7 +91,7 @@ pub fn copy_remedies(data_dir: &str) -> String {
     )
 }
 
-/// The two commands that let the node at `url`, which has lost its data, be a member again.
+/// The two commands, sent to `member`, that deregister the emptied node at `url` and register it again.
 pub fn register_anew(member: &str, url: &str) -> String {
     let post = |call: &str| format!("curl -X POST {member}/api/cluster/{call} -d '{{\"url\":\"{url}\"}}'");
     format!("{} and then {}", post("deregister"), post("register"))

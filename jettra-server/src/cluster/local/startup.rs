@@ -113,7 +113,7 @@ fn log_is_gone(data_dir: &Path, has_promised: bool, disk: &dyn Disk) -> Option<S
     (!disk.is_dir(&log) && had_log).then(|| log_is_lost(data_dir))
 }
 
-/// What is said of a log that is not there any more.
+/// The error message for a missing Raft log.
 fn log_is_lost(data_dir: &Path) -> String {
     format!(
         "the Raft log in {} is missing: it held this node's votes and acknowledged entries",

@@ -30,16 +30,16 @@ pub const RULE_NOT_ENFORCED: &str = "rule_not_enforced";
 /// In such an alarm of a release before 0.5, this text is followed by the ids of documents.
 pub const BEFORE_DOCUMENT_IDS: &str = ", because document";
 
-/// What tells alarms apart: name, node and collection.
+/// The identity of an alarm: its name, node and collection.
 pub type AlarmKey = (String, Option<String>, Option<String>);
 
-/// Which alarm an event begins or ends.
+/// The key of the alarm that `event` raises or clears, if any.
 pub fn alarm_key(event: &ClusterEvent) -> Option<AlarmKey> {
     let text = |name: &str| event.details.get(name).and_then(Value::as_str).map(str::to_owned);
     Some((text("alarm")?, event.node.clone(), text("collection")))
 }
 
-/// The alarms that are not over, each with the event that began it.
+/// The open alarms, each with the event that raised it.
 pub fn open_alarms(events: &[ClusterEvent]) -> BTreeMap<AlarmKey, ClusterEvent> {
     let mut open = BTreeMap::new();
     for event in events {
@@ -57,7 +57,7 @@ pub fn open_alarms(events: &[ClusterEvent]) -> BTreeMap<AlarmKey, ClusterEvent> 
     open
 }
 
-/// Whether an alarm is about a member that is still one, or about none.
+/// Whether an alarm is still relevant: it names a current member, or no node at all.
 pub fn concerns((_, node, _): &AlarmKey, present: &BTreeSet<String>) -> bool {
     node.as_ref().is_none_or(|node| present.contains(node))
 }

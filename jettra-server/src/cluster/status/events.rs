@@ -16,23 +16,23 @@ use crate::raft::Consensus;
 use crate::state::{Audit, Command, NewEvent, Op, RequestKey};
 use crate::storage::Order;
 
-/// How long writing one event may take.
+/// The time limit for writing one event.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// An alarm may quote the response of another server, which could exceed the size limit of an event.
 const MAX_ALARM_CHARS: usize = 1_000;
-/// Events among which alarms are looked for.
+/// The number of newest events that are searched for alarms.
 const RECENT: usize = 2_000;
 
-/// Which events are asked for.
+/// Selects a page of the cluster event log.
 #[derive(Debug, Clone, Copy)]
 pub struct EventQuery {
-    /// Only those with a higher revision.
+    /// Only events with a higher revision are returned.
     pub after: u64,
-    /// By age.
+    /// Whether the oldest or the newest event comes first.
     pub order: Order,
-    /// So many are passed over.
+    /// The number of events to skip.
     pub offset: usize,
-    /// So many are told at most.
+    /// The maximum number of events to return.
     pub limit: usize,
 }
 
@@ -75,7 +75,7 @@ impl EventLog {
         }
     }
 
-    /// Journals that `principal` asked for `call` on `what`, before it is done.
+    /// Records that `principal` has requested the operation `call` on `what`, before it is executed.
     pub async fn record_request(&self, principal: &str, call: &str, what: &str) {
         self.record(self.request_event(principal, call, what)).await;
     }
@@ -131,10 +131,10 @@ impl EventLog {
         self.writer.submit(call, &command).await?.outcome.into_result().map(drop)
     }
 
-    /// The events asked for, of those that pass, each as JSON, from this node's own state.
+    /// Returns the JSON of the events that match `query` and the filter `passes`, from this node's local state.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member; `internal` when the state cannot be read.
+    /// `unavailable` while the node is not a member; `internal` if the state cannot be read.
     pub async fn query(
         &self,
         query: EventQuery,
@@ -157,7 +157,7 @@ fn alarm_event(kind: EventKind, alarm: &str, node: Option<&str>, message: &str) 
     NewEvent { node: node.map(str::to_owned), ..NewEvent::new(kind, message).with("alarm", alarm) }
 }
 
-/// The newest events, oldest first, as far back as alarms are looked for.
+/// The events that are searched for alarms, oldest first. A read error is logged and yields no events.
 pub async fn recent_events(consensus: &Consensus) -> Vec<ClusterEvent> {
     let state = consensus.state();
     match consensus.environment().blocking.spawn(move || state.newest_events(RECENT)).await {

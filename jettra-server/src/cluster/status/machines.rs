@@ -14,7 +14,7 @@ use crate::cluster::local::node::LocalNode;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
-/// How long another machine's numbers are shown before they are asked for again.
+/// How long the host metrics of another member are cached.
 const FRESH: Duration = Duration::from_secs(2);
 /// The time limit for another node's response to a status request.
 pub const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -42,7 +42,7 @@ impl MachineCache {
         self.own.lock().clone()
     }
 
-    /// The numbers of all members' machines that tell them in time.
+    /// The host metrics of this node and of the active members that respond in time, by Raft id.
     pub async fn all(
         &self,
         consensus: &Consensus,

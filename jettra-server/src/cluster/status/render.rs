@@ -21,15 +21,15 @@ use crate::error::{Error, Result};
 use crate::raft::{Consensus, Envelope, RaftStatus};
 use crate::state::{CLUSTERNODES, MemberDoc};
 
-/// How long what the leader said of the members is shown before it is asked again.
+/// How long the leader's view of the members is cached.
 const LEADER_FRESH: Duration = Duration::from_millis(500);
 
-/// The members as they are shown, and what that was computed from.
+/// The members as the status routes present them, with the inputs from which they were derived.
 struct Rendered {
     raft_status: RaftStatus,
     docs: Vec<MemberDoc>,
     view: MembershipView,
-    /// In the order of `docs`.
+    /// One entry for each of `docs`, in the same order.
     nodes: Vec<NodeView>,
 }
 
@@ -38,7 +38,7 @@ impl Rendered {
         self.docs.iter().find(|doc| Some(doc.raft_id) == self.raft_status.live_leader)
     }
 
-    /// This node's own part.
+    /// This node's role.
     fn role(&self) -> Role {
         role(self.raft_status.state, self.raft_status.live_leader == Some(self.raft_status.id))
     }
@@ -63,10 +63,10 @@ impl Renderer {
         })
     }
 
-    /// What `GET /api/cluster` answers.
+    /// Builds the response to `GET /api/cluster`.
     ///
     /// # Errors
-    /// `internal` when the state cannot be read.
+    /// `internal` if the state cannot be read.
     pub async fn view(&self) -> Result<ClusterView> {
         let mut view = ClusterView { enabled: self.local.options().distributed, ..ClusterView::default() };
         view.version = Some(env!("CARGO_PKG_VERSION").to_owned());
@@ -78,7 +78,7 @@ impl Renderer {
         view.node_id = Some(identity.name.clone());
         view.uptime_ms = u64::try_from(self.samples.uptime().as_millis()).ok();
         view.cluster_id = identity.membership.map(|m| m.cluster_id);
-        // Who was removed knows nothing of the cluster any more.
+        // A removed node no longer receives the log, so its view of the cluster would be stale.
         let Some(consensus) = self.local.lifecycle.running().filter(|_| self.local.peers.removed_at().is_none()) else {
             view.state = Some(Role::Learner);
             return Ok(view);
@@ -110,10 +110,10 @@ impl Renderer {
         self.local.health.verdicts().faults.iter().map(Fault::to_wire).collect()
     }
 
-    /// What `GET /api/federated` answers.
+    /// Builds the response to `GET /api/federated`.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub async fn federated(&self) -> Result<FederatedView> {
         let seen = self.render(&self.local.consensus()?).await;
         let now = self.local.environment.clock.now_ms();
@@ -122,7 +122,7 @@ impl Renderer {
             id: node.id.clone(),
             url: node.url.clone(),
             status: node.status,
-            // Clients of old know no replicas.
+            // Legacy clients do not know the replica role.
             role: if node.role == Role::Replica { Role::Follower } else { node.role },
             last_seen: node.last_contact_ms.map_or(0, |ms| now.saturating_sub(ms)),
             metrics: node.metrics.clone().unwrap_or_default(),
@@ -151,15 +151,15 @@ impl Renderer {
         })
     }
 
-    /// What `GET /api/federated/config` answers.
+    /// Builds the response to `GET /api/federated/config`.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub fn federated_config(&self) -> Result<FederatedConfig> {
         Ok(FederatedConfig { federated_servers: self.local.members()?.into_iter().map(|d| d.url).collect() })
     }
 
-    /// The members as they are shown. What only the leader knows of them it is asked for, where there is one.
+    /// Builds the view of the members. A follower fetches replication progress from the leader, which alone knows it.
     async fn render(&self, consensus: &Arc<Consensus>) -> Rendered {
         let (raft_status, docs, view) = observe(&self.local, consensus);
         let mut nodes: Vec<NodeView> = self.nodes(&raft_status, &docs, &view);
@@ -177,7 +177,7 @@ impl Renderer {
                 node.matched_index = known.matched_index;
                 node.lag_entries = known.lag_entries;
                 node.joining = known.joining;
-                // Of itself and of the leader this node knows best.
+                // For itself and for the leader, this node's own contact times are more accurate.
                 if node.role != Role::Leader
                     && docs.iter().any(|doc| doc.id == node.id && doc.raft_id != raft_status.id)
                 {
@@ -196,7 +196,7 @@ impl Renderer {
         known.map(|(doc, fact)| node(raft_status, doc, fact, self.local.peers.hearing.silence(doc.raft_id))).collect()
     }
 
-    /// Why nobody leads, as far as this node knows; nothing where somebody does.
+    /// Explains why this node knows no live leader, or returns `None` if it knows one.
     pub fn why_no_leader(&self, consensus: &Consensus) -> Option<String> {
         let (raft_status, _, view) = observe(&self.local, consensus);
         if raft_status.live_leader.is_some() {
@@ -221,10 +221,10 @@ impl Renderer {
         })
     }
 
-    /// The members' documents that are shown otherwise than they are stored, by id; none for another collection.
+    /// The member documents whose live role or status differs from the stored one, by id. Empty for any other collection.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub fn overlay(&self, db: &DatabaseName, col: &CollectionName) -> Result<HashMap<String, Bytes>> {
         if !db.is_system() || col.as_str() != CLUSTERNODES {
             return Ok(HashMap::new());
@@ -239,23 +239,23 @@ impl Renderer {
         shown.map(text).collect()
     }
 
-    /// The members' documents as they are shown: role and status as this node hears.
+    /// The member documents, with the role and status that this node currently observes.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub fn live_members(&self) -> Result<Vec<MemberDoc>> {
         let (_, docs, view) = observe(&self.local, self.local.consensus()?.as_ref());
         let shown = |doc: MemberDoc| match view.member(doc.raft_id) {
-            // Old clients know three roles.
+            // Legacy clients know only three roles.
             Some(fact) => MemberDoc { role: fact.role.of_three(), status: fact.status, ..doc },
             None => doc,
         };
         Ok(docs.into_iter().map(shown).collect())
     }
 
-    /// What the leader said of the members within the last moment.
+    /// The leader's view of the members, from a short-lived cache. It is empty if the leader does not respond.
     async fn ask_nodes(&self, consensus: &Consensus, leader: &MemberDoc) -> Vec<NodeView> {
-        // Held while asking, so that those who come meanwhile share the answer.
+        // The lock is held during the call, so that concurrent requests share one response.
         let mut told = self.leader_view.lock().await;
         if let Some((when, nodes)) = &*told
             && when.elapsed() < LEADER_FRESH
@@ -277,16 +277,16 @@ impl Renderer {
         nodes
     }
 
-    /// The members as this node knows them by itself, for another node that asks.
+    /// This node's local view of the members, for a peer that requests it.
     ///
     /// # Errors
-    /// `unavailable` while the node is no member.
+    /// `unavailable` while the node is not a member.
     pub fn own_nodes(&self) -> Result<Vec<NodeView>> {
         let (raft_status, docs, view) = observe(&self.local, self.local.consensus()?.as_ref());
         Ok(self.nodes(&raft_status, &docs, &view))
     }
 
-    /// This node's live part in Raft, and the leader's name and URL where known.
+    /// This node's current Raft role, and the leader's name and URL if known.
     pub fn standing(&self) -> (Role, Option<(String, String)>) {
         let Some(consensus) = self.local.lifecycle.running() else { return (Role::Learner, None) };
         let (state, leader) = consensus.standing();
@@ -294,7 +294,7 @@ impl Renderer {
     }
 }
 
-/// One member as `GET /api/cluster` shows it.
+/// Builds one member's entry of `GET /api/cluster`.
 pub fn node_view(local: &LocalNode, doc: &MemberDoc) -> Result<NodeView> {
     let (raft_status, _, view) = observe(local, local.consensus()?.as_ref());
     let fact = view.member(doc.raft_id);
@@ -302,9 +302,9 @@ pub fn node_view(local: &LocalNode, doc: &MemberDoc) -> Result<NodeView> {
     Ok(node(&raft_status, doc, fact, local.peers.hearing.silence(doc.raft_id)))
 }
 
-/// A member as it is shown; `heard` is the time since it was heard outside of Raft.
+/// Builds one member's entry. `heard` is the time since the last contact outside Raft.
 fn node(raft_status: &RaftStatus, doc: &MemberDoc, fact: &MemberState, heard: Option<Duration>) -> NodeView {
-    // One that no majority follows knows no more than the others.
+    // A leader without a majority has no reliable replication progress to report.
     let leads = raft_status.live_leader == Some(raft_status.id);
     let matched = if doc.raft_id == raft_status.id {
         Some(raft_status.last)
@@ -327,7 +327,7 @@ fn node(raft_status: &RaftStatus, doc: &MemberDoc, fact: &MemberState, heard: Op
     }
 }
 
-/// How far a member has come that does not vote yet.
+/// The replication progress of a member that is still joining; `None` for a voter or an established read replica.
 fn joining(raft_status: &RaftStatus, doc: &MemberDoc) -> Option<JoinProgress> {
     if doc.voter == Some(true) || (doc.replica && doc.voter.is_some()) {
         return None;

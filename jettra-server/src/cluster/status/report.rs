@@ -21,20 +21,20 @@ use crate::state::MemberDoc;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls;
 
-/// How long a report is used again.
+/// How long another member's report is cached.
 const FRESH: Duration = Duration::from_secs(2);
 /// A leader refreshes the reports more often, so an older one is from an earlier term.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
-/// How long another node has to tell.
+/// The time limit for fetching another member's report.
 const ASK: Duration = Duration::from_millis(500);
 
-/// `report`: how a node is.
+/// The response to `report`: a node's version and health.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
     /// Version of the program.
     pub version: String,
-    /// The highest feature level that it supports.
+    /// The highest feature level that the node supports.
     pub feature_level: u64,
     /// Its `MongoPort`. Versions before 0.6 do not send this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -42,13 +42,13 @@ pub struct Report {
     /// Its `MongoAdvertise`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub driver_address: Option<String>,
-    /// Its clock, in milliseconds since 1970.
+    /// The node's wall clock, in milliseconds since 1970.
     pub clock_ms: u64,
-    /// Free bytes of the data directory's disk.
+    /// The free bytes on the disk that holds the data directory.
     pub disk_free: u64,
-    /// All bytes of it; 0 where the system does not tell.
+    /// The capacity of that disk in bytes; 0 if the operating system does not report it.
     pub disk_total: u64,
-    /// Bytes that must stay free for writes to be taken.
+    /// Writes are rejected unless this many bytes are free.
     pub disk_reserve: u64,
     /// The bytes that it lacks and cannot gain from garbage or its log. Versions before 0.5 do not send this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,21 +62,21 @@ pub struct Report {
     /// Present while its store has notable garbage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub garbage: Option<GarbageReport>,
-    /// Fsyncs of the log in the last minute.
+    /// The number of Raft log fsyncs in the last minute.
     pub fsyncs: u64,
-    /// Ninety-nine of a hundred of them took no longer, in microseconds.
+    /// The 99th percentile of their latency, in microseconds.
     pub fsync_p99_us: u64,
-    /// What all of them took, in microseconds.
+    /// Their total duration, in microseconds.
     #[serde(default)]
     pub fsync_all_us: u64,
-    /// The last log index applied.
+    /// The index of the last applied log entry.
     pub applied: u64,
     /// Milliseconds since the process started.
     pub uptime_ms: u64,
-    /// The last digest check that it applied.
+    /// The log index of the last digest check that the node applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest_index: Option<u64>,
-    /// Wrong passwords that were sent to it in the last minute.
+    /// The number of wrong passwords that the node received in the last minute.
     #[serde(default)]
     pub wrong_passwords: u64,
     /// The URLs in its `Peers` at which a node of another cluster responds.
@@ -85,9 +85,9 @@ pub struct Report {
     /// The copied and rolled-back nodes that it rejects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<Sighting>,
-    /// Where its data lies.
+    /// The absolute path of its data directory.
     pub data_dir: String,
-    /// How its certificate is, where it has one.
+    /// The status of its TLS certificate, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<tls::Standing>,
     /// Its timings and log. Version 0.1 does not send this.
@@ -139,14 +139,14 @@ pub struct Setup {
     pub connect_ms: u64,
 }
 
-/// What is known of another node.
+/// The result of the latest request for a member's report.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerReport {
-    /// Its last report, if it answered when it was last asked.
+    /// The report, or `None` if the member did not respond.
     pub report: Option<Report>,
-    /// How far its clock is ahead of this node's, in milliseconds.
+    /// How far the member's clock is ahead of this node's, in milliseconds.
     pub clock_ahead_ms: i64,
-    /// Since when it does not answer, in milliseconds since 1970.
+    /// When the member stopped responding, in milliseconds since 1970.
     pub silent_since: Option<u64>,
     asked: Instant,
 }

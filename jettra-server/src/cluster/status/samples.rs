@@ -11,20 +11,20 @@ use tokio::time::Instant;
 
 use super::traffic::{NodeTraffic, Percentiles, Traffic};
 
-/// Samples that are kept: 15 minutes.
+/// The number of retained samples, which cover 15 minutes.
 const KEPT: usize = 450;
 
-/// The cluster's figures over two seconds, as its leader measured them.
+/// The cluster's metrics for one two-second interval, measured by the leader.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Sample {
-    /// The end of the two seconds, in milliseconds since 1970. Later samples have later times.
+    /// The end of the interval, in milliseconds since 1970. The times of samples strictly increase.
     pub time: u64,
-    /// Committed commands a second; a bulk load or a batch is one command.
+    /// Committed commands per second. A bulk load or a batch counts as one command.
     pub writes_per_second: f64,
-    /// How long commands took from the proposal until they were applied on the leader; null where there were none.
+    /// The latency from proposal to apply on the leader; null if the interval had no commands.
     pub commit_ms: Option<Percentiles>,
-    /// Log entries that each other member is behind, by `NodeID`.
+    /// The replication lag of each other member in log entries, by `NodeID`.
     pub lag: BTreeMap<String, u64>,
     /// The reads, connections and usage of the members that report them, by `NodeID`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -54,17 +54,17 @@ impl Samples {
         self.born.elapsed()
     }
 
-    /// The samples after `time`, oldest first.
+    /// The samples that are newer than `time`, oldest first.
     pub fn after(&self, time: u64) -> Vec<Arc<Sample>> {
         self.kept.lock().iter().filter(|sample| sample.time > time).cloned().collect()
     }
 
-    /// Tells when there are newer samples.
+    /// Subscribes to the time of the newest sample.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.newest.subscribe()
     }
 
-    /// The time of the newest sample.
+    /// The time of the newest sample, or 0 if there is none.
     pub fn newest(&self) -> u64 {
         *self.newest.borrow()
     }

@@ -14,8 +14,8 @@ use crate::peers::Hearing;
 use crate::raft::{Consensus, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
-/// A member that was INACTIVE is ACTIVE without a leader's word only if it was heard within so long: members are asked
-/// more often than that then.
+/// Without a leader, an INACTIVE member counts as ACTIVE again only after contact within this time. The failure detector
+/// probes more often than that.
 const BACK: Duration = Duration::from_secs(1);
 
 /// A member is behind if it lacks an entry that is older than this.
@@ -46,12 +46,12 @@ impl Unready {
     }
 }
 
-/// The members as one node sees them at one moment, by `NodeID`.
+/// One node's view of the members at one moment, sorted by `NodeID`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MembershipView {
     /// The members.
     pub members: Vec<MemberState>,
-    /// Whether a change of membership is between its two steps.
+    /// Whether the Raft membership is a joint configuration.
     pub is_joint: bool,
 }
 
@@ -62,58 +62,59 @@ pub struct MemberState {
     pub id: String,
     /// Its Raft id.
     pub raft_id: u64,
-    /// Where it is reached.
+    /// Its registered URL.
     pub url: String,
     /// Whether it votes.
     pub voter: bool,
-    /// Whether it is to be a read replica.
+    /// Whether it is designated as a read replica.
     pub replica: bool,
-    /// Whether Raft on this node takes it for the leader.
+    /// Whether this node's Raft considers it the leader, even if contact has been lost.
     pub leads: bool,
-    /// Its part, as there is reason to believe.
+    /// Its observed role. A leader that is out of contact does not count as the leader.
     pub role: Role,
-    /// Whether it is heard.
+    /// Its observed status.
     pub status: Status,
-    /// Whether its document says that it is INACTIVE.
+    /// Whether its member document has the status INACTIVE.
     pub gone: bool,
-    /// Whether it may not be elected.
+    /// Whether it is barred from leadership.
     pub paused: bool,
     /// Whether some of its data differs from that of a majority.
     pub is_quarantined: bool,
-    /// The time since it was last heard, where known.
+    /// The time since the last Raft contact with it, if known.
     pub silence: Option<Duration>,
-    /// Entries that it is behind, where known.
+    /// Its replication lag in log entries, if known.
     pub lag: Option<u64>,
     /// Known only on the leader.
     pub unready: Option<Unready>,
 }
 
 impl MemberState {
-    /// Whether it is heard and was not asked to stop; who is paused votes and is.
+    /// Whether the member is reachable and was not asked to stop. A paused member still votes, so it counts as active.
     pub fn active(&self) -> bool {
         self.status != Status::Inactive
     }
 }
 
-/// What a node hears, beside what Raft tells it.
+/// This node's contact with the members outside Raft.
 #[derive(Debug, Default)]
 pub struct LastContact {
-    /// The time since each member was heard by whatever call or answer; or since it is known, if it never was.
+    /// The time since the last call or response from each member. Without any contact, the time since it became known.
     pub silence: BTreeMap<u64, Duration>,
 }
 
 impl LastContact {
-    /// What `hearing` has of the members in `docs`.
+    /// Reads the contact times of the members in `docs` from `hearing`.
     pub fn of(hearing: &Hearing, docs: &[MemberDoc]) -> Self {
         LastContact { silence: docs.iter().map(|doc| (doc.raft_id, hearing.silence_or_known(doc.raft_id))).collect() }
     }
 }
 
 impl MembershipView {
-    /// What a leader decides by: only whom it has heard itself, within `limit`, is active.
+    /// The view on which a leader bases its decisions. A member is active only if it has responded to Raft within `limit`.
     pub fn gather(consensus: &Consensus, limit: Duration) -> Self {
         let raft_status = consensus.raft_status();
-        // One that has just been elected, or is about to lose it, decides as a leader all the same.
+        // A leader that has no acknowledgement from a majority yet, or no longer has one, must still apply the
+        // leader's rules.
         let leads = raft_status.state == ServerState::Leader;
         let raft_status = RaftStatus {
             live_leader: if leads { Some(raft_status.id) } else { raft_status.live_leader },
@@ -126,7 +127,7 @@ impl MembershipView {
         view
     }
 
-    /// From Raft's numbers, the members' documents and what is heard: who is silent for `limit` is INACTIVE.
+    /// Combines Raft's status, the member documents and the contact times. A member without contact for `limit` is INACTIVE.
     pub fn of(raft_status: &RaftStatus, docs: &[MemberDoc], heard: &LastContact, limit: Duration) -> Self {
         let voters = raft_status.voters();
         let fact = |doc: &MemberDoc| {
@@ -152,32 +153,32 @@ impl MembershipView {
         MembershipView { members: docs.iter().map(fact).collect(), is_joint: raft_status.is_joint() }
     }
 
-    /// The member with this Raft id.
+    /// Looks up a member by Raft id.
     pub fn member(&self, raft_id: u64) -> Option<&MemberState> {
         self.members.iter().find(|m| m.raft_id == raft_id)
     }
 
-    /// Those that vote.
+    /// The members that vote.
     pub fn voters(&self) -> impl Iterator<Item = &MemberState> {
         self.members.iter().filter(|m| m.voter)
     }
 
-    /// Their votes.
+    /// The counts of voters and of active voters.
     pub fn quorum(&self) -> Quorum {
         Quorum::new(self.voters().count() as u64, self.voters().filter(|m| m.active()).count() as u64)
     }
 
-    /// The leader that there is reason to believe in.
+    /// The leader, if one is in contact.
     pub fn leader(&self) -> Option<&MemberState> {
         self.members.iter().find(|m| m.role == Role::Leader)
     }
 }
 
-/// Whether a member is heard. On the leader a document stays INACTIVE until the leader has written otherwise; on others
-/// the leader's documents count; without a leader only what is heard.
+/// Derives a member's status. The leader reports the stored status, or INACTIVE if it has lost contact. A follower trusts
+/// the stored status, which the leader maintains. Without a leader, this node's own contact decides.
 fn status(raft_status: &RaftStatus, doc: &MemberDoc, silence: Option<Duration>, limit: Duration) -> Status {
     let heard_within = |limit| silence.is_some_and(|silence| silence < limit);
-    // It is registered, and not in Raft's membership yet.
+    // A node that is registered but not yet in the Raft membership cannot have responded to Raft.
     let joins = doc.voter.is_none();
     match raft_status.live_leader {
         Some(leader) if leader == raft_status.id => {
@@ -199,7 +200,7 @@ fn status(raft_status: &RaftStatus, doc: &MemberDoc, silence: Option<Duration>, 
     }
 }
 
-/// A member's part, as there is reason to believe.
+/// Derives a member's role from the live leader and the member's document.
 fn role_of(raft_status: &RaftStatus, doc: &MemberDoc) -> Role {
     if raft_status.live_leader == Some(doc.raft_id) {
         Role::Leader
@@ -214,8 +215,8 @@ fn role_of(raft_status: &RaftStatus, doc: &MemberDoc) -> Role {
     }
 }
 
-/// The part of a node that believes, or does not, that somebody leads whom Raft calls the leader: a leader that no
-/// majority follows leads nobody.
+/// Maps a Raft state to a role. `leads` is false if no majority follows this node, which then counts as a follower even if
+/// Raft still calls it the leader.
 pub fn role(state: ServerState, leads: bool) -> Role {
     match state {
         ServerState::Leader if leads => Role::Leader,
@@ -225,8 +226,8 @@ pub fn role(state: ServerState, leads: bool) -> Role {
     }
 }
 
-/// The time since this node last heard the member `id` in Raft: on the leader since its last answer, none before the
-/// first; elsewhere only of itself.
+/// The time since member `id` last responded to Raft. It is zero for this node. For other members it is known only on the
+/// leader, after their first response.
 fn silence(raft_status: &RaftStatus, id: u64) -> Option<Duration> {
     if id == raft_status.id {
         return Some(Duration::ZERO);
@@ -234,7 +235,7 @@ fn silence(raft_status: &RaftStatus, id: u64) -> Option<Duration> {
     raft_status.silence.get(&id).copied().flatten()
 }
 
-/// How many entries a peer is behind, as the leader knows.
+/// The replication lag of member `id` in log entries. Only the leader knows that of other members.
 pub fn lag(raft_status: &RaftStatus, id: u64) -> Option<u64> {
     if id == raft_status.id {
         return Some(0);
@@ -247,12 +248,12 @@ pub fn is_behind(consensus: &Consensus, raft_status: &RaftStatus, id: u64) -> bo
     consensus.replication(raft_status, id).delay > MAX_DELAY
 }
 
-/// Whether the leader has heard the peer `id` within the last `limit`.
+/// Whether member `id` has responded to this leader within `limit`.
 pub fn heard_within(raft_status: &RaftStatus, id: u64, limit: Duration) -> bool {
     silence(raft_status, id).is_some_and(|s| s < limit)
 }
 
-/// The members as this node knows them by itself.
+/// Builds this node's local view of the members, and returns it with its inputs. It calls no other node.
 pub fn observe(local: &LocalNode, consensus: &Consensus) -> (RaftStatus, Vec<MemberDoc>, MembershipView) {
     let raft_status = consensus.raft_status();
     let docs = consensus.state().members();
@@ -309,7 +310,7 @@ mod tests {
         }
     }
 
-    /// What is shown of a member whose document says `written` and that was heard `ago` milliseconds ago.
+    /// The observed status of a member with the stored status `written` and a last contact `ago` milliseconds ago.
     fn shown(raft_status: &RaftStatus, raft_id: u64, written: Status, ago: u64) -> Status {
         let heard = LastContact { silence: BTreeMap::from([(raft_id, Duration::from_millis(ago))]) };
         MembershipView::of(raft_status, &[doc(raft_id, written)], &heard, LIMIT).members[0].status

@@ -8,10 +8,10 @@ use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::addresses::{Address, Addresses};
 use crate::raft::Consensus;
 
-/// How often the members are looked at.
+/// The interval between checks for changed addresses.
 const EVERY: Duration = Duration::from_secs(1);
 
-/// What is on disk.
+/// Stores the members' addresses, and remembers the last stored value.
 #[derive(Default)]
 pub(super) struct AddressRecorder(Option<Addresses>);
 

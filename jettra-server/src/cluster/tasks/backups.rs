@@ -29,10 +29,10 @@ use crate::sys::plural::count_of;
 /// The interval between two checks, which is also how soon a missing backup is noticed.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Makes backups when they are due, and removes those that are not kept.
+/// Creates scheduled backups when they are due, and deletes those beyond the retention limit.
 #[derive(Default)]
 pub(super) struct Backups {
-    /// When one could not be made here.
+    /// When a backup last failed on this node.
     failed: Option<Instant>,
 }
 
@@ -83,7 +83,7 @@ impl PeriodicTask for Backups {
 
 async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     cx.reads.ready_to_read(&Call::internal(CATCH_UP), Consistency::Linearizable, None).await?;
-    // One that was away has seen only now what was made meanwhile.
+    // Check again after catching up: another node may have created the backup while this one was behind.
     let (events, now_ms) = (recent_events(consensus).await, cx.clock.time_ms());
     if !is_needed(&consensus.state().settings(), &events, now_ms) && !forks::needs_base(consensus, &events) {
         return Ok(());

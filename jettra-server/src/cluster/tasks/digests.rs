@@ -1,7 +1,7 @@
-//! Whether all members hold the same. A command `digest_check` makes each node keep its digests as they are at that one
-//! entry; the leader then asks for them and compares. A difference is an alarm, and a second one leads to a `quarantine`.
+//! Detects replicas whose data has diverged. A `digest_check` command makes each node record its digests at that log entry,
+//! and the leader then collects and compares them. A difference raises an alarm, and a second one leads to a `quarantine`.
 //!
-//! The leader proposes one every few minutes, and each node one after its start.
+//! The leader proposes a check periodically, and every node proposes one after it starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,70 +25,70 @@ use crate::state::{
     CheckedCollection, CollectionId, Command, Difference, DigestCheck, MemberDoc, NewEvent, Op, compare,
 };
 
-/// Between two looks.
+/// The interval between runs of the task.
 const EVERY: Duration = Duration::from_secs(1);
-/// How long a member has for one answer.
+/// The time limit for one digest request.
 const ASK: Duration = Duration::from_secs(2);
-/// A member that has not come so far is asked again for so long.
+/// How long a check waits for members that have not applied its entry.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The pause before the check that confirms a difference.
 const CONFIRMATION: Duration = Duration::from_secs(2);
-/// How long proposing may take.
+/// The time limit for proposing a check.
 const LIMIT: Duration = Duration::from_secs(5);
-/// Alarms that one check raises at most; the log names the rest.
+/// The maximum number of open mismatch alarms. Further differences are only logged.
 const MOST_ALARMS: usize = 20;
 
-/// `digests`: what did you hold at this entry?
+/// The request of `digests`, which asks for a node's digests at one `digest_check` entry.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct DigestRequest {
-    /// The index of the entry.
+    /// The log index of the check.
     pub index: u64,
-    /// Whether to tell it by collection.
+    /// Whether to return the digest of each collection too.
     pub full: bool,
 }
 
-/// The answer.
+/// The response to `digests`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct DigestAnswer {
-    /// How far the node has applied.
+    /// The node's applied index.
     pub applied: u64,
-    /// One digest over everything; absent where the node has not come there, or did not apply that entry itself.
+    /// The digest of all data. It is absent if the node has not reached the entry, or has no record of that check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total: Option<String>,
-    /// The collections, where they were asked for.
+    /// The digest of each collection, if requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub collections: Vec<CheckedCollection>,
 }
 
-/// What a member held.
+/// How a member's digests compare with the leader's.
 enum MemberDigest {
-    /// The same as the leader.
+    /// The digests are equal.
     Same,
-    /// Something else.
+    /// The digests differ. These are the member's.
     Other(Vec<CheckedCollection>),
-    /// Nobody knows any more: it came there by a snapshot.
+    /// The member has passed the entry but has no digests for it, for example because it installed a snapshot.
     Unknown,
 }
 
-/// One check that is being compared.
+/// A check whose responses are being collected.
 struct Round {
     check: DigestCheck,
     began: Instant,
     held: BTreeMap<String, MemberDigest>,
 }
 
-/// Compares what the members hold, where this node leads.
+/// Compares the members' digests while this node is the leader.
 pub(super) struct Comparison {
-    /// The index of the last check that was compared.
+    /// The log index of the last check whose comparison has started.
     compared: u64,
-    /// When it was found.
+    /// When that comparison started.
     last_check: Instant,
     round: Option<Round>,
-    /// What the metrics show.
+    /// The nodes and collections for which the mismatch metric is set.
     shown: BTreeSet<(String, String)>,
-    /// Whether a check was proposed since the start: the disk may hold something else than before.
+    /// Whether this node has proposed its startup check. Its data may have changed on disk while it was down.
     has_started: bool,
-    /// Whose alarms may be open, as this leader knows.
+    /// The members for which alarms may be open, as far as this leader knows.
     present: BTreeSet<String>,
     suspects: Suspects,
 }
@@ -127,7 +127,7 @@ impl PeriodicTask for Comparison {
             }
         }
         if members.len() < 2 {
-            // There is nothing to compare with.
+            // A single member has no replica to compare with.
             show(&mut self.shown, BTreeSet::new());
             let own: Vec<_> = members.iter().map(|doc| (doc.id.clone(), Vec::new())).collect();
             return update_quarantine(cx, consensus, &mut self.suspects, &own).await;
@@ -136,7 +136,7 @@ impl PeriodicTask for Comparison {
             self.has_started = cx.reads.catch_up_once(LIMIT).await.is_ok() && propose(cx, true).await;
         }
         if consensus.standing().0 != ServerState::Leader {
-            // What this node knew as the leader is the next leader's to tell.
+            // Only the leader reports mismatches, so discard the results of any earlier leadership.
             show(&mut self.shown, BTreeSet::new());
             self.round = None;
             self.suspects = Suspects::default();
@@ -185,7 +185,7 @@ async fn propose(cx: &TaskContext, forward: bool) -> bool {
     }
 }
 
-/// Asks those that have not answered yet; true when all have.
+/// Requests the digests of the members that have not responded yet. Returns whether all have responded.
 async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc], round: &mut Round) -> bool {
     let (index, total) = (round.check.index, round.check.total());
     let mut asked = tokio::task::JoinSet::new();
@@ -221,7 +221,7 @@ async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc]
     members.iter().all(|doc| doc.raft_id == consensus.id() || round.held.contains_key(&doc.id))
 }
 
-/// Raises alarms for what differs, and ends those of what does not any more.
+/// Raises alarms for new differences, and clears the alarms of resolved ones.
 async fn judge(
     cx: &TaskContext,
     consensus: &Arc<Consensus>,
@@ -290,7 +290,7 @@ async fn update_quarantine(
     }
 }
 
-/// The end of the alarms about nodes that are no members any more: nobody compares those again.
+/// The events that clear the alarms which no comparison can clear: the node has left, or it is the only member.
 fn departed(open: &BTreeMap<AlarmKey, ClusterEvent>, present: &BTreeSet<String>) -> Vec<NewEvent> {
     let is_alone = present.len() < 2;
     let gone = open.keys().filter(|key| key.0 == DIGEST_MISMATCH && (is_alone || !concerns(key, present)));
@@ -306,8 +306,8 @@ fn departed(open: &BTreeMap<AlarmKey, ClusterEvent>, present: &BTreeSet<String>)
     over.collect()
 }
 
-/// What to journal of a comparison: alarms that are new, and the end of those that are over. Of a member that was not
-/// compared nothing is said.
+/// The events that result from a comparison: they raise new alarms and clear resolved ones. The alarms of a member that was
+/// not compared stay open.
 fn events(
     open: &BTreeMap<AlarmKey, ClusterEvent>,
     compared: &BTreeSet<String>,
@@ -343,7 +343,7 @@ fn events(
     over.into_iter().chain(new).collect()
 }
 
-/// Sets the metric of what differs and forgets what does not any more.
+/// Sets the mismatch metric for `differs`, and resets it for resolved differences.
 fn show(shown: &mut BTreeSet<(String, String)>, differs: BTreeSet<(String, String)>) {
     let gauge = |(node, collection): &(String, String), value: f64| {
         metrics::gauge!("jettra_digest_mismatch", "node" => node.clone(), "collection" => collection.clone())
@@ -354,13 +354,13 @@ fn show(shown: &mut BTreeSet<(String, String)>, differs: BTreeSet<(String, Strin
     *shown = differs.into_iter().take(MOST_ALARMS).collect();
 }
 
-/// What this node held at an entry `digest_check`.
+/// Returns this node's digests at a `digest_check` entry.
 ///
 /// # Errors
-/// `unavailable` while the node is no member.
+/// `unavailable` while the node is not a member.
 pub fn digests(local: &LocalNode, request: DigestRequest) -> Result<DigestAnswer> {
     let consensus = local.consensus()?;
-    // Read first: what is applied afterwards has its check kept already.
+    // Read the applied index first. In the other order, an entry applied in between would look passed without a check.
     let applied = consensus.applied_index();
     let check = consensus.state().digest_checks().into_iter().find(|check| check.index == request.index);
     Ok(DigestAnswer {
@@ -375,7 +375,7 @@ pub fn digests(local: &LocalNode, request: DigestRequest) -> Result<DigestAnswer
 mod tests {
     use super::*;
 
-    /// Takes the events of a comparison into a journal and gives their kinds and nodes.
+    /// Appends the events of one comparison to `journal`, and returns their kinds and nodes.
     fn told(journal: &mut Vec<ClusterEvent>, compared: &[&str], found: &[Difference]) -> Vec<(EventKind, String)> {
         let names = BTreeMap::from([(CollectionId(7), "db/c".to_owned())]);
         let compared = compared.iter().map(|name| (*name).to_owned()).collect();

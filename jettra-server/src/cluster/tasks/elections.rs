@@ -12,17 +12,17 @@ use crate::cluster::status::events::EVENT_TIMEOUT;
 use crate::raft::{Cause, Consensus, ServerState};
 use crate::state::NewEvent;
 
-/// Between two looks at who leads, at most.
+/// The maximum interval between checks for a new term.
 const LOOK: Duration = Duration::from_millis(500);
 /// The interval between two checks while the cluster's first entry is being committed.
 const FORMATION_LOOK: Duration = Duration::from_millis(2);
 
-/// Tells of each election that this node wins.
+/// Records each election that this node wins in the cluster event log.
 #[derive(Default)]
 pub(super) struct Elections {
     has_looked: bool,
     awaits_formation: bool,
-    /// The term that is in the journal.
+    /// The last term whose election is in the cluster event log.
     told: Option<u64>,
     /// The term that was logged. A new leader accepts no write until a majority has answered, so the event may need retries.
     logged: Option<u64>,
@@ -62,7 +62,7 @@ impl PeriodicTask for Elections {
         if self.logged.replace(raft_status.term) != Some(raft_status.term) {
             tracing::info!(term = raft_status.term, why = event.message, "elected");
         }
-        // One who leads no more leaves it: the next leader has its own reason to tell.
+        // A deposed leader does not forward the event, because its successor records its own election.
         let call = Call { forward: false, ..Call::internal(EVENT_TIMEOUT) };
         match cx.events.write(&call, format!("elected-{}", raft_status.term), &event).await {
             Ok(()) => self.told = Some(raft_status.term),
@@ -71,7 +71,7 @@ impl PeriodicTask for Elections {
     }
 }
 
-/// The event that `node` was elected.
+/// Builds the event for the election of `node`, with its cause.
 fn elected(node: &str, term: u64, cause: Cause, name: impl Fn(u64) -> String) -> NewEvent {
     let event = |why: &str, reason: &str| {
         let message = format!("{node} is the leader in term {term}: {why}");

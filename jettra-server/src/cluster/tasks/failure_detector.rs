@@ -12,14 +12,14 @@ use super::runner::{Due, PeriodicTask};
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
-/// Between two looks.
+/// The interval between runs of the task.
 const EVERY: Duration = Duration::from_millis(250);
-/// Who was heard within so long is not asked.
+/// A member with contact within this time is not probed.
 const LATELY: Duration = Duration::from_millis(400);
-/// How long a member has to answer.
+/// The time limit for a probe.
 const ASK: Duration = Duration::from_millis(500);
 
-/// Notes who is there.
+/// Tracks which members are reachable.
 pub(super) struct FailureDetector;
 
 impl PeriodicTask for FailureDetector {
@@ -36,7 +36,7 @@ impl PeriodicTask for FailureDetector {
         let hearing = &cx.local.peers.hearing;
         hearing.know(&docs.iter().map(|doc| doc.raft_id).collect::<Vec<_>>());
         match raft_status.live_leader {
-            // This node leads, so the members' answers to its appends tell who is there.
+            // On the leader, the responses to appends already show which members are reachable.
             Some(leader) if leader == raft_status.id => {}
             Some(leader) => {
                 let word = docs.iter().filter(|doc| doc.status != Status::Inactive && doc.raft_id != leader);
@@ -47,7 +47,7 @@ impl PeriodicTask for FailureDetector {
     }
 }
 
-/// Asks those that were not heard lately; an answer is noted where it comes in.
+/// Probes the members without recent contact. The peer client records each response as contact.
 async fn ask(cx: &TaskContext, consensus: &Consensus, docs: &[MemberDoc]) {
     let mut asked = JoinSet::new();
     for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {

@@ -7,10 +7,10 @@ use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::raft::{Consensus, ServerState};
 
-/// Between two looks of its own, so that it knows since when something is so.
+/// The interval between diagnoses. Running them unasked lets the doctor know when each problem began.
 const EVERY: Duration = Duration::from_secs(5);
 
-/// Looks where this node leads, and where nobody does.
+/// Runs the doctor on the leader, and on every node while there is no leader.
 pub(super) struct HealthCheck;
 
 impl PeriodicTask for HealthCheck {
@@ -28,7 +28,7 @@ impl PeriodicTask for HealthCheck {
                 tracing::debug!(what = finding.what, "doctor finding");
             }
         } else {
-            // The leader tells.
+            // The leader reports the findings.
             metrics::gauge!("jettra_doctor_findings").set(0.0);
         }
     }

@@ -17,7 +17,7 @@ use crate::{feature, limits};
 const IDLE: Duration = Duration::from_millis(100);
 /// A run starts no further step after this time.
 pub(super) const RUN: Duration = Duration::from_secs(1);
-/// How long one step may take.
+/// The time limit for one step of a build.
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Proposes the steps of builds.

@@ -1,7 +1,7 @@
-//! The leader makes learners voters once they have caught up. Those that are to be read replicas stay learners.
+//! Promotes learners to voters once they have caught up. Read replicas remain learners.
 //!
-//! It also finishes what another leader left undone: changes of membership between their two steps, voters that are to
-//! be replicas, registrations, moves to another URL.
+//! This leader task also finishes the changes that an earlier leader left incomplete: joint configurations, demotions,
+//! registrations and moves to another URL.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,26 +22,26 @@ use crate::peers::Target;
 use crate::raft::{Consensus, Member, RaftStatus};
 use crate::sys::log_limiter::LogLimiter;
 
-/// Between two looks at learners.
+/// The interval between runs while a learner or a membership change is pending.
 const EVERY: Duration = Duration::from_millis(50);
-/// Between two looks where there is nothing to do; a change of membership or leader ends it early.
+/// The interval between runs while idle or after a failure. While idle, a change of membership or leader ends it early.
 const IDLE: Duration = Duration::from_millis(500);
-/// How often in a row a learner must be found ready.
+/// The number of consecutive runs in which a learner must be ready before it is promoted.
 const IN_A_ROW: u32 = 2;
-/// Between two looks for what was left undone.
+/// The interval between scans for incomplete changes.
 const LOOK: Duration = Duration::from_secs(2);
-/// How long one change may take.
+/// The time limit for one membership change.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Lets learners vote, and finishes what was left undone.
+/// Promotes learners and finishes incomplete membership changes.
 pub(super) struct Promotion {
-    /// How often in a row each learner had caught up.
+    /// The number of consecutive runs in which each learner was ready.
     ready: BTreeMap<u64, u32>,
-    /// When it was last looked for what another leader left undone.
+    /// The time of the last scan for incomplete changes.
     looked: Instant,
-    /// Whether a learner or a change of membership was on its way at the last look.
+    /// Whether a learner or a joint configuration was pending after the last run.
     busy: bool,
-    /// Whether that could not be done: while there is no majority, it is not tried all the time.
+    /// Whether the last run failed, for example without a majority. The next run then waits longer.
     failed: bool,
     /// Limits the log lines about changes that are retried until there is a majority.
     failure_log: LogLimiter,
@@ -139,7 +139,7 @@ impl Promotion {
     }
 }
 
-/// Goes on with registrations and moves that were begun. A change that is under way goes first.
+/// Finishes incomplete registrations and moves. It yields to a membership change that is in progress.
 async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
     let moves = consensus.state().members().into_iter().filter_map(|doc| {
         let me = doc.raft_id == consensus.id();
@@ -156,7 +156,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
     }
     for doc in consensus.state().members() {
         let listed = consensus.raft_status().member(doc.raft_id).map(|member| member.url.clone());
-        // Who does not answer holds up nobody else.
+        // Probe the node before taking the lock, so that an unreachable one does not block other changes.
         let me = doc.raft_id == consensus.id();
         let unfinished = !me && listed.as_ref() != Some(&doc.url) && (listed.is_some() || doc.voter.is_none());
         let at = Target { url: doc.url.clone(), raft_id: 0 };
@@ -166,12 +166,12 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
         let Some(_queue) = cx.changes.try_lock() else { return };
         let done: Result<()> = match listed {
             Some(url) if url == doc.url => continue,
-            // No node is asked by itself.
+            // This node's own URL has changed. It cannot call itself, so it updates its Raft record directly.
             Some(_) if doc.raft_id == consensus.id() => {
                 let member = Member { url: doc.url.clone(), ..cx.local.member() };
                 consensus.set_member(doc.raft_id, member, LIMIT).await
             }
-            // It has left, and its document goes next.
+            // The member was removed from Raft, and the deletion of its document is pending. It must not be added again.
             None if doc.voter.is_some() => continue,
             _ => join_node(&cx.changes, consensus, &doc.url, None, doc.replica).await.map(drop),
         };
@@ -188,18 +188,18 @@ fn is_settled(consensus: &Consensus) -> bool {
     !raft_status.is_joint() && raft_status.is_membership_applied()
 }
 
-/// The learners that are to vote.
+/// The learners that should become voters.
 fn joining(raft_status: &RaftStatus, replicas: &[u64]) -> Vec<u64> {
     raft_status.learners().into_iter().filter(|id| !replicas.contains(id)).collect()
 }
 
-/// The Raft ids of those that are to be read replicas.
+/// The Raft ids of the members that are designated as read replicas.
 fn replicas(consensus: &Consensus) -> Vec<u64> {
     consensus.state().members().into_iter().filter(|doc| doc.replica).map(|doc| doc.raft_id).collect()
 }
 
-/// A voter is to be a replica, and whoever was to see to it is gone. A change that is under way goes first, and a leader
-/// hands over first.
+/// Demotes a voter whose document already designates it as a read replica. It yields to a change that is in progress. If the
+/// voter is this node, it transfers leadership and its successor demotes it.
 async fn finish_demotion(cx: &TaskContext, consensus: &Arc<Consensus>, id: u64) {
     let Some(_queue) = cx.changes.try_lock() else { return };
     // The caller's view may predate a swap that has made this member a voter.

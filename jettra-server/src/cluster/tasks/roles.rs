@@ -18,15 +18,15 @@ use crate::limits;
 use crate::raft::{Cause, Consensus, RaftStatus, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
-/// Between two looks.
+/// The interval between runs of the task.
 const EVERY: Duration = Duration::from_millis(500);
 
-/// Keeps the members' documents as Raft has it.
+/// Keeps the roles and statuses in the member documents in line with Raft.
 #[derive(Default)]
 pub(super) struct Roles {
-    /// When this node began to look.
+    /// The time of the task's first run.
     begun: Option<Instant>,
-    /// The term that this node leads in, once it was noted.
+    /// The term in which this node was last found to be the leader.
     leads_in: Option<u64>,
     since: Since,
 }
@@ -56,7 +56,8 @@ impl PeriodicTask for Roles {
             tracing::info!(term = raft_status.term, "this node is the leader");
             self.leads_in = Some(raft_status.term);
             self.since.clear();
-            // Whoever was asked to stop is heard until it has, also by the next leader; but nobody was before this node began.
+            // A node that the previous leader asked to stop may still respond, and must stay INACTIVE. If this node has only
+            // just started, that is assumed only of a leader that transferred leadership to it.
             if self.begun.is_some_and(|begun| begun.elapsed() > limits::STOP) {
                 let others = docs.iter().filter(|doc| doc.raft_id != consensus.id());
                 others
@@ -124,7 +125,7 @@ async fn keeps_running(cx: &TaskContext, consensus: &Consensus, doc: &MemberDoc)
     heard_within(&consensus.raft_status(), doc.raft_id, silence)
 }
 
-/// Since when this leader knows each node, by Raft id: as one that is joining (false), as a member (true).
+/// For each Raft id: whether the node is in the Raft membership, and since when this leader has known it in that phase.
 type Since = BTreeMap<u64, (bool, Instant)>;
 
 fn note_phases(since: &mut Since, docs: &[MemberDoc]) {
@@ -138,7 +139,7 @@ fn note_phases(since: &mut Since, docs: &[MemberDoc]) {
     }
 }
 
-/// What differs between the documents and what the leader sees.
+/// The changes that bring the member documents in line with the leader's observations.
 fn updates(
     raft_status: &RaftStatus,
     docs: &[MemberDoc],

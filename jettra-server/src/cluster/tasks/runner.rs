@@ -36,11 +36,11 @@ pub(super) trait PeriodicTask: Send + 'static {
 /// When a task is due.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Due {
-    /// So long after the last look began; the first one at once.
+    /// This long after the previous run began. The first run starts immediately.
     Every(Duration),
     /// After a pause.
     After(Duration),
-    /// As soon as something changes in Raft, and after so long at the latest.
+    /// When Raft's status changes, or after this time at the latest.
     Change(Duration),
 }
 

@@ -16,14 +16,14 @@ use crate::cluster::status::traffic::{NodeTraffic, Percentiles, ProcessUsage, pe
 use crate::cluster::status::view::lag;
 use crate::raft::{Consensus, Envelope, RaftStatus};
 
-/// Between two samples.
+/// The interval between samples.
 const EVERY: Duration = Duration::from_secs(2);
-/// How long the leader has to tell its samples.
+/// The time limit for fetching the leader's samples.
 const ASK: Duration = Duration::from_secs(1);
 
-/// Takes samples where this node leads, and asks the leader for them elsewhere.
+/// Takes samples on the leader. On other nodes, fetches them from the leader.
 pub(super) struct Sampler {
-    /// When commits were last counted.
+    /// The end of the previous sampling interval.
     last: Instant,
     /// The CPU time of the process at that moment.
     cpu_time: Duration,
@@ -66,7 +66,7 @@ impl PeriodicTask for Sampler {
         let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed();
         let traffic = cx.samples.traffic.take(passed, self.take_usage(cx, passed));
         let raft_status = consensus.raft_status();
-        // One that no majority follows leads nobody, and the plots show a gap.
+        // A leader without a majority takes no samples, so the charts show the outage as a gap.
         if raft_status.live_leader == Some(raft_status.id) {
             transfer_if_skewed(&cx.clock, &cx.local, consensus, &raft_status).await;
 
@@ -94,13 +94,13 @@ fn lags(consensus: &Consensus, raft_status: &RaftStatus) -> BTreeMap<String, u64
     others.filter_map(|doc| Some((doc.id, lag(raft_status, doc.raft_id)?))).collect()
 }
 
-/// What the leader tells who asks for its samples.
+/// The leader's response to `samples`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SamplesResponse<S> {
     samples: Vec<S>,
-    /// The leader's clock, in milliseconds since 1970.
+    /// The leader's wall clock, in milliseconds since 1970.
     clock: u64,
-    /// What the other members' clocks say, by Raft id.
+    /// The leader's estimates of the other members' clocks, by Raft id.
     clocks: BTreeMap<u64, u64>,
 }
 
@@ -137,7 +137,7 @@ async fn fetch_samples(
     Some(response.samples)
 }
 
-/// Notes the clock of the member that asks for samples after `after`, and gives it those and all clocks.
+/// Records the clock of member `from`, and returns the samples newer than `after` and all known clocks.
 pub fn samples_for_peer(cx: &TaskContext, from: u64, after: u64, clock: u64) -> SamplesResponse<Arc<Sample>> {
     cx.local.peers.clocks.note(from, clock, Instant::now());
     SamplesResponse {

@@ -22,14 +22,14 @@ use crate::state::Settings;
 
 /// The revision that a backup contains, in its event.
 pub(super) const REVISION: &str = "revision";
-/// When a backup was begun, in the event that tells of it.
+/// The field of a backup's event that holds its start time.
 pub const BEGUN: &str = "begun";
-/// After a failure the next try comes so much later, or when the next backup would be due.
+/// The delay before a failed backup is retried, unless the backup interval is shorter.
 pub(super) const RETRY: Duration = Duration::from_secs(600);
 /// How long a node may take to catch up with the leader before it creates, uploads or deletes a backup.
 pub(super) const CATCH_UP: Duration = Duration::from_secs(10);
 
-/// What the names of this cluster's begin with: others may write into the same folder.
+/// The name prefix of this cluster's scheduled backups. Other clusters may write to the same directory.
 pub(super) fn what(consensus: &Consensus) -> String {
     format!("{SCHEDULED}{}", tag(consensus))
 }
@@ -104,7 +104,8 @@ fn next_ms(settings: &Settings, events: &[ClusterEvent], now_ms: u64) -> Option<
     Some(if is_due(&last.backup, interval, now_ms) { now_ms } else { last.backup.time + interval })
 }
 
-/// Whether the next one is, `every` ms after the last. One that lies ahead was made while a clock was wrong.
+/// Whether `every` milliseconds have passed since the `last` backup. A backup dated in the future was created under a wrong
+/// clock, and does not postpone the next one.
 fn is_due(last: &LastBackup, every: u64, now_ms: u64) -> bool {
     last.time > now_ms || last.time.saturating_add(every) <= now_ms
 }
@@ -121,7 +122,7 @@ pub(super) fn keep(settings: &Settings) -> usize {
     usize::try_from(settings.backup_keep.max(1)).unwrap_or(usize::MAX)
 }
 
-/// Who makes the next one.
+/// Chooses the member that creates the next backup: preferably a read replica, then a follower, then the leader.
 pub(super) fn maker(view: &MembershipView) -> Option<u64> {
     let leader = view.leader()?.raft_id;
     let others = view.members.iter().filter(|one| one.raft_id != leader && one.active() && (one.voter || one.replica));
@@ -152,7 +153,7 @@ impl Logged {
 /// The backup that an event records, if it does.
 pub(super) fn logged(event: &ClusterEvent) -> Option<Logged> {
     let file = event.details.get("file").and_then(Value::as_str).filter(|_| event.kind == EventKind::Backup)?;
-    // The time of the log never goes back, and stays ahead where a clock once was.
+    // Prefer the recorded start time. An event's own time never decreases, so it stays ahead after a clock was too fast.
     let time = event.details.get(BEGUN).and_then(Value::as_u64).unwrap_or(event.time);
     let backup = LastBackup { file: file.to_owned(), node: event.node.clone().unwrap_or_default(), time };
     let rev = event.details.get(REVISION).and_then(Value::as_u64).unwrap_or(0);
@@ -162,7 +163,7 @@ pub(super) fn logged(event: &ClusterEvent) -> Option<Logged> {
 /// The backup schedule without its `last`, and the candidates for that: the logged backups, newest first.
 ///
 /// # Errors
-/// `unavailable` while the node is no member.
+/// `unavailable` while the node is not a member.
 pub async fn backup_schedule(cx: &TaskContext) -> Result<(BackupSchedule, Vec<Logged>)> {
     let consensus = cx.local.consensus()?;
     let settings = consensus.state().settings();

@@ -43,7 +43,7 @@ impl AuditLog {
     /// Proposes `command`, with an audit entry if it is administrative, and waits until the leader has applied it.
     ///
     /// # Errors
-    /// `busy`, `no_leader`, `not_leader` (forwarding forbidden), `timeout` (outcome unknown).
+    /// `busy`; `no_leader`; `not_leader` if forwarding is disabled; `timeout` if the outcome is unknown.
     pub async fn write(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         let needs_entry = call.is_audited() && call.audit.is_none();
         let Some(audited) = audited_action(&command.op, &call.principal).filter(|_| needs_entry) else {
