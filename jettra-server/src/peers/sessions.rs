@@ -15,10 +15,10 @@ use crate::sys::environment::Random;
 use crate::sys::log_limiter::LogLimiter;
 
 /// The time limit for a handshake, after which the called node's nonce expires.
-const HANDSHAKE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// At this number, the least recently used session is closed.
 const MAX_SESSIONS: usize = 1024;
-/// The maximum number of successful handshakes within [`HANDSHAKE`]. It far exceeds the needs of a cluster.
+/// The maximum number of successful handshakes within [`HANDSHAKE_TIMEOUT`]. It far exceeds the needs of a cluster.
 const MAX_RECENT_HANDSHAKES: usize = 4096;
 /// The maximum number of remembered addresses from which a caller has proved the secret.
 const MAX_KNOWN_ADDRESSES: usize = 1024;
@@ -154,7 +154,7 @@ impl Sessions {
         let mut tables = self.tables.lock();
         // A replayed handshake would reset the session's replay window. Older ones need no record: their nonces
         // have expired.
-        tables.proved.retain(|_, at| at.elapsed() < HANDSHAKE);
+        tables.proved.retain(|_, at| at.elapsed() < HANDSHAKE_TIMEOUT);
         if tables.proved.contains_key(&request.called) || tables.proved.len() >= MAX_RECENT_HANDSHAKES {
             return Err(Refused::Replayed);
         }
@@ -250,7 +250,7 @@ impl Nonces {
         let number = |from: usize| called.get(from..from + 16).and_then(|hex| u64::from_str_radix(hex, 16).ok());
         let (Some(time), Some(random)) = (number(0), number(16)) else { return false };
         let age = self.began.elapsed().checked_sub(Duration::from_millis(time));
-        age.is_some_and(|age| age < HANDSHAKE) && same(self.with(caller, time, random).as_str(), called)
+        age.is_some_and(|age| age < HANDSHAKE_TIMEOUT) && same(self.with(caller, time, random).as_str(), called)
     }
 }
 

@@ -33,7 +33,7 @@ const MAX_RECORD_BYTES: u64 = u32::MAX as u64;
 /// Version of this format.
 const VERSION: u32 = 2;
 /// The size limit of the header.
-const HEAD_LIMIT: usize = 1 << 20;
+const MAX_HEAD_BYTES: usize = 1 << 20;
 /// Marks the length of a compressed chunk.
 const COMPRESSED: usize = 1 << 31;
 /// Higher levels would make the sender slower than a local network.
@@ -196,7 +196,7 @@ impl Reader {
     /// The header's length exceeds the limit.
     pub fn head(&mut self) -> Result<Option<Bytes>, String> {
         let Some(len) = self.peek_len() else { return Ok(None) };
-        if len > HEAD_LIMIT {
+        if len > MAX_HEAD_BYTES {
             return Err(format!("a header of {len} bytes exceeds the limit"));
         }
         if self.buffer.len() < 4 + len {

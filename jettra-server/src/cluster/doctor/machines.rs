@@ -11,13 +11,13 @@ use crate::cluster::status::alarms::{BACKUP_FAILED, BACKUP_NOT_COPIED};
 use crate::cluster::status::report::Report;
 
 /// The tolerated difference between two members' clocks, in milliseconds.
-const CLOCKS_MS: i64 = 500;
+const MAX_CLOCK_DIFFERENCE_MS: i64 = 500;
 /// A disk that spends this many microseconds per minute on fsyncs is assessed even if the fsyncs are few.
-const BUSY_US: u64 = 20_000_000;
+const BUSY_FSYNC_US: u64 = 20_000_000;
 /// A 99th percentile of fsync latency above this delays writes noticeably.
 const SLOW_FSYNC_US: u64 = 100_000;
 /// The number of fsyncs per minute from which the percentile is meaningful.
-const FSYNCS: u64 = 50;
+const MIN_FSYNC_SAMPLES: u64 = 50;
 /// More unmerged runs than this mean that compactions do not fit on the disk or cannot open their files.
 const MAX_UNMERGED_RUNS: usize = 32;
 
@@ -107,7 +107,7 @@ pub(super) fn fsyncs(input: &HealthInput, found: &mut Vec<Found>) {
     for member in &input.members {
         let Some(report) = member.report.as_ref() else { continue };
         // A small sample is not significant, unless it is small because each fsync took very long.
-        let is_significant = report.fsyncs >= FSYNCS || report.fsync_all_us >= BUSY_US;
+        let is_significant = report.fsyncs >= MIN_FSYNC_SAMPLES || report.fsync_all_us >= BUSY_FSYNC_US;
         if !is_significant || report.fsync_p99_us <= SLOW_FSYNC_US {
             continue;
         }
@@ -163,7 +163,7 @@ pub(super) fn clocks(input: &HealthInput, found: &mut Vec<Found>) {
     let slowest = right().min_by_key(|m| m.clock_ahead_ms);
     let (Some(fastest), Some(slowest)) = (fastest, slowest) else { return };
     let apart = fastest.clock_ahead_ms - slowest.clock_ahead_ms;
-    if apart <= CLOCKS_MS {
+    if apart <= MAX_CLOCK_DIFFERENCE_MS {
         return;
     }
     found.push(Found {

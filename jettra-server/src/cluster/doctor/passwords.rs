@@ -4,12 +4,12 @@ use super::finding::Found;
 use super::input::HealthInput;
 
 /// This many wrong passwords per minute suggest guessing rather than a script with an outdated password.
-const FLOOD: u64 = 30;
+const WRONG_PASSWORDS_THRESHOLD: u64 = 30;
 
 /// Reports each node that receives many wrong passwords.
 pub(super) fn wrong_passwords(input: &HealthInput, found: &mut Vec<Found>) {
     let told = input.members.iter().filter_map(|m| Some((m, m.report.as_ref()?.wrong_passwords)));
-    for (member, count) in told.filter(|(_, count)| *count >= FLOOD) {
+    for (member, count) in told.filter(|(_, count)| *count >= WRONG_PASSWORDS_THRESHOLD) {
         found.push(Found {
             key: format!("wrong passwords {}", member.id),
             since: None,

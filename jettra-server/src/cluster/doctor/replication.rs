@@ -11,13 +11,13 @@ use crate::cluster::membership::plan::CAUGHT_UP;
 use crate::cluster::status::alarms::DIGEST_MISMATCH;
 
 /// A voter that lags by this many entries would be slow to take over as the leader.
-const LAGS: u64 = 10_000;
+const MAX_VOTER_LAG: u64 = 10_000;
 /// A member that lacks an entry of this age is not keeping up, however few entries that is.
 const MAX_DELAY: Duration = Duration::from_secs(10);
 /// The loss of acknowledged entries is reported for this long, although the member usually catches up in seconds.
 const REVERSION_REPORTED: Duration = Duration::from_secs(600);
 /// The time that a learner may take to catch up before it is reported.
-const CATCHES_UP_MS: u64 = 60_000;
+const LEARNER_GRACE_MS: u64 = 60_000;
 
 pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
     for alarm in &input.alarms {
@@ -62,7 +62,7 @@ pub(super) fn lagging(input: &HealthInput, found: &mut Vec<Found>) {
         let applied = member.report.as_ref().map(|report| member.last.saturating_sub(report.applied));
         let behind = member.lag.max(applied.filter(|_| input.leads)).unwrap_or(0);
         let delay = member.replication.delay;
-        if behind <= LAGS && delay < MAX_DELAY {
+        if behind <= MAX_VOTER_LAG && delay < MAX_DELAY {
             continue;
         }
         let age = match delay >= MAX_DELAY {
@@ -157,7 +157,7 @@ pub(super) fn learners(input: &HealthInput, found: &mut Vec<Found>) {
     let Some(_) = input.leader.as_ref().filter(|_| input.leads) else { return };
     for member in input.members.iter().filter(|m| m.heard && m.is_member && !m.voter && !m.replica) {
         let joined_for = member.joined_at.map_or(0, |at| input.now_ms.saturating_sub(at));
-        if joined_for < CATCHES_UP_MS || member.lag.is_some_and(|lag| lag <= CAUGHT_UP) {
+        if joined_for < LEARNER_GRACE_MS || member.lag.is_some_and(|lag| lag <= CAUGHT_UP) {
             continue;
         }
         let behind = member

@@ -68,7 +68,7 @@ fn middle(mut clocks: Vec<u64>) -> Option<u64> {
 
 /// The median of this node's clock, `own`, and the known clocks of the other voters. Returns `None` unless these are a
 /// majority of the `voters`.
-fn middle_of(own: u64, others: &[u64], voters: usize) -> Option<u64> {
+fn majority_median(own: u64, others: &[u64], voters: usize) -> Option<u64> {
     let is_known = (others.len() + 1) * 2 > voters;
     is_known.then(|| middle(others.iter().copied().chain([own]).collect())).flatten()
 }
@@ -105,7 +105,7 @@ impl ClusterClock {
     pub fn refresh(&self, raft_status: &RaftStatus) -> Option<u64> {
         let own = self.local.environment.clock.now_ms();
         let others: Vec<u64> = self.other_clocks(raft_status).into_iter().map(|(_, clock)| clock).collect();
-        let median = middle_of(own, &others, raft_status.voters().len());
+        let median = majority_median(own, &others, raft_status.voters().len());
         *self.readings.looked.lock() = median.map(|median| (median, Instant::now()));
 
         let ahead_ms = median.map_or(0.0, |median| own as f64 - median as f64);
@@ -136,7 +136,7 @@ mod tests {
     const DAY: u64 = 86_400_000;
 
     fn of(own: u64, others: &[u64], voters: usize) -> u64 {
-        time(own, middle_of(own, others, voters), || NOW + 3_000 + MAX_SKEW_MS)
+        time(own, majority_median(own, others, voters), || NOW + 3_000 + MAX_SKEW_MS)
     }
 
     #[test]

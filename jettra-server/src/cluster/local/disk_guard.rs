@@ -25,11 +25,11 @@ use crate::state::{Op, Settings};
 use crate::storage::{Backlog, Garbage};
 
 /// The upper limit of the space reserved for commands that free space. It suffices for a few hundred thousand deletes.
-const LAST: u64 = 32 << 20;
+const MAX_DELETE_RESERVE: u64 = 32 << 20;
 
 /// The part of a `reserve` that must be free even for commands that free space.
-fn last_of(reserve: u64) -> u64 {
-    (reserve / 4).min(LAST)
+fn delete_reserve(reserve: u64) -> u64 {
+    (reserve / 4).min(MAX_DELETE_RESERVE)
 }
 
 /// Bytes of the log that stay however low the disk is, so that a follower that is briefly behind needs no snapshot.
@@ -95,7 +95,7 @@ impl DiskGuard {
         let (free, reserve) = (self.disk_free.load(Ordering::Relaxed), self.reserve());
         let (needed, what) = match brings_in {
             true => (reserve, "writes"),
-            false => (last_of(reserve), "deletes and settings"),
+            false => (delete_reserve(reserve), "deletes and settings"),
         };
         if free >= needed {
             return Ok(());
@@ -231,9 +231,9 @@ mod tests {
 
     #[test]
     fn what_makes_room_has_a_reserve_of_its_own() {
-        assert_eq!(last_of(256 << 20), 32 << 20);
-        assert_eq!(last_of(1 << 40), 32 << 20);
-        assert_eq!(last_of(16 << 20), 4 << 20);
-        assert_eq!(last_of(0), 0);
+        assert_eq!(delete_reserve(256 << 20), 32 << 20);
+        assert_eq!(delete_reserve(1 << 40), 32 << 20);
+        assert_eq!(delete_reserve(16 << 20), 4 << 20);
+        assert_eq!(delete_reserve(0), 0);
     }
 }

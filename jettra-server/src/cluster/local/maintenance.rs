@@ -17,7 +17,7 @@ use crate::sys::fatal::FatalError;
 /// A crashed node replays the entries since its last complete checkpoint. After a load of a million documents on a busy
 /// machine, a restart took 1.7 s with half this value, 2.1 s with this value and 3.5 s with twice this value (one run each).
 /// The duration of the load hardly changed.
-const POINT_BYTES: u64 = 32 << 20;
+const CHECKPOINT_LOG_BYTES: u64 = 32 << 20;
 
 /// The interval between checkpoints, and the interval while the disk is tight: the log is purged only up to a checkpoint.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
@@ -133,7 +133,8 @@ impl Maintenance {
     /// Requests a checkpoint after enough writes or time. It shortens the replay after a crash, and allows a purge.
     async fn checkpoint_if_due(&self, consensus: &Consensus, status: &RaftStatus, last: &mut LastCheckpoint) {
         let options = self.local.options();
-        let max_growth = POINT_BYTES.max(options.storage.buffer_bytes as u64 / 2).min(options.retain_bytes / 4);
+        let max_growth =
+            CHECKPOINT_LOG_BYTES.max(options.storage.buffer_bytes as u64 / 2).min(options.retain_bytes / 4);
         // The log's size would not do, because a purge can hide the writes of the same second.
         let written_bytes = consensus.log().written_bytes();
         let has_grown = written_bytes - last.written_bytes >= max_growth

@@ -4,7 +4,7 @@
 //! members keep calling its URL, and authenticate with the cluster secret or, if none is configured, as processes of the same
 //! user on this machine. Such a call is a *claim*, provided that this node is configured with that URL.
 //!
-//! - An empty node listens for [`LISTENS`] before it creates a cluster, and creates none if it is claimed.
+//! - An empty node listens for [`CLAIM_WAIT`] before it creates a cluster, and creates none if it is claimed.
 //! - A cluster is fenced if an older one claims its first node or at least half of its members. Other claims concern nodes that
 //!   were moved without being deregistered. A younger cluster fences nothing, so the original keeps running.
 //! - If the ids do not show which cluster is older, only a cluster of one node is fenced. A recovered cluster never is.
@@ -35,11 +35,11 @@ use crate::sys::task;
 /// The Raft id of the node that creates a cluster, or of the first founder.
 pub const FIRST_RAFT_ID: u64 = 1;
 /// How long a node waits for a claim before it creates a cluster. A leader dials an unreachable member every 500 ms.
-const LISTENS: Duration = Duration::from_secs(1);
+const CLAIM_WAIT: Duration = Duration::from_secs(1);
 /// How long a claim on a member counts unless it is repeated.
 const CLAIM_LIFETIME: Duration = Duration::from_secs(10);
 /// The revisions of a recovered cluster start at or above this. Members of its former cluster may still be running.
-const RECOVERED: u64 = 1 << 40;
+const MIN_RECOVERED_REVISION: u64 = 1 << 40;
 const FENCE_FILE: &str = "fenced.json";
 
 /// Another cluster's claim that this node is one of its members.
@@ -228,7 +228,7 @@ impl SplitBrainGuard {
 
     /// Listens briefly for a new claim on this empty node.
     pub async fn wait_for_claim(&self) -> Option<Claim> {
-        tokio::time::timeout(LISTENS, self.on_empty_node.subscribe().changed()).await.ok()?.ok()?;
+        tokio::time::timeout(CLAIM_WAIT, self.on_empty_node.subscribe().changed()).await.ok()?.ok()?;
         self.claim_on_empty_node()
     }
 
@@ -268,7 +268,8 @@ impl SplitBrainGuard {
     fn is_conclusive(&self, consensus: &Consensus, member: u64, claim: &Claim) -> bool {
         let raft_status = consensus.raft_status();
         // A node that is still replaying the log does not know the size of its cluster.
-        if raft_status.member(consensus.id()).is_none() || raft_status.last.max(consensus.applied_index()) >= RECOVERED
+        if raft_status.member(consensus.id()).is_none()
+            || raft_status.last.max(consensus.applied_index()) >= MIN_RECOVERED_REVISION
         {
             return false;
         }

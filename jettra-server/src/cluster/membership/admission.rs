@@ -14,9 +14,9 @@ use crate::raft::incoming;
 use crate::sys::environment::Network;
 
 /// The time limit for a DNS lookup.
-const RESOLVE: Duration = Duration::from_secs(1);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of remembered host names under which members have reached this node.
-const REACHED: usize = 16;
+const MAX_REACHED_HOSTS: usize = 16;
 
 /// Checks that a caller means this node.
 pub struct Admission {
@@ -156,7 +156,7 @@ impl Admission {
         if self.was_reached_as(name) {
             return true;
         }
-        let resolved = tokio::time::timeout(RESOLVE, self.local.peers.resolve(url)).await;
+        let resolved = tokio::time::timeout(RESOLVE_TIMEOUT, self.local.peers.resolve(url)).await;
         let Ok(Ok(addresses)) = resolved else { return false };
         let network = &*self.local.environment.network;
         addresses.iter().any(|address| is_of_this_machine(address.to_canonical(), local, network))
@@ -167,7 +167,7 @@ impl Admission {
             return;
         }
         let mut reached = self.reached.write();
-        if reached.len() >= REACHED {
+        if reached.len() >= MAX_REACHED_HOSTS {
             reached.remove(0);
         }
         reached.push(host.to_ascii_lowercase());

@@ -13,9 +13,9 @@ use crate::cluster::status::view::{MembershipView, Unready, heard_within, is_beh
 use crate::raft::Consensus;
 
 /// A voter without contact for this long does not count toward the majority that must remain after a change.
-const SILENT: Duration = Duration::from_secs(1);
+const MAX_VOTER_SILENCE: Duration = Duration::from_secs(1);
 /// How long a leader waits for contact with unreachable voters before it rejects a change.
-const FIRST_HEARD: Duration = Duration::from_secs(1);
+const CONTACT_WAIT: Duration = Duration::from_secs(1);
 /// How long a voter may take to store the newest entries, on a long link and a slow disk.
 const REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
@@ -44,7 +44,7 @@ pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) ->
     };
     loop {
         let health = local.health.verdicts();
-        let mut view = MembershipView::gather(consensus, local.options().inactive_after.min(SILENT));
+        let mut view = MembershipView::gather(consensus, local.options().inactive_after.min(MAX_VOTER_SILENCE));
         let matched = consensus.raft_status().matched;
         for member in &mut view.members {
             let condition = health.condition(member.raft_id);
@@ -62,7 +62,7 @@ pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) ->
         let mut verdict = plan::judge(&view, action, local.url());
         let in_doubt = view.voters().any(|voter| match voter.active() {
             true => voter.unready == Some(Unready::Behind) && started.elapsed() < REPLICATION_WAIT,
-            false => !voter.gone && started.elapsed() < FIRST_HEARD,
+            false => !voter.gone && started.elapsed() < CONTACT_WAIT,
         });
         if verdict.allowed || !in_doubt {
             // A voter with a fault may look merely unreachable.
@@ -82,7 +82,7 @@ pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) ->
 
 /// The voters that are about to stop. They still replicate, so only their reports show it.
 async fn draining_voters(local: &LocalNode, consensus: &Consensus) -> Vec<u64> {
-    let view = MembershipView::gather(consensus, SILENT);
+    let view = MembershipView::gather(consensus, MAX_VOTER_SILENCE);
     let mut calls = JoinSet::new();
     for voter in view.voters().filter(|voter| voter.active() && voter.raft_id != consensus.id()) {
         let (id, report) = (voter.raft_id, fetch_report(local, consensus, voter.raft_id, &voter.url));

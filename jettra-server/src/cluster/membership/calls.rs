@@ -28,7 +28,7 @@ use crate::raft::Consensus;
 use crate::sys::task;
 
 /// How long a leader waits for its log to be applied before it handles a membership call.
-const SETTLES: Duration = Duration::from_secs(2);
+const APPLY_WAIT: Duration = Duration::from_secs(2);
 
 /// The entry point for membership calls.
 pub struct Dispatcher {
@@ -80,7 +80,7 @@ impl Dispatcher {
             async move { node.run_on_leader(consensus, request, &who, limit).await }
         };
         let work = || Ok(Work::Cluster(request.clone()));
-        let leaving = self.who_leaves(&request)?;
+        let leaving = self.removal_target(&request)?;
         match self.forwarder.at_leader(call, true, here, work).await {
             Ok(Reached::Here(answer)) => Ok(answer),
             Ok(Reached::There(Forwarded::Answer(answer))) => Ok(answer),
@@ -93,7 +93,7 @@ impl Dispatcher {
     }
 
     /// The Raft id of the member that `request` removes, if it is a deregistration and not a dry run.
-    fn who_leaves(&self, request: &ClusterRequest) -> Result<Option<u64>> {
+    fn removal_target(&self, request: &ClusterRequest) -> Result<Option<u64>> {
         let ClusterCall::Deregister { node, .. } = &request.call else { return Ok(None) };
         Ok(self.local.find_member(node)?.filter(|_| !request.dry_run).map(|member| member.raft_id))
     }
@@ -135,7 +135,7 @@ impl Dispatcher {
                 }
                 // The member documents must reflect the entries of earlier leaders. A timeout is ignored: a leader
                 // that cannot commit cannot change the membership either.
-                consensus.wait_applied(consensus.raft_status().last, limit.min(SETTLES)).await;
+                consensus.wait_applied(consensus.raft_status().last, limit.min(APPLY_WAIT)).await;
             }
             check_forwarded_permission(&self.local, &consensus, who.by.as_ref(), limit).await?;
             // Without a confirmation, an allowed change fails here. A disallowed one continues, to report its own reason.

@@ -21,7 +21,7 @@ use crate::state::{Command, Op};
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a node that was already down counts as stopping. This is short, because any contact means that it has restarted.
-const DOWN: Duration = Duration::from_secs(1);
+const ALREADY_DOWN_GRACE: Duration = Duration::from_secs(1);
 
 /// A node that was asked to stop has stopped once it misses two heartbeats and this margin.
 const GONE_MARGIN: Duration = Duration::from_millis(200);
@@ -106,7 +106,7 @@ impl Changes {
 
     /// Records that a node was already down when it was asked to stop.
     pub fn note_down(&self, raft_id: u64) {
-        self.stopping.lock().insert(raft_id, Instant::now() + DOWN);
+        self.stopping.lock().insert(raft_id, Instant::now() + ALREADY_DOWN_GRACE);
     }
 
     /// Notes that a stop was abandoned before it was sent.

@@ -15,7 +15,7 @@ use crate::sys::supervise::DropGuard;
 use crate::sys::task;
 
 /// The maximum number of concurrent self-registrations.
-const ASKING: usize = 64;
+const MAX_REGISTRATIONS: usize = 64;
 
 /// The self-registrations in progress.
 pub struct JoinRequests {
@@ -43,7 +43,7 @@ impl JoinRequests {
     pub fn submit(self: &Arc<Self>, url: String, voter: bool) -> Result<()> {
         {
             let mut asking = self.asking.lock();
-            if asking.len() >= ASKING {
+            if asking.len() >= MAX_REGISTRATIONS {
                 return Err(Error::busy("too many registrations are in progress: try again in a moment"));
             }
             if !asking.insert(url.clone()) {

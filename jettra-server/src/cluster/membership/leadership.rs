@@ -17,7 +17,7 @@ use crate::raft::{Consensus, NotLeader, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
 /// The time limit for a leadership transfer caused by clock skew.
-const HAND_OVER: Duration = Duration::from_secs(2);
+const SKEW_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 const ELIGIBILITY_WAIT: Duration = Duration::from_secs(1);
 
 /// Transfers leadership to the most suitable voter. Returns whether this node no longer leads.
@@ -140,7 +140,7 @@ pub async fn transfer_if_skewed(
 
     // A successor whose clock is also wrong would only pass leadership on.
     let agrees = |id: u64| others.iter().any(|(other, clock)| *other == id && clock.abs_diff(median) <= MAX_SKEW_MS);
-    transfer_leadership_among(local, consensus, HAND_OVER, agrees).await
+    transfer_leadership_among(local, consensus, SKEW_TRANSFER_TIMEOUT, agrees).await
 }
 
 /// Returns `None` on the leader. On other nodes, returns the redirection to the leader, which may be unknown.

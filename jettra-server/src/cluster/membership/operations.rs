@@ -21,7 +21,7 @@ use crate::raft::{Consensus, Envelope, NotLeader, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
 /// How long a stop request to an ACTIVE member is retried before the member counts as down.
-const MOVING: Duration = Duration::from_secs(2);
+const STOP_RETRY_PERIOD: Duration = Duration::from_secs(2);
 /// A voter counts toward the majority that outlasts a stop if it has responded within this time, or does so soon.
 const RECENT_CONTACT: Duration = Duration::from_secs(1);
 
@@ -82,7 +82,7 @@ pub async fn stop_node(
     }
     // Other changes may proceed during the retries. The URL is read each time, because the member may have just moved.
     drop(queue);
-    let until = Instant::now() + MOVING.min(limit);
+    let until = Instant::now() + STOP_RETRY_PERIOD.min(limit);
     loop {
         let now_at =
             changes.local.find_member(&doc.id)?.filter(|now| now.raft_id == doc.raft_id).unwrap_or(doc.clone());

@@ -136,7 +136,7 @@ impl Forwarder {
                     // Boxed, so that this large future does not enlarge the future of every write on the leader.
                     match sent.boxed().await {
                         Ok(done) => return Ok(Reached::There(done)),
-                        Err(PeerError::Refused(e)) if !never_begun(&e) && (!repeatable || !may_repeat(&e)) => {
+                        Err(PeerError::Refused(e)) if !was_not_executed(&e) && (!repeatable || !may_repeat(&e)) => {
                             return Err(if doubt { Error::in_doubt(e.message()) } else { e });
                         }
                         // The leader may have executed the work, and a retry could execute it again.
@@ -151,7 +151,7 @@ impl Forwarder {
                                 _ => false,
                             };
                             if matches!(e, PeerError::NotLetIn(_) | PeerError::Unproved(_)) {
-                                self.note_distrust(&member, &e);
+                                self.log_auth_failure(&member, &e);
                             }
                             last = Some(e.outside());
                         }
@@ -169,7 +169,7 @@ impl Forwarder {
     }
 
     /// Logs an authentication failure between this node and the leader, because the client's error omits the details.
-    fn note_distrust(&self, member: &Member, e: &PeerError) {
+    fn log_auth_failure(&self, member: &Member, e: &PeerError) {
         let (url, why) = (member.url.clone(), e.to_string());
         self.distrust
             .tell(move |times| tracing::warn!(url, why, times, "the leader rejected a session with this node"));
@@ -253,7 +253,7 @@ fn may_repeat(e: &Error) -> bool {
 }
 
 /// Whether this error guarantees that the work was not executed.
-fn never_begun(e: &Error) -> bool {
+fn was_not_executed(e: &Error) -> bool {
     matches!(e.code(), ErrorCode::NotLeader | ErrorCode::Unavailable)
 }
 

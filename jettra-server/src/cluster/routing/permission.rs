@@ -8,7 +8,7 @@ use crate::raft::Consensus;
 use crate::state::By;
 
 /// How long a node waits to apply the revision at which the forwarding node authorized a request.
-const KNOWS: Duration = Duration::from_secs(1);
+const CATCH_UP_WAIT: Duration = Duration::from_secs(1);
 
 /// Rejects a caller whose permission has been revoked, according to this node's state.
 ///
@@ -33,7 +33,7 @@ pub async fn check_forwarded_permission(
     let Some(by) = by else { return Ok(()) };
     let applied = consensus.state().applied();
     let base = applied.rev - applied.index.unwrap_or(applied.rev);
-    if !consensus.wait_applied(by.rev.saturating_sub(base), limit.min(KNOWS)).await {
+    if !consensus.wait_applied(by.rev.saturating_sub(base), limit.min(CATCH_UP_WAIT)).await {
         return Err(Error::unavailable(
             "this node has not applied the latest change to the user yet: try again in a moment",
         ));

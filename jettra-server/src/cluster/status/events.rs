@@ -21,7 +21,7 @@ pub const EVENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// An alarm may quote the response of another server, which could exceed the size limit of an event.
 const MAX_ALARM_CHARS: usize = 1_000;
 /// The number of newest events that are searched for alarms.
-const RECENT: usize = 2_000;
+const RECENT_EVENTS: usize = 2_000;
 
 /// Selects a page of the cluster event log.
 #[derive(Debug, Clone, Copy)]
@@ -160,7 +160,7 @@ fn alarm_event(kind: EventKind, alarm: &str, node: Option<&str>, message: &str) 
 /// The events that are searched for alarms, oldest first. A read error is logged and yields no events.
 pub async fn recent_events(consensus: &Consensus) -> Vec<ClusterEvent> {
     let state = consensus.state();
-    match consensus.environment().blocking.spawn(move || state.newest_events(RECENT)).await {
+    match consensus.environment().blocking.spawn(move || state.newest_events(RECENT_EVENTS)).await {
         Ok(Ok(events)) => events,
         Ok(Err(e)) => {
             tracing::warn!(error = %e, "cannot read the cluster event log");

@@ -15,7 +15,7 @@ use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
 /// How long the host metrics of another member are cached.
-const FRESH: Duration = Duration::from_secs(2);
+const CACHE_LIFETIME: Duration = Duration::from_secs(2);
 /// The time limit for another node's response to a status request.
 pub const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -56,7 +56,7 @@ impl MachineCache {
                 continue;
             }
             if let Some((told, numbers)) = self.cache.lock().get(&doc.raft_id)
-                && told.elapsed() < FRESH
+                && told.elapsed() < CACHE_LIFETIME
             {
                 known.insert(doc.raft_id, numbers.clone());
                 continue;

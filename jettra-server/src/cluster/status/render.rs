@@ -22,7 +22,7 @@ use crate::raft::{Consensus, Envelope, RaftStatus};
 use crate::state::{CLUSTERNODES, MemberDoc};
 
 /// How long the leader's view of the members is cached.
-const LEADER_FRESH: Duration = Duration::from_millis(500);
+const LEADER_VIEW_LIFETIME: Duration = Duration::from_millis(500);
 
 /// The members as the status routes present them, with the inputs from which they were derived.
 struct Rendered {
@@ -167,7 +167,7 @@ impl Renderer {
             docs.iter().find(|doc| Some(doc.raft_id) == raft_status.live_leader && doc.raft_id != raft_status.id);
         let told = async {
             match leader {
-                Some(leader) => self.ask_nodes(consensus, leader).await,
+                Some(leader) => self.fetch_leader_view(consensus, leader).await,
                 None => Vec::new(),
             }
         };
@@ -254,11 +254,11 @@ impl Renderer {
     }
 
     /// The leader's view of the members, from a short-lived cache. It is empty if the leader does not respond.
-    async fn ask_nodes(&self, consensus: &Consensus, leader: &MemberDoc) -> Vec<NodeView> {
+    async fn fetch_leader_view(&self, consensus: &Consensus, leader: &MemberDoc) -> Vec<NodeView> {
         // The lock is held during the call, so that concurrent requests share one response.
         let mut told = self.leader_view.lock().await;
         if let Some((when, nodes)) = &*told
-            && when.elapsed() < LEADER_FRESH
+            && when.elapsed() < LEADER_VIEW_LIFETIME
         {
             return nodes.clone();
         }

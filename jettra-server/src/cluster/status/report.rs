@@ -22,7 +22,7 @@ use crate::sys::window_counter::WindowCounter;
 use crate::tls;
 
 /// How long another member's report is cached.
-const FRESH: Duration = Duration::from_secs(2);
+const CACHE_LIFETIME: Duration = Duration::from_secs(2);
 /// A leader refreshes the reports more often, so an older one is from an earlier term.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
 /// The time limit for fetching another member's report.
@@ -257,7 +257,8 @@ impl Reports {
 
     /// The reports of the members in `docs` and of this node, by Raft id. A member that does not respond has an entry too.
     pub async fn all(&self, consensus: &Consensus, docs: &[MemberDoc]) -> BTreeMap<u64, PeerReport> {
-        let is_cached = |id: u64| self.cache.lock().get(&id).is_some_and(|cached| cached.asked.elapsed() < FRESH);
+        let is_cached =
+            |id: u64| self.cache.lock().get(&id).is_some_and(|cached| cached.asked.elapsed() < CACHE_LIFETIME);
         let mut refreshes = Vec::new();
         for doc in docs {
             if doc.raft_id != consensus.id() && !is_cached(doc.raft_id) {

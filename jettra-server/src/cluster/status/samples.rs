@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::traffic::{NodeTraffic, Percentiles, Traffic};
 
 /// The number of retained samples, which cover 15 minutes.
-const KEPT: usize = 450;
+const MAX_SAMPLES: usize = 450;
 
 /// The cluster's metrics for one two-second interval, measured by the leader.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -73,13 +73,13 @@ impl Samples {
     pub fn keep(&self, fresh: Vec<Sample>) {
         let mut newest = self.newest();
         let mut kept = self.kept.lock();
-        for sample in fresh.into_iter().take(KEPT) {
+        for sample in fresh.into_iter().take(MAX_SAMPLES) {
             if sample.time > newest {
                 newest = sample.time;
                 kept.push_back(Arc::new(sample));
             }
         }
-        let surplus = kept.len().saturating_sub(KEPT);
+        let surplus = kept.len().saturating_sub(MAX_SAMPLES);
         kept.drain(..surplus);
         drop(kept);
         self.newest.send_if_modified(|time| std::mem::replace(time, newest) != newest);
@@ -97,9 +97,9 @@ mod tests {
     #[test]
     fn the_newest_are_kept_once_and_in_order() {
         let samples = Samples::default();
-        samples.keep((1..=KEPT as u64).map(sample).collect());
+        samples.keep((1..=MAX_SAMPLES as u64).map(sample).collect());
         samples.keep(vec![sample(450), sample(451), sample(452)]);
-        assert_eq!(samples.after(0).len(), KEPT);
+        assert_eq!(samples.after(0).len(), MAX_SAMPLES);
         assert_eq!((samples.after(0)[0].time, samples.newest()), (3, 452));
         assert_eq!(samples.after(450).iter().map(|s| s.time).collect::<Vec<_>>(), [451, 452]);
     }

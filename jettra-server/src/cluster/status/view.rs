@@ -16,7 +16,7 @@ use crate::state::MemberDoc;
 
 /// Without a leader, an INACTIVE member counts as ACTIVE again only after contact within this time. The failure detector
 /// probes more often than that.
-const BACK: Duration = Duration::from_secs(1);
+const REACTIVATION_WINDOW: Duration = Duration::from_secs(1);
 
 /// A member is behind if it lacks an entry that is older than this.
 const MAX_DELAY: Duration = Duration::from_secs(2);
@@ -192,7 +192,10 @@ fn status(raft_status: &RaftStatus, doc: &MemberDoc, silence: Option<Duration>, 
         None if doc.raft_id != raft_status.id && doc.status != Status::Inactive && !heard_within(limit) => {
             Status::Inactive
         }
-        None if doc.status == Status::Inactive && doc.raft_id != raft_status.id && !heard_within(BACK.min(limit)) => {
+        None if doc.status == Status::Inactive
+            && doc.raft_id != raft_status.id
+            && !heard_within(REACTIVATION_WINDOW.min(limit)) =>
+        {
             Status::Inactive
         }
         None if doc.paused => Status::Paused,

@@ -9,7 +9,7 @@ use crate::cluster::local::addresses::{Address, Addresses};
 use crate::raft::Consensus;
 
 /// The interval between checks for changed addresses.
-const EVERY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Stores the members' addresses, and remembers the last stored value.
 #[derive(Default)]
@@ -19,7 +19,7 @@ impl PeriodicTask for AddressRecorder {
     const NAME: &'static str = "the task that stores the members' addresses";
 
     fn due(&self) -> Due {
-        Due::Every(EVERY)
+        Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {

@@ -26,17 +26,17 @@ use crate::state::{
 };
 
 /// The interval between runs of the task.
-const EVERY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(1);
 /// The time limit for one digest request.
 const ASK: Duration = Duration::from_secs(2);
 /// How long a check waits for members that have not applied its entry.
-const PATIENCE: Duration = Duration::from_secs(60);
+const COLLECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause before the check that confirms a difference.
 const CONFIRMATION: Duration = Duration::from_secs(2);
 /// The time limit for proposing a check.
-const LIMIT: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of open mismatch alarms. Further differences are only logged.
-const MOST_ALARMS: usize = 20;
+const MAX_ALARMS: usize = 20;
 
 /// The request of `digests`, which asks for a node's digests at one `digest_check` entry.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -111,7 +111,7 @@ impl PeriodicTask for Comparison {
     const NAME: &'static str = "the digest comparison";
 
     fn due(&self) -> Due {
-        Due::Every(EVERY)
+        Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
@@ -133,7 +133,7 @@ impl PeriodicTask for Comparison {
             return update_quarantine(cx, consensus, &mut self.suspects, &own).await;
         }
         if !self.has_started {
-            self.has_started = cx.reads.catch_up_once(LIMIT).await.is_ok() && propose(cx, true).await;
+            self.has_started = cx.reads.catch_up_once(PROPOSE_TIMEOUT).await.is_ok() && propose(cx, true).await;
         }
         if consensus.standing().0 != ServerState::Leader {
             // Only the leader reports mismatches, so discard the results of any earlier leadership.
@@ -161,7 +161,7 @@ impl PeriodicTask for Comparison {
         }
         if let Some(mut asking) = self.round.take() {
             let all = ask(cx, consensus, &members, &mut asking).await;
-            if all || asking.began.elapsed() >= PATIENCE {
+            if all || asking.began.elapsed() >= COLLECT_TIMEOUT {
                 judge(cx, consensus, asking, &mut self.shown, &mut self.suspects).await;
             } else {
                 self.round = Some(asking);
@@ -175,7 +175,7 @@ fn names(members: &[MemberDoc]) -> BTreeSet<String> {
 }
 
 async fn propose(cx: &TaskContext, forward: bool) -> bool {
-    let call = Call { forward, ..Call::internal(LIMIT) };
+    let call = Call { forward, ..Call::internal(PROPOSE_TIMEOUT) };
     match cx.writer.submit(&call, &Command::new(Op::DigestCheck)).await {
         Ok(_) => true,
         Err(e) => {
@@ -338,7 +338,7 @@ fn events(
     );
     let over: Vec<NewEvent> = over.collect();
     let still = open.keys().filter(|key| key.0 == DIGEST_MISMATCH).count().saturating_sub(over.len());
-    let room = MOST_ALARMS.saturating_sub(still);
+    let room = MAX_ALARMS.saturating_sub(still);
     let new = differs.into_iter().filter(|(key, _)| !open.contains_key(key)).take(room).map(|(_, event)| event);
     over.into_iter().chain(new).collect()
 }
@@ -350,8 +350,8 @@ fn show(shown: &mut BTreeSet<(String, String)>, differs: BTreeSet<(String, Strin
             .set(value);
     };
     shown.difference(&differs).for_each(|over| gauge(over, 0.0));
-    differs.iter().take(MOST_ALARMS).for_each(|wrong| gauge(wrong, 1.0));
-    *shown = differs.into_iter().take(MOST_ALARMS).collect();
+    differs.iter().take(MAX_ALARMS).for_each(|wrong| gauge(wrong, 1.0));
+    *shown = differs.into_iter().take(MAX_ALARMS).collect();
 }
 
 /// Returns this node's digests at a `digest_check` entry.
@@ -408,10 +408,10 @@ mod tests {
             names.into_iter().map(apart).collect::<Vec<_>>()
         };
         let journal = &mut Vec::new();
-        assert_eq!(told(journal, &[], &of((0..20).map(|n| format!("gone{n}")).collect())).len(), MOST_ALARMS);
+        assert_eq!(told(journal, &[], &of((0..20).map(|n| format!("gone{n}")).collect())).len(), MAX_ALARMS);
         let present = BTreeSet::from(["a".to_owned(), "b".to_owned()]);
         let gone = departed(&open_alarms(journal), &present);
-        assert_eq!(gone.len(), MOST_ALARMS);
+        assert_eq!(gone.len(), MAX_ALARMS);
         for NewEvent { kind, node, by, message, details } in gone {
             journal.push(ClusterEvent { rev: 2, time: 2, kind, node, by, message, details });
         }
@@ -427,7 +427,7 @@ mod tests {
             .map(|n| Difference { collection: CollectionId(7), nodes: vec![format!("n{n}")], certain: true })
             .collect();
         let journal = &mut Vec::new();
-        assert_eq!(told(journal, &[], &found).len(), MOST_ALARMS);
+        assert_eq!(told(journal, &[], &found).len(), MAX_ALARMS);
         assert_eq!(told(journal, &[], &found).len(), 0);
     }
 }

@@ -13,9 +13,9 @@ use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
 /// The interval between runs of the task.
-const EVERY: Duration = Duration::from_millis(250);
+const INTERVAL: Duration = Duration::from_millis(250);
 /// A member with contact within this time is not probed.
-const LATELY: Duration = Duration::from_millis(400);
+const RECENT_CONTACT: Duration = Duration::from_millis(400);
 /// The time limit for a probe.
 const ASK: Duration = Duration::from_millis(500);
 
@@ -27,7 +27,7 @@ impl PeriodicTask for FailureDetector {
     const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
-        Due::Every(EVERY)
+        Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
@@ -51,7 +51,7 @@ impl PeriodicTask for FailureDetector {
 async fn ask(cx: &TaskContext, consensus: &Consensus, docs: &[MemberDoc]) {
     let mut asked = JoinSet::new();
     for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {
-        if cx.local.peers.hearing.silence(doc.raft_id).is_some_and(|silence| silence < LATELY) {
+        if cx.local.peers.hearing.silence(doc.raft_id).is_some_and(|silence| silence < RECENT_CONTACT) {
             continue;
         }
         let (from, to) = (consensus.id(), doc.raft_id);

@@ -8,7 +8,7 @@ use super::runner::{Due, PeriodicTask};
 use crate::raft::{Consensus, ServerState};
 
 /// The interval between diagnoses. Running them unasked lets the doctor know when each problem began.
-const EVERY: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs the doctor on the leader, and on every node while there is no leader.
 pub(super) struct HealthCheck;
@@ -18,7 +18,7 @@ impl PeriodicTask for HealthCheck {
     const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
-        Due::Every(EVERY)
+        Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {

@@ -18,7 +18,7 @@ const IDLE: Duration = Duration::from_millis(100);
 /// A run starts no further step after this time.
 pub(super) const RUN: Duration = Duration::from_secs(1);
 /// The time limit for one step of a build.
-const LIMIT: Duration = Duration::from_secs(10);
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Proposes the steps of builds.
 #[derive(Default)]
@@ -75,7 +75,7 @@ impl PeriodicTask for IndexBuilds {
 
 /// Proposes a step, and returns whether it changed anything.
 pub(super) async fn propose(cx: &TaskContext, op: Op) -> bool {
-    let done = cx.writer.submit(&Call::internal(LIMIT), &Command::new(op)).await;
+    let done = cx.writer.submit(&Call::internal(STEP_TIMEOUT), &Command::new(op)).await;
     match done.and_then(|done| done.outcome.into_result()) {
         Ok(crate::state::Answer::Done { changed }) => changed,
         Ok(_) => false,

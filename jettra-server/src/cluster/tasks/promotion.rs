@@ -23,15 +23,15 @@ use crate::raft::{Consensus, Member, RaftStatus};
 use crate::sys::log_limiter::LogLimiter;
 
 /// The interval between runs while a learner or a membership change is pending.
-const EVERY: Duration = Duration::from_millis(50);
+const BUSY_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval between runs while idle or after a failure. While idle, a change of membership or leader ends it early.
-const IDLE: Duration = Duration::from_millis(500);
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of consecutive runs in which a learner must be ready before it is promoted.
-const IN_A_ROW: u32 = 2;
+const MIN_READY_RUNS: u32 = 2;
 /// The interval between scans for incomplete changes.
 const LOOK: Duration = Duration::from_secs(2);
 /// The time limit for one membership change.
-const LIMIT: Duration = Duration::from_secs(10);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Promotes learners and finishes incomplete membership changes.
 pub(super) struct Promotion {
@@ -65,9 +65,9 @@ impl PeriodicTask for Promotion {
 
     fn due(&self) -> Due {
         match self.busy {
-            true if self.failed => Due::After(IDLE),
-            true => Due::After(EVERY),
-            false => Due::Change(IDLE),
+            true if self.failed => Due::After(IDLE_INTERVAL),
+            true => Due::After(BUSY_INTERVAL),
+            false => Due::Change(IDLE_INTERVAL),
         }
     }
 
@@ -93,7 +93,7 @@ impl Promotion {
         let raft_status = consensus.raft_status();
         if raft_status.is_joint() {
             let Some(_queue) = cx.changes.try_lock() else { return };
-            if let Err(error) = finish_joint_change(consensus, LIMIT).await {
+            if let Err(error) = finish_joint_change(consensus, CHANGE_TIMEOUT).await {
                 self.fail("failed to finish a membership change; retrying", error);
             }
             return;
@@ -120,12 +120,12 @@ impl Promotion {
             *streak = if is_ready(consensus, id) { *streak + 1 } else { 0 };
         }
 
-        let Some((&id, _)) = self.ready.iter().find(|(_, streak)| **streak >= IN_A_ROW) else { return };
+        let Some((&id, _)) = self.ready.iter().find(|(_, streak)| **streak >= MIN_READY_RUNS) else { return };
         let Some(_queue) = cx.changes.try_lock() else { return };
 
         // Check again under the lock: another change may have removed the learner or made it a read replica.
         if is_ready(consensus, id) && is_settled(consensus) && !replicas(consensus).contains(&id) {
-            match consensus.promote(id, LIMIT).await {
+            match consensus.promote(id, CHANGE_TIMEOUT).await {
                 Ok(()) => tracing::info!(raft_id = id, "promoted a learner to voter"),
                 Err(error) => self.fail("failed to promote a learner; retrying", error),
             }
@@ -169,7 +169,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
             // This node's own URL has changed. It cannot call itself, so it updates its Raft record directly.
             Some(_) if doc.raft_id == consensus.id() => {
                 let member = Member { url: doc.url.clone(), ..cx.local.member() };
-                consensus.set_member(doc.raft_id, member, LIMIT).await
+                consensus.set_member(doc.raft_id, member, CHANGE_TIMEOUT).await
             }
             // The member was removed from Raft, and the deletion of its document is pending. It must not be added again.
             None if doc.voter.is_some() => continue,
@@ -210,10 +210,10 @@ async fn finish_demotion(cx: &TaskContext, consensus: &Arc<Consensus>, id: u64) 
         return;
     }
     if id == consensus.id() {
-        transfer_leadership(&cx.local, consensus, LIMIT).await;
+        transfer_leadership(&cx.local, consensus, CHANGE_TIMEOUT).await;
         return;
     }
-    if let Err(e) = consensus.demote(id, LIMIT).await {
+    if let Err(e) = consensus.demote(id, CHANGE_TIMEOUT).await {
         tracing::info!(raft_id = id, error = %e, "failed to demote a voter to read replica; retrying");
     }
 }

@@ -19,7 +19,7 @@ use crate::raft::{Cause, Consensus, RaftStatus, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
 /// The interval between runs of the task.
-const EVERY: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Keeps the roles and statuses in the member documents in line with Raft.
 #[derive(Default)]
@@ -35,7 +35,7 @@ impl PeriodicTask for Roles {
     const NAME: &'static str = "the task that updates the members' roles";
 
     fn due(&self) -> Due {
-        Due::Every(EVERY)
+        Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
@@ -72,7 +72,7 @@ impl PeriodicTask for Roles {
         // A voter can be elected before it learns that its demotion is committed.
         let is_demoted = docs.iter().any(|doc| doc.raft_id == consensus.id() && doc.voter == Some(false))
             && !raft_status.voters().contains(&consensus.id());
-        if (paused || is_demoted) && transfer_leadership(&cx.local, consensus, EVERY).await {
+        if (paused || is_demoted) && transfer_leadership(&cx.local, consensus, INTERVAL).await {
             return;
         }
         note_phases(&mut self.since, &docs);

@@ -17,7 +17,7 @@ use crate::cluster::status::view::lag;
 use crate::raft::{Consensus, Envelope, RaftStatus};
 
 /// The interval between samples.
-const EVERY: Duration = Duration::from_secs(2);
+const INTERVAL: Duration = Duration::from_secs(2);
 /// The time limit for fetching the leader's samples.
 const ASK: Duration = Duration::from_secs(1);
 
@@ -58,7 +58,7 @@ impl PeriodicTask for Sampler {
     const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
-        Due::Every(EVERY)
+        Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {

@@ -11,7 +11,7 @@ const SLOTS: u64 = 6;
 /// Bucket `n` counts times up to `1.25^n` times [`MIN_SECONDS`].
 const BUCKETS: usize = 64;
 const MIN_SECONDS: f64 = 0.000_05;
-const STEP: f64 = 1.25;
+const BUCKET_RATIO: f64 = 1.25;
 
 /// A histogram of the fsync latencies in the last minute.
 #[derive(Debug)]
@@ -60,7 +60,7 @@ impl Fsyncs {
 
     fn record_at(&self, now: Duration, took: Duration) {
         let number = slot(now);
-        let bucket = ((took.as_secs_f64() / MIN_SECONDS).max(1.0).ln() / STEP.ln()).ceil() as usize;
+        let bucket = ((took.as_secs_f64() / MIN_SECONDS).max(1.0).ln() / BUCKET_RATIO.ln()).ceil() as usize;
         let mut slots = self.slots.lock();
         let slot = &mut slots[(number % SLOTS) as usize];
         if slot.number != number {
@@ -80,7 +80,7 @@ impl Fsyncs {
 
     fn at(&self, now: Duration) -> FsyncTimes {
         let counts = self.counts_at(now);
-        let took = |(bucket, count): (usize, &u64)| MIN_SECONDS * STEP.powi(bucket as i32) * *count as f64;
+        let took = |(bucket, count): (usize, &u64)| MIN_SECONDS * BUCKET_RATIO.powi(bucket as i32) * *count as f64;
         let all = counts.iter().enumerate().map(took).sum();
         FsyncTimes { count: counts.iter().sum(), p99: percentile(&counts, 99), all: Duration::from_secs_f64(all) }
     }
@@ -94,7 +94,7 @@ fn percentile(counts: &[u64; BUCKETS], percent: u64) -> Duration {
         seen += count;
         seen > 0 && seen * 100 >= total * percent
     });
-    bucket.map_or(Duration::ZERO, |bucket| Duration::from_secs_f64(MIN_SECONDS * STEP.powi(bucket as i32)))
+    bucket.map_or(Duration::ZERO, |bucket| Duration::from_secs_f64(MIN_SECONDS * BUCKET_RATIO.powi(bucket as i32)))
 }
 
 fn slot(now: Duration) -> u64 {

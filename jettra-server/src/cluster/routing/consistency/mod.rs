@@ -169,7 +169,7 @@ impl ReadBarrier {
     /// A best-effort [`Self::catch_up_once`] for requests that are served from local state. Without a leader it
     /// does not wait, except that a node that has just started allows a moment for the leader's first contact.
     pub async fn catch_up_if_led(self: &Arc<Self>) {
-        const LED: Duration = Duration::from_secs(1);
+        const CATCH_UP_WAIT: Duration = Duration::from_secs(1);
         const HEARD: Duration = Duration::from_secs(2);
         let Some(consensus) = self.local.lifecycle.running().filter(|_| !self.caught_up.load(Ordering::Relaxed)) else {
             return;
@@ -178,7 +178,7 @@ impl ReadBarrier {
         let led =
             consensus.raft_status().state == ServerState::Leader || silence.is_some_and(|silence| silence < HEARD);
         let since_start = self.local.lifecycle.open_for().unwrap_or(HEARD);
-        let limit = if led { LED } else { HEARD.saturating_sub(since_start) };
+        let limit = if led { CATCH_UP_WAIT } else { HEARD.saturating_sub(since_start) };
         if limit.is_zero() {
             return;
         }
