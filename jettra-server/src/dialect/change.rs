@@ -12,14 +12,14 @@ use crate::query::logical::Pipeline;
 /// The field names in all paths of one update. Each takes up to 1 KiB when it is parsed.
 const MAX_PATH_COMPONENTS: usize = 250_000;
 
-/// What becomes of a document.
+/// The change that an update makes to each matching document.
 #[derive(Debug, Clone)]
 pub enum Change {
-    /// Operators as in MongoDB: `{"$set":{"a":1}}`.
+    /// MongoDB update operators, such as `{"$set":{"a":1}}`.
     Operators(Vec<u8>),
-    /// Another document, under the same `_id`.
+    /// A replacement document, which keeps the same `_id`.
     Replacement(Vec<u8>),
-    /// `SET` with values that depend on the document.
+    /// A `SET` clause whose values are computed from the document.
     Assignments(Assignments),
     /// Operators whose paths contain `$[name]`, with their `arrayFilters`.
     Filtered { operators: Vec<u8>, array_filters: Vec<u8> },

@@ -37,7 +37,7 @@ pub(super) struct Form(Vec<(String, Part)>);
 
 #[derive(Debug, Clone)]
 enum Part {
-    /// The value of this column.
+    /// The value of the column with this index.
     Value(usize),
     Object(Form),
 }

@@ -1,4 +1,4 @@
-//! The commands of JQL that are not read as SQL: `INSERT INTO c DOC {…}` and `AGGREGATE IN c PIPELINE […]`.
+//! Parses the JQL statements that have no SQL equivalent: `INSERT INTO c DOC {…}` and `AGGREGATE IN c PIPELINE […]`.
 
 use super::operation::Statement;
 use super::parameters::Dollars;
@@ -9,7 +9,7 @@ use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::logical::Pipeline;
 
-/// `INSERT INTO c DOC {…}`; `None` for SQL's `INSERT`.
+/// Parses `INSERT INTO c DOC {…}`. Returns `None` if the text has another form, such as SQL's `INSERT`.
 pub(super) fn insert(reader: &mut Reader<'_>, now_ms: u64) -> Result<Option<Statement>> {
     if reader.keyword("INSERT").is_err() || reader.keyword("INTO").is_err() {
         return Ok(None);
@@ -23,7 +23,7 @@ pub(super) fn insert(reader: &mut Reader<'_>, now_ms: u64) -> Result<Option<Stat
     Ok(Some(Statement::Insert { collection: collection?, documents: vec![document] }))
 }
 
-/// `AGGREGATE IN c PIPELINE […]`
+/// Parses `AGGREGATE IN c PIPELINE […]`.
 pub(super) fn aggregate(reader: &mut Reader<'_>, now_ms: u64) -> Result<Statement> {
     reader.dollars = Dollars::Paths;
     reader.keyword("AGGREGATE")?;
@@ -35,7 +35,7 @@ pub(super) fn aggregate(reader: &mut Reader<'_>, now_ms: u64) -> Result<Statemen
     Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, reader.mode())?))
 }
 
-/// The name of a collection, in quotes or up to the next blank; `keyword` follows it.
+/// Reads a collection name, which is either quoted or ends at the next space. `keyword` follows it.
 fn collection(reader: &mut Reader<'_>, keyword: &str) -> Result<CollectionName> {
     let quote = reader.peek().filter(|c| matches!(c, '"' | '\'' | '`'));
     let place = reader.place();
@@ -46,7 +46,7 @@ fn collection(reader: &mut Reader<'_>, keyword: &str) -> Result<CollectionName> 
     CollectionName::parse(&name).map_err(|error| place.named_in(error))
 }
 
-/// The one value that comes last.
+/// Reads the value that ends the statement. It must be of `kind`; `wanted` describes that kind in the error.
 fn value_of(reader: &mut Reader<'_>, dates: Dates, kind: Kind, wanted: &str) -> Result<Vec<u8>> {
     reader.skip_blank();
     let place = reader.place();

@@ -1,15 +1,15 @@
 //! Parsers for SQL, JQL and mongosh text, which all produce a [`Statement`].
 //!
-//! - `sql`: all of SQL, and `FIND` of JQL, over the syntax tree of `sqlparser`
-//! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
-//!   `parameters`: what stands for `?` in all of them; `conversions`: the typed values in shell text
+//! - `sql`: SQL, and JQL's `FIND`, translated from the syntax tree of `sqlparser`
+//! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: their shared reader and positions;
+//!   `parameters`: the values of `?` placeholders; `conversions`: the typed values in shell text
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
 //! - `action`, `operation`, `change`, `insert`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `diagnostics`: SQL that probably misreads a name or an operand
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions; `data_type`: their types
 //!
-//! Pure: what a statement reads comes through the query engine, and what it writes is done by
-//! who asked for it. Nothing is ignored: what is not supported is refused by name.
+//! The module has no side effects: a statement reads through the query engine, and the caller executes its writes.
+//! Unsupported syntax is never ignored; it is rejected with an error that names it.
 
 mod action;
 mod ambiguity;
@@ -102,7 +102,7 @@ pub fn sibling_database(text: &str) -> Result<Option<DatabaseName>> {
     if reader.word().eq_ignore_ascii_case("db") { mongo::sibling(&mut reader) } else { Ok(None) }
 }
 
-/// Parses a command; its language is seen by its first words. `parameters` stand for `?`, or `$1`, `$2` and so on.
+/// Parses a statement, whose first words determine its language. `parameters` are the values of `?`, or of `$1`, `$2`, …
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`, `too_large` for SQL or JQL beyond 64 KiB, `invalid_name` for a collection's name.

@@ -33,15 +33,15 @@ use crate::state::Image;
 /// A query or a write, checked as far as it can be without the documents. JSON in it is compact and checked.
 #[derive(Debug, Clone)]
 pub enum Operation<'a> {
-    /// Rows: SQL's `SELECT` and `FIND`.
+    /// A query that returns rows: SQL's `SELECT` or JQL's `FIND`.
     Select(Box<Select>),
     /// The plan and the work of a query, or of the search of a write. Nothing is written.
     Explain(Box<Statement>),
-    /// Documents: `db.c.find()` and `findOne()`.
+    /// A query that returns documents: `db.c.find()` or `findOne()`.
     Find(Box<Find>),
-    /// How many documents pass.
+    /// Counts the matching documents.
     Count(Scan),
-    /// The different values at a path, those of arrays one by one.
+    /// The distinct values at a path. An array contributes each of its elements.
     Distinct {
         scan: Scan,
         path: Path,
@@ -51,7 +51,7 @@ pub enum Operation<'a> {
         scan: Scan,
         pipeline: Pipeline,
     },
-    /// New documents, with or without `_id`; one at least.
+    /// Inserts one or more documents, which may lack an `_id`.
     Insert {
         collection: CollectionName,
         documents: Vec<Vec<u8>>,
@@ -196,7 +196,7 @@ impl Operation<'_> {
         }
     }
 
-    /// Whether it needs the right to write.
+    /// Whether the operation requires write permission.
     pub fn writes(&self) -> bool {
         match self {
             Operation::Select(_)
@@ -229,7 +229,7 @@ impl Operation<'_> {
 pub struct Find {
     pub scan: Scan,
     pub fields: FindProjection,
-    /// `findOne()`: the answer is a document or null.
+    /// Whether this is `findOne()`, which returns a single document or null.
     pub is_one: bool,
 }
 
@@ -330,11 +330,11 @@ pub enum BulkOperation {
     Modify(Box<Modification>),
 }
 
-/// Which documents are meant.
+/// Selects the documents that a statement applies to.
 #[derive(Debug, Clone)]
 pub struct Condition {
     filter: Filter,
-    /// What decides; `None` where the filter does.
+    /// The SQL condition, of which `filter` matches a superset. `None` if the filter itself is exact.
     exact: Option<Scalar>,
     /// `exact`, ready for evaluation.
     lowered: Option<Box<Expression>>,
@@ -367,9 +367,6 @@ impl Condition {
     }
 
     /// The condition with the results of its subqueries in their place.
-    ///
-    /// # Errors
-    /// Those of the subqueries.
     pub fn resolved(&self, collection: &CollectionName, executor: &Executor) -> Result<Condition> {
         let Some(mut exact) = self.exact.clone() else { return Ok(self.clone()) };
         self.subqueries.resolve(&mut exact, collection, executor, self.filter.model())?;
@@ -397,8 +394,8 @@ impl Condition {
         self.ambiguities.iter().try_for_each(|word| word.check(collection.as_str(), &self.filter, executor))
     }
 
-    /// All documents that are meant pass it; maybe others, too. It is there for the sake of indexes, and, in an upsert,
-    /// for the new document.
+    /// A filter that matches every selected document, and possibly others. It drives index selection and, in an upsert,
+    /// provides the initial fields of the new document.
     pub fn filter(&self) -> &Filter {
         &self.filter
     }
@@ -408,7 +405,7 @@ impl Condition {
         self.exact.as_ref().map(|exact| format!("WHERE {}", exact.redacted(&[])))
     }
 
-    /// Whether the filter alone decides which documents are meant.
+    /// Whether the filter alone determines the selected documents.
     pub fn is_plain(&self) -> bool {
         self.exact.is_none() && self.ambiguities.is_empty()
     }
@@ -427,10 +424,10 @@ impl Condition {
         paths
     }
 
-    /// Whether a document that passes the filter is meant.
+    /// Whether the condition selects a document that matches its filter.
     ///
     /// # Errors
-    /// `bad_request` for what cannot be worked out, such as a division by 0.
+    /// `bad_request` if evaluation fails, for example on a division by zero.
     pub fn holds(&self, document: &Bytes) -> Result<bool> {
         match &self.lowered {
             Some(condition) => condition.holds_for_row(std::slice::from_ref(document)),
@@ -498,18 +495,18 @@ impl Returning {
     }
 }
 
-/// What an index is like.
+/// The index that a statement asks to create.
 #[derive(Debug, Clone)]
 pub struct Index {
     pub keys: KeyPattern,
-    /// `None`: named after its keys.
+    /// If `None`, the name is derived from the keys.
     pub name: Option<String>,
     pub is_unique: bool,
-    /// Whether documents without any of the keys have no entry.
+    /// Whether the index skips documents that have none of the indexed fields.
     pub is_sparse: bool,
-    /// Only what passes has an entry.
+    /// The filter of a partial index, which has entries only for matching documents.
     pub filter: Option<Filter>,
-    /// Documents are deleted so long after the time that they name.
+    /// For a TTL index: a document is deleted this many seconds after the date in its indexed field.
     pub expire_after_seconds: Option<u64>,
     /// The [extended options](crate::document::index::EXTENDED_OPTIONS), with their values as JSON.
     pub options: Vec<(&'static str, Vec<u8>)>,
@@ -530,10 +527,10 @@ impl Index {
 }
 
 impl Index {
-    /// What is asked for as the definition of an index; `None`: the one that every collection has.
+    /// Converts the request to an index definition. Returns `None` for the `_id` index, which every collection has.
     ///
     /// # Errors
-    /// `bad_request` for what no index can be.
+    /// Fails if the keys, the name or the options are invalid.
     pub fn definition(&self, model: ValueModel) -> Result<Option<IndexDefinition>> {
         let mut json = Vec::new();
         let mut object = ObjectWriter::new(&mut json);
@@ -547,7 +544,7 @@ impl Index {
         }
         self.options.iter().for_each(|(name, value)| object.key(name).extend(value));
         object.end();
-        // One place knows what an index can be.
+        // Going through JSON keeps the validation of indexes in one place.
         IndexDefinition::asked(model.value(&json))
     }
 }

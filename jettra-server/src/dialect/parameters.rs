@@ -1,16 +1,16 @@
-//! Values that stand in a command as `?`, or `$1`, `$2` and so on.
+//! Statement parameters: the values of the placeholders `?`, or `$1`, `$2` and so on.
 
 use crate::document::value::{Kind, Value};
 
-/// Bytes that may take the place of names: a short text must not become a large statement.
+/// The total bytes that substitution may copy, so that a short text cannot expand into a huge statement.
 const MOST_COPIED: usize = 16 << 20;
 
-/// The values that came with a command, as compact JSON.
+/// The parameter values of a statement, as compact JSON.
 pub(super) struct Parameters<'a> {
     values: &'a [Vec<u8>],
-    /// Which of them have been asked for.
+    /// For each value, whether a placeholder has referred to it.
     used: Vec<bool>,
-    /// How many `?` there were.
+    /// The number of `?` placeholders read so far.
     marks: usize,
     copied: usize,
 }
@@ -20,7 +20,7 @@ impl<'a> Parameters<'a> {
         Parameters { values, used: vec![false; values.len()], marks: 0, copied: 0 }
     }
 
-    /// The value for `?` or `$1`; the error is what to say at its place.
+    /// Returns the value of a placeholder such as `?` or `$1`. The caller adds the position to the error message.
     pub fn get(&mut self, name: &str) -> Result<&'a [u8], String> {
         let number = if name == "?" {
             self.marks += 1;
@@ -39,7 +39,7 @@ impl<'a> Parameters<'a> {
         Ok(value)
     }
 
-    /// Notes that something takes the place of its name.
+    /// Charges the bytes that replace a placeholder or a column name against [`MOST_COPIED`].
     pub fn copied(&mut self, bytes: usize) -> Result<(), String> {
         self.copied = self.copied.saturating_add(bytes);
         if self.copied > MOST_COPIED {
@@ -48,7 +48,7 @@ impl<'a> Parameters<'a> {
         Ok(())
     }
 
-    /// Fails where a value was given that nothing asks for.
+    /// Fails if the statement has not used every parameter.
     pub fn finish(&self) -> Result<(), String> {
         match self.used.iter().position(|is_used| !is_used) {
             None => Ok(()),
@@ -57,19 +57,20 @@ impl<'a> Parameters<'a> {
     }
 }
 
-/// What `$` means in the JSON of shell text, where a parameter stands: it is a value, and must not become more than that.
+/// The meaning of a leading `$` at the position of a parameter in shell text. A parameter is data, and must not be able to
+/// inject an operator or a field path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dollars {
-    /// Nothing: documents.
+    /// `$` has no special meaning, as in documents.
     Plain,
-    /// A name with it is an operator: filters and updates.
+    /// A field name that starts with `$` is an operator, as in filters and updates.
     Operators,
-    /// A text with it is a path, too: expressions and pipelines.
+    /// In addition, a string that starts with `$` is a field path, as in expressions and pipelines.
     Paths,
 }
 
 impl Dollars {
-    /// What of a parameter would be taken for more than a value.
+    /// The first name or string in a parameter that would be interpreted as an operator or a field path.
     pub fn meant_in(self, json: Value<'_>) -> Option<String> {
         match json.kind() {
             Kind::Object if self != Dollars::Plain => json.members().find_map(|(name, value)| {

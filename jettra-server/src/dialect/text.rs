@@ -1,4 +1,4 @@
-//! The text of a command: a place in it, and a reader that goes through it.
+//! A reader for statement text, and positions in that text.
 //!
 //! The extent of comments, strings and regex literals comes from [`syntax`], which the shell uses too.
 
@@ -13,7 +13,7 @@ use crate::document::names::shown;
 use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
-/// Where something stands in a text: line and column, both from 1 on; columns count characters.
+/// A position in a text. Lines and columns start at 1, and columns count characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place {
     line: u64,
@@ -24,7 +24,7 @@ impl Place {
     /// Where a text starts.
     pub const START: Place = Place { line: 1, column: 1 };
 
-    /// What comes right after `text`.
+    /// The position immediately after `text`.
     pub fn after(text: &str) -> Place {
         Place::START.advanced_by(text)
     }
@@ -37,23 +37,23 @@ impl Place {
         })
     }
 
-    /// Where the SQL parser saw something; it knows no place for what it made itself.
+    /// Converts a location of the SQL parser. Returns `None` for a token that the parser synthesized, which has line 0.
     pub fn of(location: Location) -> Option<Place> {
         (location.line > 0).then_some(Place { line: location.line, column: location.column })
     }
 
-    /// Reads what the SQL parser writes behind its messages: `3, Column: 5`.
+    /// Parses the position at the end of a message of the SQL parser, such as `3, Column: 5`.
     pub fn parse(text: &str) -> Option<Place> {
         let (line, column) = text.split_once(", Column: ")?;
         Some(Place { line: line.parse().ok()?, column: column.parse().ok()? })
     }
 
-    /// `bad_request` that names the place.
+    /// A `bad_request` error at this position.
     pub fn error(self, message: impl Into<String>) -> Error {
         self.named_in(Error::bad_request(message))
     }
 
-    /// The same error with the place, unless it names one already.
+    /// Adds this position to an error, unless it already has one.
     pub fn named_in(self, error: Error) -> Error {
         if error.line().is_some() { error } else { error.with_line(self.line).with("column", self.column) }
     }
@@ -79,14 +79,14 @@ pub(super) fn without_comments(sql: &str) -> Result<String> {
     Ok(plain)
 }
 
-/// Goes through a text from its start to its end.
+/// A cursor over the text of a JQL or shell statement.
 pub(super) struct Reader<'a> {
     text: &'a str,
     at: usize,
     /// The last offset whose place was computed, so that the text is counted only once.
     counted: Cell<(usize, Place)>,
     parameters: Parameters<'a>,
-    /// What `$` means where it is.
+    /// The meaning of `$` at the current position.
     pub dollars: Dollars,
     /// Whether `$$NOW` becomes the time of the statement.
     pub binds_now: bool,
@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         ParseMode { model: self.model, notations: self.notations }
     }
 
-    /// The value of a parameter, which comes next.
+    /// Consumes a placeholder and returns its value.
     pub fn parameter(&mut self) -> Result<&'a [u8]> {
         let place = self.place();
         let name = if self.take('?') { "?" } else { self.word() };
@@ -140,7 +140,7 @@ impl<'a> Reader<'a> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    /// Where it is now.
+    /// The current position.
     pub fn place(&self) -> Place {
         let (from, known) = Some(self.counted.get()).filter(|(from, _)| *from <= self.at).unwrap_or((0, Place::START));
         let place = known.advanced_by(self.text.get(from..self.at).unwrap_or_default());
@@ -148,25 +148,25 @@ impl<'a> Reader<'a> {
         place
     }
 
-    /// Goes over white space and comments.
+    /// Skips whitespace and comments.
     pub fn skip_blank(&mut self) {
         self.at += syntax::blank_len(self.rest());
     }
 
-    /// The next character, whatever it is.
+    /// Consumes the next character, even if it is whitespace.
     pub fn advance(&mut self) -> Option<char> {
         let next = self.rest().chars().next()?;
         self.at += next.len_utf8();
         Some(next)
     }
 
-    /// The next character that is not blank, without going over it.
+    /// Skips whitespace and comments, and returns the next character without consuming it.
     pub fn peek(&mut self) -> Option<char> {
         self.skip_blank();
         self.rest().chars().next()
     }
 
-    /// Goes over `wanted` where it comes next.
+    /// Consumes `wanted` if it comes next, and returns whether it did.
     pub fn take(&mut self, wanted: char) -> bool {
         let is_there = self.peek() == Some(wanted);
         if is_there {
@@ -189,7 +189,7 @@ impl<'a> Reader<'a> {
         if self.take(wanted) { Ok(()) } else { Err(self.unexpected(&format!("{wanted:?}"))) }
     }
 
-    /// The characters from here on that are `wanted`.
+    /// Consumes the longest run of characters that satisfy `wanted`.
     pub fn run(&mut self, wanted: impl Fn(char) -> bool) -> &'a str {
         let rest = self.rest();
         let run = &rest[..rest.find(|c| !wanted(c)).unwrap_or(rest.len())];
@@ -197,7 +197,7 @@ impl<'a> Reader<'a> {
         run
     }
 
-    /// The next word: letters, digits, `_` and `$`; empty where there is none.
+    /// Consumes the next word of letters, digits, `_` and `$`. The result is empty if no word follows.
     pub fn word(&mut self) -> &'a str {
         self.skip_blank();
         let word = &self.rest()[..syntax::word_len(self.rest())];
@@ -238,7 +238,7 @@ impl<'a> Reader<'a> {
         Ok(pattern)
     }
 
-    /// Goes over this keyword, in whatever case it is written.
+    /// Consumes a keyword, ignoring case. If it fails, the next word is left unread.
     pub fn keyword(&mut self, wanted: &str) -> Result<()> {
         let start = self.at;
         if self.word().eq_ignore_ascii_case(wanted) {
@@ -248,7 +248,7 @@ impl<'a> Reader<'a> {
         Err(self.unexpected(wanted))
     }
 
-    /// The text between two quotes, with the escapes of JavaScript; the first quote comes next.
+    /// Consumes a quoted string and decodes its JavaScript escapes. The reader must be at the opening quote.
     pub fn quoted(&mut self) -> Result<String> {
         let length = syntax::quoted_len(self.rest(), Language::JavaScript);
         let end = self.at + length.ok_or_else(|| self.place().error("a string without its closing quote"))?;
@@ -288,7 +288,7 @@ impl<'a> Reader<'a> {
                 let code = self.hex(2).and_then(char::from_u32);
                 text.push(code.ok_or_else(|| place.error("\\x takes two hex digits"))?);
             }
-            // A line that goes on.
+            // A backslash before a line break continues the line.
             Some('\n') => {}
             Some('\r') => self.at += usize::from(self.rest().starts_with('\n')),
             Some(c) if !c.is_alphanumeric() => text.push(c),
@@ -303,7 +303,7 @@ impl<'a> Reader<'a> {
         u32::from_str_radix(code, 16).ok()
     }
 
-    /// `bad_request`: here stands something else than what is wanted.
+    /// A `bad_request` error that names the expected input and the input that was found instead.
     pub fn unexpected(&mut self, wanted: &str) -> Error {
         let found = match self.peek() {
             None => "the end".to_owned(),
@@ -316,7 +316,7 @@ impl<'a> Reader<'a> {
         self.place().error(format!("expected {wanted}, found {found}"))
     }
 
-    /// Fails unless nothing more comes than a semicolon, and all parameters were asked for.
+    /// Checks that at most a semicolon remains, and that every parameter was used.
     pub fn end(&mut self) -> Result<()> {
         let has_ended = self.take(';');
         match self.peek() {

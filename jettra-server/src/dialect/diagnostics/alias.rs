@@ -22,9 +22,6 @@ pub struct AliasCandidate {
 
 impl AliasCandidate {
     /// Searches the collections for the field, without adding to a transaction's reads. Blocks.
-    ///
-    /// # Errors
-    /// Those of a scan.
     pub fn means_alias(&self, database: &Arc<Database>, budget: &Budget) -> Result<bool> {
         let executor = database.unobserved().executor(budget.clone());
         for collection in &self.collections {

@@ -123,9 +123,6 @@ impl WriteGuard {
     }
 
     /// Checks the fields that the queries of the statement have read. Blocks.
-    ///
-    /// # Errors
-    /// As [`Self::check_document`].
     pub fn check_sources(&mut self, database: &Arc<Database>, budget: &Budget) -> Result<()> {
         if self.others.is_empty() && self.hidden.is_empty() {
             return Ok(());

@@ -23,7 +23,7 @@ pub(super) const BYPASS_VALIDATION: &str = "bypassDocumentValidation";
 /// More than any method takes. A long statement could otherwise have millions.
 const MAX_ARGUMENTS: usize = 16;
 
-/// A method with its arguments, which are taken one after the other.
+/// A method call. The parser of the method consumes its arguments in order.
 pub(super) struct Call {
     pub method: String,
     pub place: Place,

@@ -50,7 +50,7 @@ pub(super) fn reference() -> [Vec<[String; 2]>; 4] {
 /// Parses one statement. `catalog` is that of its [`sibling`], if it has one.
 ///
 /// # Errors
-/// `bad_request`, with line and column.
+/// `bad_request` with `line` and `column`.
 pub(super) fn parse(reader: &mut Reader<'_>, now_ms: u64, catalog: Catalog<'_>) -> Result<Action> {
     if reader.word() == "rs" {
         reader.expect('.')?;

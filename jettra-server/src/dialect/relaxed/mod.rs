@@ -1,5 +1,5 @@
-//! JSON as people type it into a Mongo shell: names without quotes, both kinds of quotes, commas at the end, comments,
-//! `ISODate("…")`, `/regex/i`, and parameters. What comes out is strict, checked and compact.
+//! Parses the relaxed JSON of a MongoDB shell: unquoted names, single or double quotes, trailing commas, comments,
+//! `ISODate("…")`, `/regex/i` and parameters. The output is strict, checked, compact JSON.
 
 mod constant;
 mod constructors;
@@ -14,7 +14,7 @@ use crate::document::json::{self, push_string};
 use crate::document::{ValueModel, date_literal};
 use crate::error::Result;
 
-/// How deep objects and arrays may nest: documents may not nest deeper either.
+/// The maximum nesting depth of objects and arrays, which equals that of documents.
 const DEEPEST: usize = 100;
 /// How a typed date begins. The line feed, which nothing else here writes and compaction removes, distinguishes it from
 /// an object with the name `$date` in the text.
@@ -80,7 +80,7 @@ pub fn literal(text: &str) -> Result<Vec<u8>> {
 /// Reads one value.
 ///
 /// # Errors
-/// `bad_request`, with line and column.
+/// `bad_request` with `line` and `column`.
 pub(super) fn value(reader: &mut Reader<'_>, dates: Dates) -> Result<Vec<u8>> {
     reader.skip_blank();
     let start = reader.place();

@@ -2,7 +2,7 @@
 //!
 //! - `lower`: the translation to the shared expressions, which evaluate it
 //! - `redact`: an expression without its values
-//! - `superset`: the filter that every document passes for which an expression is true, for the sake of indexes
+//! - `superset`: derives a filter from a condition, so that the condition can use indexes
 
 mod lower;
 mod redact;
@@ -32,17 +32,17 @@ pub trait ConstantBudget {
     fn retain(&self, bytes: usize) -> Result<()>;
 }
 
-/// An expression whose names are resolved. A row has a value for each place: a document, or what was worked out for a
-/// group; an empty one is NULL.
+/// An expression whose names are resolved. It is evaluated on a row, whose columns are called places. A column holds a
+/// document or a computed value, such as an aggregate. An empty column is NULL.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Scalar {
     Literal(Option<Box<[u8]>>),
-    /// What stands at a path of the document at this place, without a look into arrays.
+    /// The value at `path` in the document of the column `place`. Arrays are not searched.
     Field {
         place: usize,
         path: Path,
     },
-    /// What stands at this place, as a whole.
+    /// The entire value of this column.
     Whole(usize),
     /// The result of a window function. The binder replaces it by a [`Scalar::Whole`] once its column is known.
     Window {
@@ -60,7 +60,7 @@ pub(super) enum Scalar {
 /// Computes a value from operands. Except for `CASE` and lazy functions, the result is NULL if an operand is.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Function {
-    /// Operators from left to right, one less than operands.
+    /// Applies the operators from left to right. There is one operator fewer than operands.
     Arithmetic(Vec<Operator>),
     /// Like `Arithmetic`, but the operands may also be times and intervals.
     DateArithmetic(Vec<Operator>),
@@ -115,29 +115,29 @@ impl Function {
     }
 }
 
-/// What may hold for operands, or not, or be unknown.
+/// A predicate over operands, in three-valued logic: true, false or unknown.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Test {
-    /// All of them are true.
+    /// Every operand is true.
     And,
-    /// One of them is true.
+    /// At least one operand is true.
     Or,
-    /// The one is false.
+    /// The operand is false.
     Not,
-    /// The first one is to the second one as said.
+    /// The first operand has this relation to the second.
     Compare(Relation),
-    /// The first one is neither less than the second one nor greater than the third one.
+    /// The first operand is at least the second and at most the third.
     Between,
-    /// The first one is one of the constants, or of the other operands.
+    /// The first operand equals one of the constants or one of the other operands.
     In(Constants),
-    /// The first one, a text, fits the second one.
+    /// The first operand, a string, matches the pattern in the second.
     Like(Like),
     IsNull,
     /// The two differ, where NULL counts as a value.
     IsDistinct,
-    /// The one is known to be so, or, with `None`, to be unknown: `IS TRUE`, `IS FALSE`, `IS UNKNOWN`.
+    /// `IS TRUE`, `IS FALSE` or, with `None`, `IS UNKNOWN`.
     Is(Option<bool>),
-    /// The first one is so to an element of the second one, an array.
+    /// The first operand has this relation to some element of the second, which is an array.
     AnyOf(Relation),
     /// The subquery with this number. The planner replaces it by its result, or by the column that has it.
     Subquery(usize, SubqueryForm),
@@ -153,14 +153,14 @@ pub(super) enum SubqueryForm {
 }
 
 impl Scalar {
-    /// A text as a constant.
+    /// A string literal.
     pub fn text(text: &str) -> Scalar {
         let mut json = Vec::with_capacity(text.len() + 2);
         crate::document::json::push_string(&mut json, text);
         Scalar::Literal(Some(json.into()))
     }
 
-    /// A constant, given as checked, compact JSON.
+    /// A literal from checked, compact JSON. JSON's `null` becomes NULL.
     pub fn literal(json: Vec<u8>) -> Scalar {
         Scalar::Literal((json != b"null").then(|| json.into()))
     }
@@ -181,7 +181,6 @@ impl Scalar {
         }
     }
 
-    /// What it is made of, one level below.
     pub fn operands_mut(&mut self) -> &mut [Scalar] {
         match self {
             Scalar::Call(_, operands) | Scalar::Test(_, operands) => operands,
@@ -199,12 +198,12 @@ impl Scalar {
         change(self);
     }
 
-    /// Whether `wanted` says yes to it or to a part of it.
+    /// Whether `wanted` accepts this expression or any of its subexpressions.
     pub fn has(&self, wanted: &dyn Fn(&Scalar) -> bool) -> bool {
         wanted(self) || self.operands().iter().any(|part| part.has(wanted))
     }
 
-    /// Bytes that it takes, about.
+    /// The approximate memory of the expression, in bytes.
     pub fn size(&self) -> usize {
         let own = if let Scalar::Literal(Some(json)) = self { json.len() } else { 0 };
         size_of::<Scalar>() + own + self.operands().iter().map(Scalar::size).sum::<usize>()
@@ -242,7 +241,7 @@ impl Scalar {
         })
     }
 
-    /// The same, worked out already where it does not depend on the row.
+    /// Replaces the expression by its value if it does not depend on the row (constant folding).
     ///
     /// # Errors
     /// `bad_request` if it cannot be evaluated, as for a division by 0.

@@ -1,9 +1,9 @@
-//! From an SQL condition to the filter that finds its documents by an index. The filter may let more pass, never less:
-//! the condition itself is looked at afterwards.
+//! Derives a filter from an SQL condition, so that an index can find the candidate documents. The filter may match more
+//! documents than the condition, but never fewer; the condition itself is evaluated afterwards.
 //!
-//! The two differ where arrays are: SQL takes the one value at a path, a filter also what is in arrays on the way and
-//! the elements of the last one. So what is true in SQL also passes `$eq`, `$in` and the comparisons, whose way
-//! includes SQL's; but not their negations, nor "it is null" below an array.
+//! The two differ on arrays. SQL reads the single value at a path, whereas a filter also searches the arrays along the path
+//! and the elements of the final value. A document that satisfies an SQL comparison therefore also matches `$eq`, `$in` or
+//! the range operators. That does not hold for their negations, or for `IS NULL` on a path through an array.
 
 use super::{Constants, Conversion, Function, Relation, Scalar, Test};
 use crate::document::expression::sql::compare::typed_text;
@@ -17,7 +17,7 @@ use crate::document::{Value, ValueModel};
 /// The longest array of `= ANY(…)` that becomes a filter. Each element then takes far more memory than its text.
 const MAX_ELEMENTS: usize = 100_000;
 
-/// What all documents pass that stand at `place` of a row for which `condition` is true.
+/// A filter that matches the document in the column `place` of every row that satisfies `condition`.
 pub(in crate::dialect) fn superset(condition: &Scalar, place: usize, model: ValueModel) -> Filter {
     test(condition, place, model).map_or_else(|| Filter::all(model), |test| Filter::new(test, model))
 }
@@ -117,7 +117,7 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
         (Test::Like(like), [text, pattern]) => {
             here(field(text)?, begins_with(&like.beginning(pattern.constant(model)?), model)?)
         }
-        // Below an array there may be values where SQL sees none.
+        // Only top-level fields qualify: through an array, a filter may find values where SQL sees NULL.
         (Test::IsNull, [one]) => here(
             field(one).filter(|path| path.names().len() == 1)?,
             Condition::Equal(Operand::new(model.value(b"null"))),
@@ -127,7 +127,7 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
     }
 }
 
-/// The path of a field of the documents at a place.
+/// The path of `scalar`, if it is a field of the column `at`.
 fn path_at(scalar: &Scalar, at: usize) -> Option<&Path> {
     if let Scalar::Field { place, path } = scalar { Some(path).filter(|_| *place == at) } else { None }
 }
@@ -199,7 +199,7 @@ fn among(constants: &Constants, model: ValueModel) -> Condition {
     Condition::In(constants.values.iter().map(|constant| Operand::new(model.value(constant))).collect())
 }
 
-/// Adds a test to those that must all hold: one path has one place, as people write it, so that a range is seen as one.
+/// Adds a test to a conjunction. Conditions on the same path are merged, so that two bounds are recognized as one range.
 fn add(all: &mut Vec<FilterTest>, test: FilterTest) {
     let (path, condition) = match test {
         FilterTest::All(tests) => return tests.into_iter().for_each(|test| add(all, test)),
@@ -213,7 +213,7 @@ fn add(all: &mut Vec<FilterTest>, test: FilterTest) {
         _ => None,
     });
     match same {
-        // An operator stands in an object once.
+        // An object cannot repeat an operator, so conditions merge only if their operators differ.
         Some(Condition::All(known))
             if !new.iter().any(|new| known.iter().any(|known| is_same_operator(known, new))) =>
         {
@@ -247,7 +247,7 @@ fn compared(relation: Relation, constant: Value<'_>) -> Condition {
     }
 }
 
-/// From the text itself up to the next one that does not begin so; `None` where every text begins so.
+/// The range of the strings that start with `text`. Returns `None` for the empty prefix, which restricts nothing.
 fn begins_with(text: &str, model: ValueModel) -> Option<Condition> {
     let bound = |comparison, text: &str| {
         let mut json = Vec::with_capacity(text.len() + 2);
@@ -257,7 +257,7 @@ fn begins_with(text: &str, model: ValueModel) -> Option<Condition> {
     let mut conditions = vec![bound(Comparison::GreaterOrEqual, Some(text).filter(|text| !text.is_empty())?)];
     let mut next: Vec<char> = text.chars().collect();
     while let Some(last) = next.pop() {
-        // Halves of surrogate pairs are no characters.
+        // Skip the surrogate code points, which are not valid characters.
         let after = if last == '\u{d7ff}' { Some('\u{e000}') } else { char::from_u32(u32::from(last) + 1) };
         if let Some(after) = after {
             next.push(after);

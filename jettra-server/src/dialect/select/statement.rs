@@ -44,9 +44,6 @@ impl Select {
     }
 
     /// Like [`Select::plan`], with the facts for `EXPLAIN`.
-    ///
-    /// # Errors
-    /// As [`Select::plan`].
     pub fn prepare(&self, executor: &Executor) -> Result<(Plan, Preparation)> {
         let finder = FieldFinder::new(executor, self.model);
         let query = match &self.text {

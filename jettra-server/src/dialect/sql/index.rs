@@ -1,4 +1,4 @@
-//! `CREATE INDEX` and `DROP INDEX`.
+//! Translates `CREATE INDEX` and `DROP INDEX`.
 
 use sqlparser::ast::{
     BinaryOperator, CreateIndex, Expr, IndexColumn, IndexType, ObjectName, ObjectType, OrderByExpr, OrderByOptions,
@@ -102,7 +102,7 @@ fn index_name(name: &ObjectName, input: &Input<'_>) -> Result<String> {
     }
 }
 
-/// `DROP INDEX name ON c`. Whether it exists makes no difference.
+/// Translates `DROP INDEX name ON c`. `IF EXISTS` has no effect on the result.
 pub(super) fn drop(
     object: ObjectType,
     names: &[ObjectName],

@@ -1,7 +1,7 @@
-//! From text to the syntax tree of `sqlparser`.
+//! Parses text into the syntax tree of `sqlparser`.
 //!
-//! Before anything recurses over the tree, the tokens are looked at: operators in a row make a tree that is as deep as
-//! they are many.
+//! The tokens are checked before anything recurses over the tree: a chain of `n` operators produces a tree of depth `n`,
+//! which could overflow the stack.
 
 use sqlparser::ast::Statement;
 use sqlparser::dialect::{Dialect, Precedence};
@@ -13,14 +13,14 @@ use super::tokens::{join_digit_groups, words_after_numbers};
 use crate::dialect::text::{Place, without_comments};
 use crate::error::{Error, Result};
 
-/// Words and signs without a comma between them, those in brackets included: room for 1 000 conditions.
+/// The maximum number of tokens between commas, including those in brackets. It allows about 1,000 conditions.
 const LONGEST_RUN: usize = 4_000;
-/// How deep brackets, functions and operators may nest.
+/// The maximum nesting depth of brackets, functions and operators.
 const DEEPEST: usize = 50;
 /// The parser grows the stack when less than this is left. Unoptimized, one subquery takes more than its default.
 const STACK_MARGIN_BYTES: usize = 512 << 10;
 
-/// Our SQL. What it does not serve is read too where that is easy, so that it can be refused by name.
+/// JettraDB's SQL dialect. It also parses some unsupported syntax, so that the error can name the construct.
 #[derive(Debug)]
 struct Sql {
     /// Whether a keyword that begins an invalid expression is an error instead of a name.
@@ -42,7 +42,7 @@ impl Dialect for Sql {
         self.reserves_keywords || keyword == Keyword::EXISTS
     }
 
-    /// `price + tax || ' EUR'`: the sum first.
+    /// Gives `||` a lower precedence than `+`, so that `price + tax || ' EUR'` computes the sum first.
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
         let is_joined = parser.peek_token_ref().token == Token::StringConcat;
         is_joined.then(|| Ok(self.prec_value(Precedence::Pipe)))
@@ -74,11 +74,11 @@ impl Dialect for Sql {
     }
 }
 
-/// Which way a text is read.
+/// The grammar with which a statement is parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::dialect) enum Way {
     Sql,
-    /// `FIND IN c …`, read as `SELECT * FROM c …`.
+    /// JQL's `FIND IN c …`, which is parsed as `SELECT * FROM c …`.
     Find,
 }
 
@@ -92,7 +92,7 @@ pub(super) struct Syntax {
 /// Parses one statement.
 ///
 /// # Errors
-/// `bad_request`, with line and column.
+/// `bad_request` with `line` and `column`.
 pub(super) fn parse(text: &str, way: Way) -> Result<Syntax> {
     let mut tokens = tokens(text)?;
     check(&tokens)?;
@@ -130,7 +130,7 @@ fn parse_tokens(tokens: Vec<TokenWithSpan>, end: Place) -> Result<Statement> {
     }
 }
 
-/// Where a keyword first stands in a text.
+/// The position of the first occurrence of a keyword.
 pub(super) fn place_of(text: &str, keyword: &str) -> Option<Place> {
     let is_it =
         |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.value.eq_ignore_ascii_case(keyword));
@@ -145,7 +145,7 @@ pub(super) fn follows_as(text: &str, location: Location) -> bool {
     matches!(previous, Some(Token::Word(word)) if word.keyword == Keyword::AS)
 }
 
-/// The tokens of a text. Each `?` becomes `$1`, `$2` and so on, and numbers in paths become names.
+/// Tokenizes a statement. The `?` placeholders become `$1`, `$2` and so on, and numbers in paths become identifiers.
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
     let tokenized = Tokenizer::new(&SQL, &without_comments(text)?).tokenize_with_location();
     let tokens = tokenized
@@ -169,7 +169,7 @@ fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
     Ok(tokens)
 }
 
-/// `interval` and `top` are fields unless a constant follows, as it does where they mean something.
+/// Makes `interval`, `top` and `member` usable as names. They stay keywords only if the next token fits the keyword.
 fn free_words(tokens: &mut [TokenWithSpan]) {
     let mut has_constant = false;
     let mut precedes_of = false;
@@ -189,7 +189,7 @@ fn free_words(tokens: &mut [TokenWithSpan]) {
     }
 }
 
-/// Words and signs since the last comma, and the longest such run before it, within one pair of brackets.
+/// Within one pair of brackets: the number of tokens since the last comma, and the longest earlier such run.
 #[derive(Default)]
 struct Run {
     length: usize,
@@ -232,7 +232,7 @@ fn expand_replace(tokens: &mut Vec<TokenWithSpan>) {
     }
 }
 
-/// `FIND IN` becomes `SELECT * FROM`, in the same places.
+/// Rewrites `FIND IN` as `SELECT * FROM`. The new tokens have the position of `IN`, for error messages.
 fn turn_into_select(text: &str, tokens: &mut Vec<TokenWithSpan>) -> Result<()> {
     let mut words =
         tokens.iter().enumerate().filter(|(_, token)| !matches!(token.token, Token::Whitespace(_))).map(|(at, _)| at);
@@ -261,7 +261,7 @@ fn of_parser(error: ParserError, end: Place) -> Error {
     Place::parse(place).unwrap_or(end).error(in_our_words(message))
 }
 
-/// `Expected: an expression, found: EOF` as `expected an expression, found the end`.
+/// Restyles a parser message: `Expected: an expression, found: EOF` becomes `expected an expression, found the end`.
 fn in_our_words(message: &str) -> String {
     let message = message
         .replacen("Expected:", "expected", 1)

@@ -1,6 +1,6 @@
 use super::*;
 
-/// The `_id`s of the users for which a condition is true, with and without indexes.
+/// The `_id`s of the users that satisfy a condition. Asserts that an index does not change the result.
 fn users(condition: &str) -> String {
     let memory = shop();
     let text = format!("SELECT _id FROM users WHERE {condition}");

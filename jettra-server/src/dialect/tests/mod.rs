@@ -1,4 +1,4 @@
-//! Commands as people write them, over collections in memory.
+//! Runs statements against in-memory collections.
 
 mod conditions;
 mod literals;
@@ -25,13 +25,13 @@ use crate::query::logical::Scan;
 use crate::query::memory::{Budget, Pool};
 use crate::query::source::{Found, Items};
 
-/// Collections in memory that note how they are asked.
+/// In-memory collections that record their scans.
 #[derive(Default, Clone)]
 pub(super) struct Memory {
     collections: BTreeMap<String, BTreeMap<String, Bytes>>,
-    /// Whether there is an index for everything.
+    /// Whether the collections claim to have an index for every query.
     is_indexed: Arc<Mutex<bool>>,
-    /// Each `find`: collection, filter, order.
+    /// The collection, filter and sort of each scan.
     asked: Arc<Mutex<Vec<String>>>,
 }
 
@@ -88,12 +88,12 @@ pub(super) fn parsed(text: &str, parameters: &[&str]) -> Result<Statement> {
     parse(text, &parameters, 0, ValueModel::Json)
 }
 
-/// The rows of a `SELECT` or a `FIND`, one after the other.
+/// Runs a `SELECT` or a `FIND`, and returns its rows separated by spaces.
 pub(super) fn run(memory: &Memory, text: &str, parameters: &[&str]) -> Result<String> {
     run_within(&Pool::new(1 << 30, None), memory, text, parameters)
 }
 
-/// The same in a given memory pool.
+/// Like [`run`], with a given memory pool.
 pub(super) fn run_within(pool: &Arc<Pool>, memory: &Memory, text: &str, parameters: &[&str]) -> Result<String> {
     let Statement::Select(select) = parsed(text, parameters)? else { panic!("{text} has no rows") };
     let executor = Executor::new(Arc::new(memory.clone()), Budget::new(pool, || Ok(())));
@@ -105,14 +105,14 @@ pub(super) fn run_within(pool: &Arc<Pool>, memory: &Memory, text: &str, paramete
     Ok(rows.join(" "))
 }
 
-/// Fails unless the error says `told` and names a place.
+/// Asserts that parsing fails with a message that contains `told`, and with a line and a column.
 pub(super) fn refuses(text: &str, told: &str) {
     let error = parsed(text, &[]).map(|statement| format!("{statement:?}")).unwrap_err();
     assert!(error.message().contains(told), "{text}: {error}");
     assert!(error.detail("line").is_some() && error.detail("column").is_some(), "{text}: {error} without a place");
 }
 
-/// What is asked and what is wanted, line by line: `asked → wanted`, or the second part in a line of its own.
+/// Parses test cases of the form `input → expected`, one per line. The arrow may also start the next line.
 pub(super) fn table(text: &str) -> Vec<(&str, &str)> {
     let mut rows: Vec<(&str, &str)> = Vec::new();
     for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -124,7 +124,7 @@ pub(super) fn table(text: &str) -> Vec<(&str, &str)> {
     rows
 }
 
-/// A shop with users and orders.
+/// Sample data: users, cities and orders.
 pub(super) fn shop() -> Memory {
     Memory::of(&[
         (

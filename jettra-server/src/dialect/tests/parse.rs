@@ -5,7 +5,7 @@ fn shown(json: &[u8]) -> String {
     String::from_utf8_lossy(json).into_owned()
 }
 
-/// What a command that writes comes to, in one line.
+/// Parses a write statement and summarizes it in one line.
 fn written(text: &str, parameters: &[&str]) -> String {
     match parsed(text, parameters).unwrap_or_else(|error| panic!("{text}: {error}")) {
         Statement::Insert { collection, documents } => {
@@ -229,7 +229,7 @@ fn what_nests_deeply_or_is_long_is_an_error() {
         "SELECT a FROM c WHERE a = 'x".to_owned() + &"x".repeat(70_000),
     ] {
         let cut = text.chars().take(60).collect::<String>();
-        // A small stack, as worker threads may have it.
+        // Use a small stack, as a worker thread may have.
         let check = move || parsed(&text, &[]).map(|_| ()).unwrap_err().message().to_owned();
         let message = std::thread::Builder::new().stack_size(1 << 20).spawn(check).unwrap().join().unwrap();
         assert!(!message.is_empty(), "{cut}");

@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Pieces of all three languages, in any order.
+/// Random sequences of tokens from all three languages.
 fn command() -> impl Strategy<Value = String> {
     let word = prop::sample::select(vec![
         "SELECT",
@@ -96,7 +96,7 @@ fn command() -> impl Strategy<Value = String> {
     (begin, prop::collection::vec(word, 0..14)).prop_map(|(begin, words)| format!("{begin}{}", words.join(" ")))
 }
 
-/// A condition over fields `a` and `b`, and `c.d`.
+/// A random condition on the fields `a` and `b` and on some nested paths.
 fn condition() -> impl Strategy<Value = String> {
     let field = || prop::sample::select(vec!["a", "b", "c.d", "a.0", "a.d"]);
     let constant = || prop::sample::select(vec!["1", "2", "'x'", "'xy'", "TRUE", "NULL", "1.0"]);

@@ -151,7 +151,7 @@ fn rows_come_in_order() {
         *memory.is_indexed.lock() = false;
         let in_memory = rows(&memory);
         assert_eq!(by_index, want, "{order} by an index");
-        // Of equals, either way takes its own; there are some only where one field decides.
+        // The two plans may break ties differently. Only the order by `a` alone has ties.
         if order != "ORDER BY a LIMIT ?" {
             assert_eq!(in_memory, want, "{order} in memory");
         }

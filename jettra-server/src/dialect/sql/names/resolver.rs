@@ -211,7 +211,7 @@ impl<'a> Resolver<'a> {
         arguments
     }
 
-    /// The name of a collection: one word, or quoted.
+    /// Resolves a collection name, which must be a single identifier, quoted or not.
     pub fn collection(&mut self, name: &ObjectName) -> Result<CollectionName> {
         let [ObjectNamePart::Identifier(word)] = &name.0[..] else {
             let message = format!("{name} is not a collection of this database; quote a name that has a dot in it");

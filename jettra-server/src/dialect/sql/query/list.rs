@@ -1,4 +1,4 @@
-//! The list of a `SELECT`: its columns, and what they are called.
+//! The select list: its columns and their names.
 
 use std::collections::HashSet;
 
@@ -205,7 +205,7 @@ impl Builder<'_, '_> {
         })
     }
 
-    /// A column without `AS` has the last name of its path, or is called as it is written.
+    /// Builds a column without `AS`. It is named after the last component of its path, or else after the expression's text.
     fn unnamed(&mut self, expression: &Expr, number: usize, clause: Clause) -> Result<NamedColumn> {
         let before = self.context.counters.expressions();
         let value = self.expression(expression, clause)?;
