@@ -1,4 +1,4 @@
-//! A document on its way in: checked once, then raw JSON under an id.
+//! Incoming documents: they are validated once, given an id, and from then on handled as raw JSON.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -15,33 +15,32 @@ use super::semantics::Semantics;
 use super::{DocumentId, json, zero_names};
 use crate::error::{Error, Result};
 
-/// A checked JSON object, compact, that may not have its `_id` yet.
+/// A checked, compact JSON object that may not have an `_id` yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Document {
     json: Bytes,
-    /// Where the value of the field `_id` stands.
+    /// The byte range of the value of `_id` in `json`.
     id_value: Option<Range<usize>>,
-    /// Where the value of the field `id` stands.
+    /// The byte range of the value of `id`, which is the fallback for a missing `_id` in a `json` database.
     plain_id_value: Option<Range<usize>>,
     model: ValueModel,
     /// Selects the wording of errors, which `apply` stores.
     semantics: Semantics,
 }
 
-/// A checked document whose field `_id` is its id.
+/// A checked document together with its id, which corresponds to its field `_id`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdentifiedDocument {
-    /// The id.
     pub id: DocumentId,
-    /// The compact JSON, with the field `_id`.
+    /// Compact JSON that includes the field `_id`.
     pub json: Bytes,
 }
 
 impl Document {
-    /// Checks that `body` is one JSON object and makes it compact.
+    /// Validates `body` as a single JSON object and removes its whitespace.
     ///
-    /// `bad_request` where it is none (the message says what is wrong and at which byte), `too_large` where it has
-    /// more than `max_bytes`.
+    /// # Errors
+    /// `bad_request` if it is not a JSON object; a syntax error has the byte offset. `too_large` if it exceeds `max_bytes`.
     pub fn parse(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<Document> {
         if body.len() > max_bytes {
             return Err(too_large(body.len(), max_bytes));
@@ -78,10 +77,11 @@ impl Document {
         Ok(document)
     }
 
-    /// Under its own `_id`, else under its `id` if that is a string of 1 to 512 bytes, else under `fresh(model)`.
+    /// Identifies the document by its `_id`, or else by `fresh(model)`. A `json` database first tries the field `id`,
+    /// if that is a string of 1 to 512 bytes.
     ///
     /// # Errors
-    /// `bad_request` for an `_id` that can be none: absent, null and `""` ask for another one.
+    /// `bad_request` for an invalid `_id`. In a `json` database, null and `""` count as absent.
     pub fn with_own_id(self, fresh: impl FnOnce(ValueModel) -> Result<DocumentId>) -> Result<IdentifiedDocument> {
         if let Some(id) = self.own_id()? {
             return Ok(self.identified(id));
@@ -118,7 +118,7 @@ impl Document {
         }
     }
 
-    /// Under `id`; `bad_request` where its `_id` is another one.
+    /// Identifies the document by `id`. Fails with `bad_request` if it has a different `_id`.
     pub fn with_id(self, id: DocumentId) -> Result<IdentifiedDocument> {
         match self.own_id()? {
             Some(own) if own == id => Ok(self.identified(id)),
@@ -153,7 +153,7 @@ impl Document {
         }
     }
 
-    /// What its `_id` says, if anything.
+    /// The id in the field `_id`, or `None` if the document does not specify one.
     fn own_id(&self) -> Result<Option<DocumentId>> {
         let Some(place) = &self.id_value else { return Ok(None) };
         let value = &self.json[place.clone()];
@@ -180,7 +180,7 @@ impl Document {
         unquote(&self.json[value.clone()?])
     }
 
-    /// Puts `id` in the place of the `_id`, or in front.
+    /// Writes `id` as the value of `_id`. If the field is absent, it is added as the first one.
     fn stored_as(self, id: DocumentId) -> IdentifiedDocument {
         let mut json = Vec::with_capacity(self.json.len() + id.as_str().len() + 16);
         match &self.id_value {
@@ -216,7 +216,7 @@ pub(super) fn with_id_first(id: &[u8], object: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Checks that `body` is one JSON object; compact, and the same memory where it was compact before.
+/// Validates `body` as a single JSON object and returns it in compact form. Compact input is not copied.
 pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel, semantics: Semantics) -> Result<Bytes> {
     let compact = json::compact_data(body, model, semantics)
         .map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
@@ -229,7 +229,7 @@ pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel, semant
     })
 }
 
-/// The error for a document beyond the limit.
+/// The error for a document that exceeds the size limit.
 pub fn too_large(bytes: usize, max_bytes: usize) -> Error {
     Error::too_large(format!("the document has {bytes} bytes and the limit is {max_bytes}; split it"))
         .with("limit", max_bytes as u64)

@@ -1,4 +1,4 @@
-//! Objects and arrays put together from raw values.
+//! Builds JSON objects and arrays from raw values.
 
 use std::collections::HashMap;
 
@@ -14,7 +14,7 @@ const MAX_VALUES: usize = 250_000;
 /// Begins the name of a placeholder. No checked document contains an unescaped control character.
 pub(super) const PLACEHOLDER: char = '\u{2}';
 
-/// Writes an object, member by member.
+/// Appends a compact JSON object to a buffer, one member at a time.
 pub(crate) struct ObjectWriter<'o> {
     out: &'o mut Vec<u8>,
     start: usize,
@@ -26,7 +26,7 @@ impl<'o> ObjectWriter<'o> {
         ObjectWriter { start: out.len(), out }
     }
 
-    /// Begins a member whose key is written as `raw_key` between its quotes. Its value is to follow.
+    /// Writes a key that is already escaped. The caller appends the value to the returned buffer.
     pub fn raw_key(&mut self, raw_key: &str) -> &mut Vec<u8> {
         self.comma();
         self.out.push(b'"');
@@ -35,7 +35,7 @@ impl<'o> ObjectWriter<'o> {
         self.out
     }
 
-    /// Begins a member. Its value is to follow.
+    /// Escapes and writes a key. The caller appends the value to the returned buffer.
     pub fn key(&mut self, key: &str) -> &mut Vec<u8> {
         self.comma();
         push_string(self.out, key);
@@ -63,7 +63,7 @@ impl<'o> ObjectWriter<'o> {
     }
 }
 
-/// Writes an array, element by element.
+/// Appends a compact JSON array to a buffer, one element at a time.
 pub(crate) struct ArrayWriter<'o> {
     out: &'o mut Vec<u8>,
     start: usize,
@@ -75,7 +75,7 @@ impl<'o> ArrayWriter<'o> {
         ArrayWriter { start: out.len(), out }
     }
 
-    /// Begins an element. Its value is to follow.
+    /// Starts an element. The caller appends the value to the returned buffer.
     pub fn element(&mut self) -> &mut Vec<u8> {
         if self.out.len() > self.start {
             self.out.push(b',');
@@ -111,9 +111,6 @@ impl MergedObject {
     const MEMBER_BYTES: usize = 96;
 
     /// Adds or replaces a member.
-    ///
-    /// # Errors
-    /// `too_large`.
     pub fn set(&mut self, name: &str, value: Value<'_>) -> Result<()> {
         super::extended::check_name(name, value.model())?;
         self.length += value.len();
@@ -144,9 +141,6 @@ impl MergedObject {
 }
 
 /// Checks the number of values that are hashed or sorted in memory, where each takes far more than its text.
-///
-/// # Errors
-/// `too_large`.
 pub(crate) fn check_count(values: usize) -> Result<()> {
     if values <= MAX_VALUES {
         return Ok(());
@@ -154,21 +148,15 @@ pub(crate) fn check_count(values: usize) -> Result<()> {
     Err(Error::too_large(format!("more than {MAX_VALUES} values would have to be merged or sorted in memory")))
 }
 
-/// Checks what was put together from checked values: it may be neither longer nor nested deeper than what is read.
-///
-/// # Errors
-/// `too_large` and `bad_request`.
+/// Checks that a value built from checked parts is no longer and no deeper than a stored document may be.
 pub(crate) fn check(value: &[u8]) -> Result<()> {
     check_object_length(value.len())?;
     check_depth(value)
 }
 
-/// Checks how deep a value is nested.
-///
-/// # Errors
-/// `bad_request`.
+/// Fails with `bad_request` if a value nests deeper than [`MAX_DEPTH`].
 pub(crate) fn check_depth(value: &[u8]) -> Result<()> {
-    // Counting is much faster than looking where strings are, and mostly enough.
+    // The number of opening brackets is an upper bound on the depth. Counting them is much faster than parsing strings.
     let opened = |block: &[u8]| usize::from(block.iter().map(|byte| u8::from(matches!(byte, b'{' | b'['))).sum::<u8>());
     if value.len() <= 2 * MAX_DEPTH || value.chunks(128).map(opened).sum::<usize>() <= MAX_DEPTH {
         return Ok(());
@@ -179,18 +167,12 @@ pub(crate) fn check_depth(value: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Checks the length of a value that is growing.
-///
-/// # Errors
-/// `too_large`.
+/// Fails with `too_large` if a string or array under construction exceeds [`LONGEST`].
 pub(crate) fn check_length(bytes: usize) -> Result<()> {
     check_within(bytes, LONGEST)
 }
 
 /// Checks the length of an object that is growing. It may be as long as a stored document.
-///
-/// # Errors
-/// `too_large`.
 pub(crate) fn check_object_length(bytes: usize) -> Result<()> {
     check_within(bytes, DOCUMENT_TEXT)
 }

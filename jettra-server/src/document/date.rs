@@ -1,6 +1,6 @@
-//! Moments in time, in UTC, of the years 0 to 9999: as milliseconds since 1970, and as RFC 3339 writes them.
+//! UTC instants in the years 0 to 9999, as milliseconds since 1970 and as RFC 3339 text.
 //!
-//! From days to dates and back as in Howard Hinnant's "chrono-Compatible Low-Level Date Algorithms".
+//! The conversions between day numbers and dates follow Howard Hinnant's "chrono-Compatible Low-Level Date Algorithms".
 
 use super::extended::Typed;
 use super::model::ValueModel;
@@ -14,19 +14,19 @@ pub(crate) const DAY: i64 = 24 * HOUR;
 /// The canonical form with zeros for its digits.
 const CANONICAL: [u8; 24] = *b"0000-00-00T00:00:00.000Z";
 
-/// A moment, in whole milliseconds.
+/// An instant with millisecond precision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment {
     ms: i64,
 }
 
 impl Moment {
-    /// So many milliseconds after the start of 1970; `None` outside the years 0 to 9999.
+    /// The instant `ms` milliseconds after the Unix epoch, or `None` outside the years 0 to 9999.
     pub fn of_ms(ms: i64) -> Option<Moment> {
         (days_of(0, 1, 1) * DAY..days_of(10_000, 1, 1) * DAY).contains(&ms).then_some(Moment { ms })
     }
 
-    /// The start of a month, which may be counted on from January of `year`.
+    /// The start of a month. January is 1, and months outside 1 to 12 carry over into other years.
     pub fn of_month(year: i64, month: i64) -> Option<Moment> {
         let months = year.checked_mul(12)?.checked_add(month - 1)?;
         let in_range = (0..120_000).contains(&months);
@@ -62,8 +62,7 @@ impl Moment {
         Moment::of_ms(self.ms.checked_add(ms)?)
     }
 
-    /// Reads a `date-time` of RFC 3339, such as `2024-05-01T12:30:00.5+02:00`; what is finer than a millisecond is
-    /// dropped.
+    /// Parses an RFC 3339 `date-time`, such as `2024-05-01T12:30:00.5+02:00`. Fractions of a millisecond are dropped.
     pub fn parse(text: &str) -> Option<Moment> {
         text.as_bytes().try_into().ok().and_then(Moment::parse_canonical).or_else(|| Moment::parse_general(text))
     }
@@ -110,7 +109,7 @@ impl Moment {
         let (hour, minute, second) =
             (after(&mut rest, b"Tt ", 2)?, after(&mut rest, b":", 2)?, after(&mut rest, b":", 2)?);
         let is_day = (1..=12).contains(&month) && (1..=days_in(year, month)).contains(&day);
-        // A leap second counts as the first of the next minute.
+        // A leap second (60) is accepted and becomes the first second of the next minute.
         if !is_day || hour > 23 || minute > 59 || second > 60 {
             return None;
         }
@@ -154,12 +153,12 @@ impl Moment {
         if model.is_bson() { Typed::Date(self.ms).to_json() } else { format!("\"{self}\"").into_bytes() }
     }
 
-    /// Milliseconds since the start of 1970.
+    /// Milliseconds since the Unix epoch.
     pub fn ms(self) -> i64 {
         self.ms
     }
 
-    /// Year, month and day, the latter two from 1 on.
+    /// The year, the month and the day. Months and days start at 1.
     pub fn date(self) -> (i64, i64, i64) {
         date_of(self.days())
     }
@@ -168,22 +167,22 @@ impl Moment {
         self.ms.div_euclid(DAY)
     }
 
-    /// What is left of a larger unit, in a smaller one: `within(DAY, HOUR)` is the hour of the day.
+    /// The number of whole `smaller` units since the start of the `larger` one: `within(DAY, HOUR)` is the hour of the day.
     pub fn within(self, larger: i64, smaller: i64) -> i64 {
         self.ms.rem_euclid(larger) / smaller
     }
 
-    /// From 0, Sunday, to 6.
+    /// The day of the week, from 0 (Sunday) to 6 (Saturday).
     pub fn day_of_week(self) -> i64 {
         (self.days() + 4).rem_euclid(7)
     }
 
-    /// From 1 on.
+    /// The day of the year, starting at 1.
     pub fn day_of_year(self) -> i64 {
         self.days() - days_of(self.date().0, 1, 1) + 1
     }
 
-    /// From 1, Monday, to 7.
+    /// The day of the week, from 1 (Monday) to 7 (Sunday).
     pub fn iso_day_of_week(self) -> i64 {
         (self.day_of_week() + 6) % 7 + 1
     }
@@ -193,7 +192,7 @@ impl Moment {
         (self.day_of_year() + 6 - self.day_of_week()) / 7
     }
 
-    /// Year and week of ISO 8601: a week belongs to the year of its Thursday.
+    /// The ISO 8601 week-numbering year and week. A week belongs to the year that contains its Thursday.
     pub fn week(self) -> (i64, i64) {
         let thursday = self.days() + 3 - (self.day_of_week() + 6) % 7;
         let (year, ..) = date_of(thursday);
@@ -249,16 +248,16 @@ fn optional(rest: &mut &[u8], separator: &[u8]) -> Option<i64> {
     Some(number)
 }
 
-/// Days from the start of 1970 to a date.
+/// The number of days from 1970-01-01 to a date.
 fn days_of(year: i64, month: i64, day: i64) -> i64 {
-    // Years that begin in March have their odd day at the end.
+    // Start the year in March, so that the leap day is its last day.
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
     let (era, of_era) = (year.div_euclid(400), year.rem_euclid(400));
     let of_year = (153 * month + 2) / 5 + day - 1;
     era * 146_097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719_468
 }
 
-/// The date so many days after the start of 1970.
+/// The inverse of [`days_of`].
 fn date_of(days: i64) -> (i64, i64, i64) {
     let days = days + 719_468;
     let (era, of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
@@ -275,14 +274,14 @@ fn days_in(year: i64, month: i64) -> i64 {
     days_of(next_year, next, 1) - days_of(year, month, 1)
 }
 
-/// Takes so many digits from the start of `rest`.
+/// Consumes exactly `count` digits from `rest` and returns their value.
 fn digits(rest: &mut &[u8], count: usize) -> Option<i64> {
     let (digits, after) = rest.split_at_checked(count)?;
     *rest = after;
     digits.iter().try_fold(0, |value, digit| digit.is_ascii_digit().then(|| value * 10 + i64::from(digit - b'0')))
 }
 
-/// The same after one of these separators.
+/// Consumes one of `separators`, followed by `count` digits.
 fn after(rest: &mut &[u8], separators: &[u8], count: usize) -> Option<i64> {
     let (separator, after) = rest.split_first()?;
     *rest = after;
@@ -354,7 +353,7 @@ mod tests {
             assert!(date > before && date.2 <= 31);
             before = date;
         }
-        // From the table in ISO 8601's article of Wikipedia.
+        // These examples are from Wikipedia's table of ISO 8601 week dates.
         for (day, week, day_of_week) in [
             ("2005-01-01", (2004, 53), 6),
             ("2007-12-31", (2008, 1), 1),

@@ -46,9 +46,6 @@ pub(crate) fn occurs_in(json: Value<'_>) -> bool {
 }
 
 /// The value as it is stored: each literal becomes a canonical date string.
-///
-/// # Errors
-/// As [`parse`].
 pub(crate) fn stored(json: Value<'_>) -> Result<Vec<u8>, String> {
     let mut out = Vec::with_capacity(json.len());
     replace(json, &mut out, &|value| operand(value).map(parse).transpose())?;

@@ -8,13 +8,13 @@ use std::cmp::Ordering;
 use super::number::Number;
 use crate::error::{Error, Result};
 
-/// Digits that a result may have.
+/// The maximum number of significant digits, as in decimal128.
 const DIGITS: u32 = 34;
 const LIMIT: i128 = 10i128.pow(DIGITS);
 /// Digits of an intermediate result that is rounded afterwards. With one more digit it still fits in an `i128`.
 const WIDE_DIGITS: u32 = 37;
 
-/// `coefficient × 10^exponent`. The exponent says how many digits stand behind the point, so `12.50 + 18` is `30.50`.
+/// The number `coefficient × 10^exponent`. The exponent preserves the scale, so `12.50 + 18` is `30.50`.
 #[derive(Debug, Clone, Copy)]
 pub struct Decimal {
     coefficient: i128,
@@ -24,10 +24,10 @@ pub struct Decimal {
 impl Decimal {
     pub const ZERO: Decimal = Decimal { coefficient: 0, exponent: 0 };
 
-    /// Reads a JSON number that was checked before.
+    /// Parses a checked JSON number.
     ///
     /// # Errors
-    /// `bad_request` where it has more than 34 digits, or an exponent beyond ±10 000.
+    /// `bad_request` if it has more than 34 digits, or an exponent beyond ±10,000.
     pub fn of(text: &[u8]) -> Result<Decimal> {
         if let Some(whole) = super::number::short(text) {
             return Ok(whole.into());
@@ -65,19 +65,19 @@ impl Decimal {
         }
         let value =
             Decimal { coefficient: if number.is_negative() { -digits } else { digits }, exponent: exponent as i32 };
-        // Zeros behind the last digit stay, as far as they were written behind a point.
+        // Preserve the trailing zeros of the fraction, unless the number has an exponent.
         let written = text.iter().position(|byte| matches!(byte, b'e' | b'E')).map_or(text, |end| &text[..end]);
         let places = written.iter().position(|byte| *byte == b'.').map_or(0, |point| written.len() - point - 1);
         Ok(if written.len() == text.len() { value.with_places(places).unwrap_or(value) } else { value })
     }
 
-    /// The same value with at least so many places behind the point; `None` where that takes too many digits.
+    /// The same value with at least `places` decimal places, or `None` if that needs too many digits.
     fn with_places(self, places: usize) -> Option<Decimal> {
         let missing = i32::try_from(places).ok()? + self.exponent;
         if missing <= 0 { Some(self) } else { self.shifted(missing) }
     }
 
-    /// The same value with an exponent that is lower by `by`.
+    /// Lowers the exponent by `by` without changing the value. Returns `None` if that needs too many digits.
     fn shifted(self, by: i32) -> Option<Decimal> {
         if self.coefficient == 0 {
             return Some(Decimal { coefficient: 0, exponent: self.exponent - by });
@@ -87,7 +87,7 @@ impl Decimal {
         Some(Decimal { coefficient, exponent: self.exponent - by })
     }
 
-    /// The same value without zeros at its end.
+    /// Removes the trailing zeros of the coefficient without changing the value.
     pub fn shortest(mut self) -> Decimal {
         if self.coefficient == 0 {
             return Decimal::ZERO;
@@ -104,7 +104,7 @@ impl Decimal {
         (self.coefficient, self.exponent)
     }
 
-    /// Both with the same exponent.
+    /// Scales both numbers to a common exponent. Returns the two coefficients and that exponent.
     pub(super) fn aligned(self, other: Decimal) -> Result<(i128, i128, i32)> {
         let align = |a: Decimal, b: Decimal| {
             let exponent = a.exponent.min(b.exponent);
@@ -193,7 +193,7 @@ impl Decimal {
         if let Some(product) = self.coefficient.checked_mul(other.coefficient) {
             return Decimal::checked(product, exponent);
         }
-        // A 5 in one and a 2 in the other make a zero that need not be kept.
+        // Move factors of 10 into the exponent first: a 2 in one operand and a 5 in the other only add a trailing zero.
         let (mut a, mut b, mut exponent) = (self.coefficient, other.coefficient, exponent);
         for (by, with) in [(2, 5), (5, 2)] {
             while a % by == 0 && b % with == 0 {
@@ -203,7 +203,7 @@ impl Decimal {
         Decimal::checked(a.checked_mul(b).ok_or_else(too_long)?, exponent)
     }
 
-    /// To 34 digits, the last one rounded, half to even; `None` where `other` is 0.
+    /// The quotient, rounded half to even to 34 digits. Returns `None` if `other` is 0.
     pub fn divide(self, other: Decimal) -> Option<Decimal> {
         if other.coefficient == 0 {
             return None;
@@ -224,11 +224,11 @@ impl Decimal {
         }
         let coefficient = if is_negative { -quotient } else { quotient };
         let value = Decimal { coefficient, exponent }.shortest();
-        // A whole number is written as one.
+        // Give an integer the exponent 0 if it fits.
         Some(if value.exponent > 0 { value.shifted(value.exponent).unwrap_or(value) } else { value })
     }
 
-    /// What is left after a division, with the sign of the first; `None` where `other` is 0.
+    /// The remainder, which has the sign of the dividend. Returns `None` if `other` is 0.
     pub fn remainder(self, other: Decimal) -> Result<Option<Decimal>> {
         if other.coefficient == 0 {
             return Ok(None);
@@ -253,7 +253,7 @@ impl Decimal {
         Decimal { coefficient: self.coefficient.abs(), ..self }
     }
 
-    /// With `places` behind the point (before it, where negative), rounded as `how` says.
+    /// Rounds to `places` decimal places. A negative `places` rounds to tens, hundreds and so on.
     pub fn rounded(self, places: i32, how: Rounding) -> Decimal {
         let drop = -self.exponent - places;
         if drop <= 0 {
@@ -276,12 +276,12 @@ impl Decimal {
         if places < 0 { value.shifted(-places).unwrap_or(value) } else { value }
     }
 
-    /// As an integer, where it is one that fits.
+    /// The value as an `i64`, or `None` if it has a fraction or is out of range.
     pub fn to_i64(self) -> Option<i64> {
         Number::of(&self.to_json()).to_i64()
     }
 
-    /// The shortest decimal that reads as this float; `None` where it is none.
+    /// The shortest decimal that round-trips to this float. Returns `None` for NaN and the infinities.
     pub fn of_f64(value: f64) -> Option<Decimal> {
         value.is_finite().then(|| Decimal::of(format!("{value:e}").as_bytes()).ok()).flatten()
     }
@@ -309,12 +309,12 @@ impl Decimal {
     }
 }
 
-/// How a decimal is rounded.
+/// A rounding mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rounding {
-    /// To the nearest; halves to the even one.
+    /// To the nearest value, with ties to the even digit.
     HalfEven,
-    /// To the nearest; halves away from zero.
+    /// To the nearest value, with ties away from zero.
     HalfUp,
     /// Down, towards minus infinity.
     Down,
@@ -373,7 +373,7 @@ mod tests {
         assert_eq!(shown(of("0.00")), "0.00");
         assert!(of("1e30").add(of("0.00001")).is_err());
         assert!(Decimal::of(b"1e999999999").is_err() && Decimal::of("9".repeat(35).as_bytes()).is_err());
-        // The factors' digits are many, those of the product are not.
+        // The factors have many significant digits, but their product has few.
         let product = Decimal::from(2i64.pow(62)).multiply(of("4656612873077392578125")).unwrap();
         assert_eq!(shown(product.shortest()), "2147483648e31");
     }

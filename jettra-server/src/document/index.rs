@@ -1,4 +1,4 @@
-//! What an index is: which documents it has, and under which keys.
+//! Index definitions, which determine the documents that an index contains and their keys.
 
 use std::sync::Arc;
 
@@ -22,13 +22,13 @@ use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
-/// The name of the index that every collection has, by `_id`.
+/// The name of the primary index on `_id`, which every collection has.
 pub const PRIMARY: &str = "_id";
 /// The member of a stored definition that has its [`KeyVersion`], unless that is 1.
 const KEY_VERSION: &str = "keyVersion";
 /// The member of a stored definition that has the [`collation::VERSION`] of its sort keys.
 const VERSION_MEMBER: &str = "collationVersion";
-/// What a definition may say, and where its index goes.
+/// The valid members of a definition besides [`EXTENDED_OPTIONS`], including those that name its database and collection.
 const MEMBERS: &[&str] = &[
     "analyzer",
     VERSION_MEMBER,
@@ -67,13 +67,13 @@ pub const EXTENDED_OPTIONS: &[&str] = &[
     vector::DIMENSIONS,
     vector::SIMILARITY,
 ];
-/// Characters in the longest name of an index.
+/// The maximum length of an index name, in characters.
 const LONGEST_NAME: usize = 360;
 
-/// An index as it was asked for.
+/// The keys and options of an index.
 #[derive(Debug, Clone)]
 pub struct IndexDefinition {
-    /// Its name, unique in its collection.
+    /// Unique within the collection.
     pub name: String,
     /// The paths by which it is ordered. A wildcard, text, geospatial or vector index has none.
     pub keys: Vec<SortPart>,
@@ -87,17 +87,17 @@ pub struct IndexDefinition {
     pub background: Option<bool>,
     /// Whether `sparse` is listed although it is false, for the same reason.
     pub lists_sparse: bool,
-    /// Whether no two documents may have an equal key.
+    /// Whether the index rejects duplicate keys.
     pub unique: bool,
     /// Whether writes may not add a duplicate key, although stored documents may have some.
     pub prepares_unique: bool,
-    /// Whether documents are left out in which every path is missing.
+    /// Whether the index skips documents that have none of the indexed fields.
     pub sparse: bool,
-    /// Which documents it has; none: all.
+    /// The filter of a partial index, which contains only the matching documents.
     pub filter: Option<Filter>,
-    /// Seconds after the moment at its path at which a document is deleted.
+    /// For a TTL index: a document is deleted this many seconds after the date in its indexed field.
     pub expire_after: Option<u64>,
-    /// Kept and reported for old clients, without effect.
+    /// Has no effect. It is stored and reported for JettraDBVM clients.
     pub sequential: bool,
     /// The value model of its database, which decides how its keys are encoded.
     pub model: ValueModel,
@@ -106,12 +106,11 @@ pub struct IndexDefinition {
 }
 
 impl IndexDefinition {
-    /// Reads a checked JSON object: `field` (`a,b`) or `keys` (`[["a",1],["b",-1]]`), and `name`, `unique`, `sparse`, `filter`,
-    /// `expireAfterSeconds`, `sequential`.
+    /// Parses the definition of a secondary index: a JSON object with `field` (`a,b`) or `keys` (`[["a",1],["b",-1]]`), and
+    /// options such as `name` and `unique`. The members that name the database and the collection are left to the caller.
     ///
     /// # Errors
-    /// `bad_request` or `invalid_name`, with what is wrong, and `conflict` for the index `_id`. Members that say where the index
-    /// goes are left to the caller.
+    /// `bad_request` or `invalid_name` for an invalid definition; `conflict` for the `_id` index.
     pub fn parse(json: &[u8]) -> Result<IndexDefinition> {
         // Only the grammar is checked, so every definition that a release has stored passes.
         serde_json::from_slice::<serde::de::IgnoredAny>(json)
@@ -133,10 +132,10 @@ impl IndexDefinition {
         Ok(index)
     }
 
-    /// The same for who asks for an index; `None` where it is `_id`, which is there.
+    /// Parses a client's request for an index. Returns `None` for the `_id` index, which always exists.
     ///
     /// # Errors
-    /// The same, also for what is like `_id` and has another name, order or condition.
+    /// As [`IndexDefinition::parse`]. An index on `_id` with another name, direction or filter is a `conflict`.
     pub fn asked(json: Value<'_>) -> Result<Option<IndexDefinition>> {
         let index = IndexDefinition::read(json)?;
         if json.member(KEY_VERSION).is_some() {
@@ -154,11 +153,11 @@ impl IndexDefinition {
         IndexDefinition::secondary(json).map(Some)
     }
 
-    /// The same in a form that stays as it is, however often it is written and read: by the log, the catalog, a start. A filter that is
-    /// written anew may lose brackets, have two operators under one name, or outgrow a bound.
+    /// Normalizes the definition until serializing and parsing no longer change it, so that the log, the catalog and a
+    /// restarted node all have the same one. Serializing a filter may remove nesting, repeat an operator or exceed a limit.
     ///
     /// # Errors
-    /// `bad_request` where there is none.
+    /// `bad_request` if the filter has no such stable form.
     pub fn settled(&self) -> Result<IndexDefinition> {
         let refuse = |why: &str| {
             Error::bad_request(format!(
@@ -230,7 +229,7 @@ impl IndexDefinition {
         });
         let expire_after = expire_after.transpose()?;
         if filter.as_ref().is_some_and(Filter::has_regex) {
-            // Which letters there are changes with each version, and all replicas must have the same entries.
+            // Character classes depend on the Unicode version, and all replicas must have the same entries.
             return Err(Error::bad_request("the filter of an index cannot contain $regex"));
         }
         if filter.as_ref().is_some_and(Filter::has_bit_test) {
@@ -286,12 +285,12 @@ impl IndexDefinition {
         IndexDefinition { name: name.to_owned(), unique: true, prepares_unique: false, ..self.clone() }
     }
 
-    /// The name of an index on these paths that was given none.
+    /// The default name of an index on these keys.
     pub fn name_of(keys: &[SortPart]) -> String {
         field(keys)
     }
 
-    /// Its paths with commas between them, as old clients read it.
+    /// The indexed paths separated by commas, which is the form that JettraDBVM clients expect.
     pub fn field(&self) -> String {
         self.declared_pattern().0.into_iter().map(|key| key.path).collect::<Vec<_>>().join(",")
     }
@@ -361,10 +360,10 @@ impl IndexDefinition {
         common.chain(self.extended_options()).for_each(|(name, json)| object.key(name).extend(json));
     }
 
-    /// The keys under which it has a document (checked, compact JSON), in order; none where it does not have it.
+    /// The sorted keys of a document, which is checked, compact JSON. The result is empty if the index skips the document.
     ///
     /// # Errors
-    /// `bad_request` where the document cannot be in it: see [`index_key::of`].
+    /// `bad_request` if the document cannot be indexed; see [`index_key::of`].
     pub(crate) fn keys_of(&self, document: &[u8]) -> Result<Vec<Vec<u8>>> {
         self.keys_at(document, crate::feature::LEVEL)
     }
@@ -406,8 +405,8 @@ impl IndexDefinition {
         if is_large { index_key::MAX_KEYS } else { index_key::MAX_JSON_KEYS }
     }
 
-    /// When a document's time is over, in milliseconds since 1970; `None` where nothing at the path says so, or the index does not
-    /// have the document. `level` is the feature level, which decides which numbers are dates.
+    /// The time at which a document expires, in milliseconds since 1970. Returns `None` if the index has no TTL or excludes
+    /// the document, or if the path has no date. `level` is the feature level, which decides which numbers are dates.
     pub(crate) fn due_ms(&self, document: &[u8], level: u64) -> Option<u64> {
         let document = self.model.value(document);
         let (part, seconds) = (self.keys.first()?, self.expire_after?);
@@ -431,7 +430,7 @@ impl IndexDefinition {
         (256 + 2 * json.len() + 64 * parts) as u64
     }
 
-    /// Its definition as JSON; equal definitions are written alike.
+    /// Serializes the definition. Equal definitions produce identical bytes.
     pub fn to_json(&self) -> Vec<u8> {
         let mut out = b"{\"name\":".to_vec();
         push_string(&mut out, &self.name);

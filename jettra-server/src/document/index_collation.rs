@@ -21,9 +21,6 @@ impl IndexDefinition {
     }
 
     /// The definition as it is stored in a collection with this default.
-    ///
-    /// # Errors
-    /// As [`IndexDefinition::settled`].
     pub fn with_default_collation(&self, default: Collation) -> Result<IndexDefinition> {
         // MongoDB rejects a text or `2d` index that has a collation.
         let inherits = match self.layout() {

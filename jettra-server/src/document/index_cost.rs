@@ -26,9 +26,6 @@ impl IndexDefinition {
     }
 
     /// Charges for computing the keys and the expiry time of a document that has this shape.
-    ///
-    /// # Errors
-    /// `too_large`.
     pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
         for _ in 0..if self.expire_after.is_some() { 2 } else { 1 } {
             for part in self.keys.iter().filter(|_| !self.collation().is_simple()) {

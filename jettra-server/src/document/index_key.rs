@@ -1,8 +1,8 @@
-//! The keys under which an index has a document.
+//! Computes the index keys of a document.
 //!
-//! A key is what stands at the index's paths, each as `order_key` writes it, one after the other. A document has one key
-//! for each distinct element of an array. A longer key than 1 023 bytes is cut: its first 1 008 bytes and a hash of all of
-//! it, 1 024 bytes together. So equal keys stay equal, and only keys with the same long beginning are out of order.
+//! A key is the concatenation of the values at the indexed paths, each in the encoding of `order_key`. A document has one
+//! key for each distinct element of an array. A key of 1,024 bytes or more is truncated to its first 1,008 bytes, followed
+//! by a 16-byte hash of the entire key. Equal keys thus stay equal, and only keys that share that prefix are out of order.
 
 use super::collation::Collation;
 use super::model::ValueModel;
@@ -13,25 +13,25 @@ use super::value::Value;
 
 use crate::error::{Error, Result, ValueFault};
 
-/// Bytes of a key that was cut.
+/// The length of a truncated key, including its hash. Every other key is shorter.
 pub(crate) const CUT: usize = 1_024;
-/// Bytes of such a key that are as they would be.
+/// The length of the prefix that a truncated key retains.
 pub(crate) const KEPT: usize = CUT - 16;
-/// Keys that one document may have in an index.
+/// The maximum number of keys of one document in one index.
 pub(crate) const MAX_KEYS: usize = 200_000;
 /// The limit for an ordinary index of a `json` database, and for any index below [`crate::feature::INDEX_TYPES`].
 pub(crate) const MAX_JSON_KEYS: usize = 10_000;
-/// Its keys together, before they are cut, may have so many times its bytes, and [`SMALL`] in any case: a long value beside an
-/// array is in each of them.
+/// Before truncation, the keys of a document may total this multiple of its size, or [`SMALL`] bytes if that is more. The
+/// limit is needed because a compound index repeats a long value in the key of every array element.
 const TIMES: usize = 16;
 const SMALL: usize = 1 << 20;
 
-/// What stands in a key for what is missing.
+/// How a missing field is encoded in a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Missing {
-    /// Something else than null.
+    /// Differently from null.
     Apart,
-    /// Null: in a unique index both are one value.
+    /// As null, so that a unique index treats missing and null as duplicates.
     IsNull,
 }
 
@@ -164,7 +164,7 @@ pub(super) fn fits_any_document(parts: &[SortPart], document: Value<'_>) -> bool
     (MAX_EXPANSION * bytes).saturating_mul(copies) <= SMALL as u64
 }
 
-/// Shortens a key that is too long.
+/// Truncates a key of [`CUT`] bytes or more, and appends its hash.
 pub(crate) fn cut(key: &mut Vec<u8>) {
     if key.len() >= CUT {
         let hash = blake3::hash(key);
@@ -173,7 +173,7 @@ pub(crate) fn cut(key: &mut Vec<u8>) {
     }
 }
 
-/// What stands at a path, elements of arrays one by one, in order, each once.
+/// The encoded values at a path, sorted and distinct. An array contributes each of its elements.
 pub(super) fn values(
     part: &SortPart,
     rest: PathRest<'_, '_>,
@@ -237,7 +237,7 @@ mod tests {
         assert!(keys("a,b", r#"{"a":[3,1],"b":[7,8]}"#).unwrap_err().message().contains("a and b are both arrays"));
         let long: Vec<String> = (0..10_001).map(|n| n.to_string()).collect();
         assert!(keys("a", &format!(r#"{{"a":[{}]}}"#, long.join(","))).is_err());
-        // A long value is in the key of each element.
+        // The key of every array element repeats the long value.
         let document = format!(r#"{{"a":"{}","b":[{}]}}"#, "x".repeat(1 << 20), long[..1_000].join(","));
         for paths in ["a,b", "b,a"] {
             assert!(keys(paths, &document).unwrap_err().message().contains("would take"), "{paths}");

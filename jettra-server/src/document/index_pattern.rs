@@ -87,9 +87,6 @@ pub struct KeyPattern(pub Vec<Key>);
 
 impl KeyPattern {
     /// Reads an object such as `{"a":1,"b":"text"}`.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn of_json(json: Value<'_>) -> Result<KeyPattern> {
         if !json.is_object() {
             return Err(Error::bad_request("the keys of an index are an object such as {\"age\":-1,\"name\":1}"));

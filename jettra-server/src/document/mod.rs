@@ -1,30 +1,30 @@
 //! Documents and the pure operations on them: validation, filters, updates, expressions and index keys.
 //!
-//! In come the bytes of a request; out go types past which nothing bad can exist, and documents made from documents. Nothing
-//! here knows a store, the log or what is kept: the state applies patches with this, and the API shows fields with it.
+//! This module parses the bytes of requests into types that are valid by construction, and computes documents from other
+//! documents. It does not depend on storage, the log or the state; the state machine and the protocols are built on it.
 //!
-//! - [`names`]: the names of databases, collections and nodes, and documents' ids
-//! - [`json`]: JSON that stays as it was written
+//! - [`names`]: the names of databases, collections and nodes, and document ids
+//! - [`json`]: raw JSON, preserved as it was written
 //! - [`model`]: the value model of a database; [`extended`]: BSON types as JSON; [`numeric`]: arithmetic in either model
 //! - `body`: a whole document on its way in; [`size`]: its limits as text and as BSON; [`zero_names`]: names that BSON lacks
 //! - [`value`], [`number`]: values; `value_order`: their total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - `date_string`: the notations of dates that conversions accept; `parse_mode`: the setting that restricts them
-//! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads
+//! - [`path`]: dotted paths into a document; [`field_set`]: the fields that a stage reads
 //! - [`path_set`]: the parts of a document that a transaction has used; `member_cache`: several paths in one pass
-//! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
-//! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
-//! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
+//! - [`filter`]: predicates on documents; [`expression`]: values computed from a document
+//! - [`sort`], [`projection`], [`array_projection`]: the order of results, and the fields that they include
+//! - [`rule`]: the validation rules in `_rules`; [`schema`]: JSON Schema rules; `work`: their work limit
 //! - [`options`]: the options of a collection; [`validator`], `json_schema`, `metered_pattern`: its validator
 //! - `numeric_paths`: the paths in a view or validator whose meaning has changed
 //! - `semantics`: the language at each feature level; `unicode`: pinned character data; `golden`: the tests of both
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
-//! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
+//! - [`index`]: index definitions; [`index_key`], [`order_key`]: the keys of a document and their encoding
 //! - `key_conditions`, `key_walk`: searches that skip entries by the values in their keys
 //! - `index_elements`, [`multikey`]: indexes over arrays; `duplicate_key`: the errors of unique indexes
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
 //! - [`metadata`]: the score or distance of a search result; [`vector`]: vectors and their distances
-//! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
+//! - `patch`: JSON merge patch (RFC 7396); [`update`]: MongoDB's update operators
 //! - [`collation`]: the order of strings in a language; `index_collation`: that of an index
 //! - `reshape`: the stages that change one document; [`environment`]: the collation, time and seed in a command
 //! - [`difference`]: the fields that an update changed

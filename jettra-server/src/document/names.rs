@@ -1,4 +1,4 @@
-//! Names and ids, parsed at the edge: past it a bad one cannot exist.
+//! Types for names and ids. Input is parsed into them at the API boundary, so other code never sees an invalid one.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -13,9 +13,9 @@ use super::unicode;
 use crate::error::{Error, Result};
 use crate::sys::environment::Environment;
 
-/// Characters in the longest name of a database, a collection or a node.
+/// The maximum length of a database, collection or node name, in characters.
 pub const MAX_NAME: usize = 120;
-/// Bytes in the longest name of a database or a collection.
+/// The maximum length of a database or collection name, in bytes.
 pub const MAX_NAME_BYTES: usize = 360;
 /// Bytes in the longest document id of a `json` database, and of any database below [`crate::feature::LONG_IDS`].
 pub const MAX_DOCUMENT_ID: usize = 512;
@@ -27,7 +27,7 @@ pub const MAX_BSON_NAME_BYTES: usize = 255;
 const MAX_BSON_DATABASE_BYTES: usize = 63;
 /// The collections that every new database has.
 pub const STANDARD_COLLECTIONS: [&str; 3] = ["_engine", "_info", "_rules"];
-/// The database in which the system keeps what it knows.
+/// The database that exposes the system's own data.
 pub const SYSTEM_DATABASE: &str = "_system";
 
 /// Whether a collection describes its database instead of holding application data. Such a collection is exempt from rules,
@@ -42,17 +42,17 @@ macro_rules! names {
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub struct $name(SmolStr);
 
-        // A node's name needs not all of them.
+        // `NodeName` does not use all of these methods.
         #[allow(dead_code)]
         impl $name {
-            /// Whether it is one of those that every version knows: `[A-Za-z0-9_.-]`.
+            /// Whether the name consists only of `[A-Za-z0-9_.-]`, so that every version accepts it.
             pub fn is_plain(&self) -> bool {
                 is_plain(&self.0)
             }
 
-            /// A name as it stands in a log entry. Which letters there are changes with each version of Unicode, so that
-            /// is looked at once, where a name comes in ([`parse`](Self::parse)), and never when an entry is applied:
-            /// all replicas must read the same.
+            /// Parses a name from a log entry, with checks that do not depend on the Unicode version. Every replica must
+            /// accept the same entries, so the characters are validated only when the name arrives, by
+            /// [`parse`](Self::parse).
             pub fn of_the_log(name: &str) -> Result<Self> {
                 let is_sane = (1..=MAX_NAME_BYTES).contains(&name.len())
                     && !name.starts_with('.')
@@ -60,7 +60,7 @@ macro_rules! names {
                 if is_sane { Ok($name(name.into())) } else { $check(name).map(|()| $name(name.into())) }
             }
 
-            /// Parses a name; `invalid_name` where it is none.
+            /// Parses a name. Fails with `invalid_name` if it is invalid.
             pub fn parse(name: &str) -> Result<Self> {
                 $check(name)?;
                 Ok($name(name.into()))
@@ -74,7 +74,7 @@ macro_rules! names {
 macro_rules! text_type {
     ($name:ident) => {
         impl $name {
-            /// The text itself.
+            /// The underlying string.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -115,17 +115,17 @@ macro_rules! text_type {
 }
 
 names! {
-    /// The name of a database: 1 to 120 letters, digits, marks, `_`, `.`, `-` and blanks inside, of any script, in
-    /// normal form C, in 360 bytes at most; not starting with `.`. A `bson` database may also have a name of MongoDB.
+    /// A database name: 1 to 120 letters, digits, combining marks, `_`, `.`, `-` and inner spaces, in any script. It must be
+    /// in Unicode NFC, have at most 360 bytes and not start with `.`. A `bson` database also accepts MongoDB's names.
     DatabaseName: check_database;
     /// The name of a collection in either value model: like that of a database, or any that MongoDB accepts.
     CollectionName: check_collection;
-    /// A node's name, its `NodeID`: `[A-Za-z0-9_.-]{1,120}`, not starting with `.`.
+    /// The name of a node, as set by `NodeID`. It matches `[A-Za-z0-9_.-]{1,120}` and does not start with `.`.
     NodeName: check_node;
 }
 
 impl DatabaseName {
-    /// Whether it is the system's own database.
+    /// Whether this is `_system`.
     pub fn is_system(&self) -> bool {
         self.as_str() == SYSTEM_DATABASE
     }
@@ -270,13 +270,13 @@ impl DocumentId {
         Self::parse(&environment.random.uuid_v7(now_ms).to_string())
     }
 
-    /// Whether `id` may be a document's id.
+    /// Whether `id` has a valid length for a stored document id.
     pub fn is_usable(id: &str) -> bool {
         (1..=MAX_DOCUMENT_ID).contains(&id.len()) || (id::is_key(id) && id.len() <= MAX_BSON_ID + 1)
     }
 }
 
-/// A value for a message: quoted, and cut where it is long.
+/// Quotes a value for a message, truncating it after 64 bytes.
 pub fn shown(value: &str) -> String {
     const LONGEST: usize = 64;
     if value.len() <= LONGEST {
@@ -329,7 +329,7 @@ fn check_collection(name: &str) -> Result<()> {
 }
 
 fn check_name(what: &str, name: &str) -> Result<()> {
-    // Most names are plain, and this is done for each request.
+    // Fast path: this runs on every request, and most names are plain ASCII.
     if is_plain(name) {
         return Ok(());
     }
@@ -343,7 +343,7 @@ fn check_name(what: &str, name: &str) -> Result<()> {
     }
 }
 
-/// What is wrong with a name of a database or a collection.
+/// The reason that a database or collection name is invalid, if it is.
 fn name_fault(name: &str) -> Option<String> {
     let (first, last) = (name.chars().next(), name.chars().next_back());
     let (Some(first), Some(last)) = (first, last) else { return Some("it is empty".to_owned()) };
@@ -370,7 +370,7 @@ fn name_fault(name: &str) -> Option<String> {
 }
 
 fn may_stand_in_name(c: char) -> bool {
-    // Letters and marks that nobody sees: fillers, selectors of variants and the like.
+    // These letters and marks, such as fillers and variation selectors, would make different names look the same.
     let is_invisible = matches!(c,
         '\u{034f}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180b}'..='\u{180f}' | '\u{3164}'
         | '\u{fe00}'..='\u{fe0f}' | '\u{ffa0}' | '\u{e0100}'..='\u{e01ef}');

@@ -1,7 +1,7 @@
-//! Numbers as they are written, compared by their exact decimal value: no float ever decides anything.
+//! Compares JSON numbers by their exact decimal value, without converting them to floats.
 //!
-//! A number is `±0.d₁d₂… × 10^magnitude`, with `d₁` and the last digit other than 0. So `1`, `1.0` and `10e-1` are the same
-//! digits at the same magnitude, and an exponent is never expanded.
+//! A number has the form `±0.d₁d₂… × 10^magnitude`, where neither the first nor the last digit is 0. Thus `1`, `1.0` and
+//! `10e-1` have the same digits and magnitude, and an exponent is never expanded into zeros.
 
 use std::cmp::Ordering;
 
@@ -9,13 +9,13 @@ use std::cmp::Ordering;
 const INFINITE: i128 = 10i128.pow(31);
 const NAN: i128 = INFINITE + 1;
 
-/// A JSON number taken apart. Zero has no digits.
+/// A JSON number split into sign, digits and magnitude. Zero has no digits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Number<'a> {
     is_negative: bool,
-    /// Its digits without zeros at either end: those before the point, and those after it.
+    /// The significant digits before and after the decimal point. Together they have no leading or trailing zeros.
     digits: [&'a [u8]; 2],
-    /// Places from the first digit to the point.
+    /// The exponent of the form `0.d₁d₂… × 10^magnitude`.
     magnitude: i128,
 }
 
@@ -62,17 +62,17 @@ impl<'a> Number<'a> {
         self.magnitude == NAN
     }
 
-    /// Whether it has no fraction.
+    /// Whether the number is an integer.
     pub fn is_whole(&self) -> bool {
         self.is_zero() || (self.digit_count() as i128..INFINITE).contains(&self.magnitude)
     }
 
-    /// Places from the first digit to the point; of `1` it is 1, of `0.01` it is -1.
+    /// The exponent of the form `0.d₁d₂… × 10^magnitude`: 1 for `1`, and -1 for `0.01`.
     pub fn magnitude(&self) -> i128 {
         self.magnitude
     }
 
-    /// Its digits as ASCII, without zeros at either end.
+    /// The significant digits in ASCII, without leading or trailing zeros.
     pub fn digits(&self) -> impl Iterator<Item = u8> + use<'a> {
         self.digits[0].iter().chain(self.digits[1]).copied()
     }
@@ -81,15 +81,15 @@ impl<'a> Number<'a> {
         self.digits[0].len() + self.digits[1].len()
     }
 
-    /// What is left of a whole number after division by `divisor`, with the sign of the number; `None` where it is not
-    /// whole, or the divisor is 0.
+    /// The remainder of a division by `divisor`, with the sign of the number. Returns `None` if the number is not an integer
+    /// or the divisor is 0.
     pub fn remainder(self, divisor: i64) -> Option<i64> {
         if !self.is_whole() || divisor == 0 {
             return None;
         }
         let divisor = i128::from(divisor).abs();
         let digits = self.digits().fold(0i128, |value, digit| (value * 10 + i128::from(digit - b'0')) % divisor);
-        // The zeros behind the digits may be more than anybody could go through.
+        // The exponent may be huge, so account for the trailing zeros by modular exponentiation.
         let (mut zeros, mut power, mut factor) =
             ((self.magnitude - self.digit_count() as i128).max(0), 10 % divisor, 1 % divisor);
         while zeros > 0 {
@@ -103,7 +103,7 @@ impl<'a> Number<'a> {
         i64::try_from(if self.is_negative { -remainder } else { remainder }).ok()
     }
 
-    /// As an integer, where it is one that fits.
+    /// The value as an `i64`, or `None` if it has a fraction or is out of range.
     pub fn to_i64(self) -> Option<i64> {
         if self.is_zero() {
             return Some(0);
@@ -146,7 +146,7 @@ impl PartialEq for Number<'_> {
 
 impl Eq for Number<'_> {}
 
-/// Compares two numbers as they are written.
+/// Compares the texts of two checked numbers by their value.
 pub(crate) fn compare(a: &[u8], b: &[u8]) -> Ordering {
     match (short(a), short(b)) {
         (Some(a), Some(b)) => a.cmp(&b),
@@ -154,7 +154,7 @@ pub(crate) fn compare(a: &[u8], b: &[u8]) -> Ordering {
     }
 }
 
-/// Most numbers: whole ones of up to 18 digits.
+/// A fast path for the most common numbers: parses an integer of up to 18 digits.
 pub(crate) fn short(text: &[u8]) -> Option<i64> {
     let (is_negative, digits) = match text.split_first()? {
         (b'-', rest) => (true, rest),
@@ -177,7 +177,7 @@ fn without_trailing(digits: &[u8]) -> &[u8] {
     &digits[..digits.len() - zeros]
 }
 
-/// Beyond 10^30, exponents count as one: no text is long enough to tell such numbers apart otherwise.
+/// Parses an exponent, saturating at ±10^30 to prevent overflow. Exponents beyond that are not distinguished.
 fn exponent_of(text: &[u8]) -> i128 {
     const MOST: i128 = 10i128.pow(30);
     let (is_negative, digits) = match text.split_first() {
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn they_compare_by_their_exact_value() {
-        // Each is less than the next.
+        // The list is strictly ascending.
         let ascending = [
             "-1e999999999999999999999",
             "-1e2",

@@ -152,9 +152,6 @@ impl CollectionOptions {
     }
 
     /// Parses an object of options. Null stands for the default. A validator gets the semantics of `feature_level`.
-    ///
-    /// # Errors
-    /// `bad_request` or `too_large`.
     pub fn parse(json: Value<'_>, feature_level: u64) -> Result<CollectionOptions> {
         check_names(json, &NAMES)?;
         let mut options = CollectionOptions::empty(json.model());
@@ -181,9 +178,6 @@ impl CollectionOptions {
     }
 
     /// Parses the [`Self::json`] and the [`Self::validator_level`] of a command or of the catalog.
-    ///
-    /// # Errors
-    /// As [`Self::parse`].
     pub fn parse_stored(json: Value<'_>, validator_level: Option<u64>) -> Result<CollectionOptions> {
         Self::parse(json, validator_level.unwrap_or(feature::COLLECTION_OPTIONS))
     }
@@ -268,9 +262,6 @@ impl CollectionOptions {
 
     /// The options that result from an object of [`CHANGES`]. `current` is `None` for a collection without options.
     /// Only a validator among the changes gets the semantics of `feature_level`.
-    ///
-    /// # Errors
-    /// As [`Self::parse`].
     pub fn changed(
         current: Option<&CollectionOptions>,
         changes: Value<'_>,
@@ -300,9 +291,6 @@ impl CollectionOptions {
     }
 
     /// For a capped collection: these options without its limits, and the change that sets the limits again.
-    ///
-    /// # Errors
-    /// As [`Self::parse`].
     pub fn without_limits(&self) -> Result<Option<(CollectionOptions, String)>> {
         let Some(cap) = self.cap else { return Ok(None) };
         let change = |bytes: u64, documents: u64| format!(r#"{{"cappedSize":{bytes},"cappedMax":{documents}}}"#);
@@ -343,9 +331,6 @@ impl CollectionOptions {
     }
 
     /// Takes the text of an equal collation from an existing collection, so that their options compare equal.
-    ///
-    /// # Errors
-    /// As [`Self::check_length`].
     pub fn adopt_collation(&mut self, existing: &Collation) -> Result<()> {
         if existing.is_simple() || self.collation != *existing {
             return Ok(());
@@ -367,9 +352,6 @@ impl CollectionOptions {
     }
 
     /// Checks that the stored form, which may be longer than the input, can be parsed again at every start.
-    ///
-    /// # Errors
-    /// `too_large`.
     pub fn check_length(&self) -> Result<()> {
         check_names(self.value(), &NAMES)
     }
@@ -394,9 +376,6 @@ impl CollectionOptions {
     }
 
     /// Rejects an operation that needs stored documents if `name` is a view.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn check_stored(&self, name: &str) -> Result<()> {
         let Some(ViewDefinition { source, .. }) = &self.view else { return Ok(()) };
         Err(CollectionFault::IsView.error(format!("{name} is a view, not a collection: use its source {source}")))

@@ -1,21 +1,21 @@
-//! Values as bytes that sort as the values do: for the keys of indexes, for sorting, for grouping.
+//! An order-preserving binary encoding of values, for index keys, sorting and grouping.
 //!
-//! Equal values have equal bytes, whatever way they are written. No value's bytes are the beginning of another's, so they
-//! can stand one after the other. This form is on disk: it never changes.
+//! Equal values have identical encodings, however they are written. No encoding is a prefix of another, so encodings can be
+//! concatenated. This format is stored on disk and must never change.
 //!
 //! | value | bytes |
 //! |---|---|
 //! | missing | `01` |
 //! | null | `02` |
-//! | number | `03`, sign: `01` negative, `02` zero, `03` positive; then its magnitude and digits, each byte complemented where it is negative |
-//! | – magnitude | from -100 to 100: one byte, 128 more; else `00` (less) or `FF` (more) and 16 bytes, big-endian, 2¹²⁷ more |
-//! | – digits | one byte for two of them: 1 more than their number from 0 to 99; `00` ends them |
-//! | string | `04`, its UTF-8 with `00` as `01 01` and `01` as `01 02`; `00` ends it |
-//! | object | `05`, for each member `01`, the key's text as in a string, the value; `00` ends it |
-//! | array | `06`, its elements; `00` ends it |
+//! | number | `03`, the sign (`01` negative, `02` zero, `03` positive), magnitude and digits (complemented if negative) |
+//! | – magnitude | -100 to 100: one byte, offset by 128; else `00` (below) or `FF` (above), 16 bytes big-endian plus 2¹²⁷ |
+//! | – digits | one byte per pair of digits: its value (0 to 99) plus 1; terminated by `00` |
+//! | string | `04`, the UTF-8 with `00` escaped as `01 01` and `01` as `01 02`; terminated by `00` |
+//! | object | `05`, then for each member `01`, the key's text as in a string, and the value; terminated by `00` |
+//! | array | `06`, then the elements; terminated by `00` |
 //! | false, true | `07`, `08` |
 //!
-//! Of a descending part each byte is complemented. Under a collation, the sort key of a string replaces its UTF-8.
+//! Every byte of a descending part is complemented. Under a collation, the sort key of a string replaces its UTF-8.
 //!
 //! A `bson` database has a second encoding. A value begins with the number of its `Kind`, and a missing one counts as null. A
 //! member of an object begins with the number of its value's type instead of `01`, since MongoDB compares that first.
@@ -28,7 +28,7 @@ use super::model::ValueModel;
 use super::number::Number;
 use super::value::{Kind, Value};
 
-/// What is missing.
+/// The encoding of a missing value.
 pub(crate) const MISSING: u8 = 0x01;
 const NULL: u8 = 0x02;
 const NUMBER: u8 = 0x03;
@@ -37,10 +37,10 @@ const OBJECT: u8 = 0x05;
 const ARRAY: u8 = 0x06;
 const FALSE: u8 = 0x07;
 const TRUE: u8 = 0x08;
-/// Ends what has no length of its own.
+/// The terminator of a variable-length encoding.
 const END: u8 = 0x00;
 
-/// What the bytes of all values of a type start with.
+/// The type tag with which the encoding of every value of `kind` starts.
 pub(crate) fn first_byte(kind: Kind, model: ValueModel) -> u8 {
     if model.is_bson() {
         return kind as u8;
@@ -56,7 +56,7 @@ pub(crate) fn first_byte(kind: Kind, model: ValueModel) -> u8 {
     }
 }
 
-/// Appends the bytes of a value, or of what is missing.
+/// Appends the order key of a value, which may be missing, under the simple collation.
 pub(crate) fn push(out: &mut Vec<u8>, value: Option<&[u8]>, is_descending: bool, model: ValueModel) {
     Collation::SIMPLE.push_key(out, value, is_descending, model);
 }
@@ -82,7 +82,7 @@ impl Collation {
     }
 }
 
-/// Turns the order of bytes round.
+/// Inverts every bit, which reverses the sort order.
 pub(crate) fn complement(bytes: &mut [u8]) {
     for byte in bytes {
         *byte = !*byte;
@@ -274,7 +274,7 @@ mod tests {
             let (a, b, c) = (compact(a.as_bytes(), ValueModel::Json).unwrap(), compact(b.as_bytes(), ValueModel::Json).unwrap(), compact(c.as_bytes(), ValueModel::Json).unwrap());
             let order = ValueModel::Json.value(&a).compare(ValueModel::Json.value(&b));
             prop_assert_eq!(ValueModel::Json.value(&a).order_key().cmp(&ValueModel::Json.value(&b).order_key()), order);
-            // What comes after does not matter, in either direction.
+            // A suffix must not affect the order, whether ascending or descending.
             let joined = |first: &[u8], is_descending| {
                 let mut out = Vec::new();
                 push(&mut out, Some(first), is_descending, ValueModel::Json);

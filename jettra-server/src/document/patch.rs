@@ -1,4 +1,4 @@
-//! JSON merge patch (RFC 7396) on raw JSON: order, numbers and strings of what it does not touch stay as written.
+//! JSON merge patch (RFC 7396) on raw JSON. Untouched fields keep their order and their exact text.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -14,12 +14,12 @@ use super::semantics::Semantics;
 use super::value::Value;
 use crate::error::{Error, Result};
 
-/// A checked merge patch: a JSON object.
+/// A merge patch that is known to be a valid JSON object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MergePatch(Bytes);
 
 impl MergePatch {
-    /// Checks a patch for the document `id`; `bad_request` where it is no JSON object or changes `_id`.
+    /// Validates a patch for the document `id`. Fails with `bad_request` if it is not a JSON object or changes `_id`.
     pub fn parse(body: &Bytes, id: &DocumentId, model: ValueModel) -> Result<MergePatch> {
         let patch = checked_object(body, "the patch", model, Semantics::Latest)?;
         let broken = |error: JsonError| Error::bad_request(format!("the patch is not JSON: {error}"));
@@ -42,7 +42,7 @@ impl MergePatch {
         Ok(MergePatch(patch))
     }
 
-    /// A patch that was checked before.
+    /// Wraps a patch that has already been validated.
     pub fn trusted(json: Bytes) -> MergePatch {
         MergePatch(json)
     }
@@ -52,7 +52,7 @@ impl MergePatch {
         &self.0
     }
 
-    /// `target` (a checked, compact object) with the patch merged into it.
+    /// Applies the patch to `target`, which is a checked, compact object, and returns the result.
     pub fn merged_into(&self, target: Value<'_>) -> Result<Vec<u8>, JsonError> {
         let mut out = Vec::with_capacity(target.len() + self.0.len());
         merge(Some(&target), &self.0, &mut out, target.model())?;
@@ -66,7 +66,7 @@ fn is_kept(value: &[u8], model: ValueModel) -> bool {
     value != b"null" && merge(None, value, &mut merged, model).is_ok() && merged == value
 }
 
-/// The `MergePatch` of RFC 7396, section 2. It recurses no deeper than the patch nests, which was checked.
+/// The function `MergePatch` of RFC 7396, section 2. Validation limits the depth of the patch, and thus the recursion.
 fn merge(target: Option<&[u8]>, patch: &[u8], out: &mut Vec<u8>, model: ValueModel) -> Result<(), JsonError> {
     if !model.value(patch).is_object() {
         out.extend_from_slice(patch);
@@ -127,7 +127,7 @@ mod tests {
         String::from_utf8(patch.merged_into(ValueModel::Json.value(target.as_bytes())).unwrap()).unwrap()
     }
 
-    /// The cases of RFC 7396, appendix A, whose patch is an object.
+    /// The examples from appendix A of RFC 7396 in which the patch is an object.
     #[test]
     fn the_cases_of_the_rfc() {
         for (target, patch, want) in [
@@ -170,7 +170,7 @@ mod tests {
         }
     }
 
-    /// The pseudocode of the RFC on trees.
+    /// A reference implementation: the pseudocode of the RFC, on `serde_json` trees.
     fn model(target: Option<Value>, patch: &Value) -> Value {
         let Value::Object(changes) = patch else { return patch.clone() };
         let mut fields = match target {

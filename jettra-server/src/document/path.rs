@@ -1,4 +1,4 @@
-//! Paths into documents: `address.city`, `lines.0.sku`.
+//! Dotted paths into documents, such as `address.city` and `lines.0.sku`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use super::names::shown_in;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
-/// Bytes in the longest path.
+/// The maximum length of a path, in bytes.
 const LONGEST: usize = 1_024;
-/// Names in the longest path.
+/// The maximum number of names in a path.
 const DEEPEST: usize = 32;
 
-/// Where values stand in documents: names with dots between them. A name stands for the member of an object; over an array
-/// for the member of each element that is an object, and, where it is a number, for the element at that place too.
+/// A sequence of field names separated by dots. In an object, a name selects that field. In an array, it selects the field
+/// of every element that is an object; a numeric name also selects the element with that index.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Path {
     text: Arc<str>,
@@ -25,7 +25,7 @@ pub struct Path {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Name {
     text: Arc<str>,
-    /// What it is in an array.
+    /// The array index, if the name is numeric.
     place: Option<usize>,
 }
 
@@ -39,7 +39,7 @@ impl Path {
     /// Parses a path.
     ///
     /// # Errors
-    /// `bad_request` where it is empty, has an empty name or one that starts with `$`, or is too long.
+    /// `bad_request` if the path is empty or too long, or has a name that is empty or starts with `$`.
     pub fn parse(text: &str, model: ValueModel) -> Result<Path> {
         Self::parse_with(text, model, false)
     }
@@ -72,7 +72,7 @@ impl Path {
         Ok(Path { text: text.into(), names: names.collect() })
     }
 
-    /// As it was written.
+    /// The path as it was written.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -131,12 +131,12 @@ impl Path {
         one.names.len() == other.names.len() && one.text() == other.text()
     }
 
-    /// Shows `visit` each value that it yields in `document`, until that returns true; returns whether it did.
+    /// Calls `visit` with each value at the path until it returns true, and returns whether it did.
     pub(crate) fn any<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>) -> bool) -> bool {
         self.enter(document).any(visit)
     }
 
-    /// The values that it yields in `document`; none where it is missing.
+    /// All values at the path. The result is empty if the field is missing.
     pub(crate) fn values<'a>(&self, document: Value<'a>) -> Vec<Value<'a>> {
         let mut values = Vec::new();
         self.any(document, &mut |value| {
@@ -146,7 +146,7 @@ impl Path {
         values
     }
 
-    /// Whether an object on its way, of an array each, has nothing there.
+    /// Whether the field is missing in the document, or in any element of an array along the path.
     pub(crate) fn is_missing_somewhere(&self, document: Value<'_>) -> bool {
         self.enter(document).is_missing_somewhere()
     }
@@ -161,7 +161,7 @@ impl Path {
         self.enter(document).sort_values(document.model(), visit);
     }
 
-    /// The one value that it yields without a look into arrays, but for places that it names.
+    /// The single value at the path. Arrays are entered only by a numeric index, and are not searched.
     pub(crate) fn value<'a>(&self, document: Value<'a>) -> Option<Value<'a>> {
         self.names.iter().try_fold(document, |value, name| match value.kind() {
             Kind::Object => value.member(&name.text),
@@ -187,7 +187,8 @@ impl<'a> PathRest<'_, 'a> {
         if self.names.is_empty() {
             return visit(value);
         }
-        // Each such name may go two ways in an array, which meet again.
+        // In an array, a numeric name is both an index and a field name. With several of them, branches can reach the same
+        // value, so track the visited values to avoid exponential work.
         let places = self.names.iter().filter(|name| name.place.is_some()).count();
         walk(self.names, value, &mut (places > 1).then(HashSet::new), visit)
     }
@@ -268,7 +269,7 @@ impl<'a> PathRest<'_, 'a> {
     }
 }
 
-/// What a name is in an array: a number without zeros in front.
+/// Parses a name as an array index: a number without a sign or leading zeros.
 pub(crate) fn place(name: &str) -> Option<usize> {
     (name == "0" || name.starts_with(|c: char| ('1'..='9').contains(&c))).then(|| name.parse().ok()).flatten()
 }
@@ -279,7 +280,7 @@ impl std::fmt::Display for Path {
     }
 }
 
-/// `seen`: where it has been, with how many names left, if it has to know.
+/// Visits the values at `names`. If present, `seen` records each visited value with the number of remaining names.
 fn walk<'a>(
     names: &[Name],
     value: Value<'a>,
@@ -374,7 +375,7 @@ mod tests {
 
     #[test]
     fn ways_that_meet_again_are_gone_once() {
-        // As a place and as a name: the ways to the end are as many as a Fibonacci number.
+        // Each `0` is both an index and a field name, so the number of routes grows like the Fibonacci numbers.
         let depth = 40;
         let document = format!("{}[1,2]{}", r#"{"0":["#.repeat(depth), "]}".repeat(depth));
         let found = yields(&vec!["0"; 31].join("."), &document);

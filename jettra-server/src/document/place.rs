@@ -14,14 +14,14 @@ use super::unicode::nearest;
 use crate::error::Error;
 use crate::feature;
 
-/// What is counted over all that is parsed together.
+/// Totals and other state that all parts of one request share while they are parsed.
 #[derive(Debug, Default)]
 pub(crate) struct Together {
     /// Bytes of regular expressions.
     pub regexes: AtomicUsize,
     /// Bytes of geospatial regions.
     pub regions: AtomicUsize,
-    /// Expressions with loops: they share what may be gone through for a document.
+    /// The number of expressions with loops. The work limit for one document is divided among them.
     pub loops: AtomicUsize,
     /// See [`ParseLimits::total_parts`].
     parts: AtomicUsize,
@@ -58,14 +58,14 @@ impl Together {
     }
 }
 
-/// Where in a filter something stands: `$or.1.age`.
+/// The context of a parser: its position in the request, such as `$or.1.age`, and the rules that apply there.
 #[derive(Debug, Clone)]
 pub(crate) struct Place {
     pub text: String,
     pub depth: usize,
-    /// What all have in common that is parsed together.
+    /// Shared by all parts of the request.
     pub together: Arc<Together>,
-    /// Whether values were put in, which may be as long as they are.
+    /// Whether variables were replaced by their values. Those may be large, so the limits on text length do not apply.
     pub is_bound: bool,
     /// Whether null stands for the variables of a `$lookup`, so that the result is only checked and never run.
     pub has_placeholders: bool,
@@ -178,7 +178,7 @@ impl Place {
         Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
     }
 
-    /// The same place for what is parsed later, by itself, with values put in.
+    /// The context for parsing this part again after substituting variables. The totals restart, but `$$NOW` is kept.
     pub fn anew(&self) -> Place {
         let together = Arc::new(Together { now_ms: self.together.now_ms.clone(), ..Together::default() });
         Place { text: self.text.clone(), together, is_bound: true, ..*self }
@@ -188,7 +188,7 @@ impl Place {
         Error::bad_request(message).with_location(self.text.clone())
     }
 
-    /// ` at total`, or nothing at the top.
+    /// The position as a suffix for a message, such as ` at total`. It is empty at the top level.
     pub fn said(&self) -> String {
         if self.text.is_empty() { String::new() } else { format!(" at {}", self.text) }
     }
@@ -202,12 +202,12 @@ pub(crate) fn unknown(name: &str, at: &Place, here: &Place, known: &[&'static st
     here.error(format!("unknown operator {}{}{near}", cut(name), at.said()))
 }
 
-/// A value for a message.
+/// JSON text for an error message, truncated by [`cut`].
 pub(crate) fn quoted(json: impl AsRef<[u8]>) -> String {
     cut(&String::from_utf8_lossy(json.as_ref()))
 }
 
-/// A text for a message, short enough.
+/// Truncates text to 64 characters for an error message.
 pub(crate) fn cut(text: &str) -> String {
     const LONGEST: usize = 64;
     if text.chars().count() <= LONGEST {

@@ -1,4 +1,4 @@
-//! What an answer shows of each document: `{"a":1,"b.c":1}`, `{"x":0}` or `a,b.c`.
+//! Projections, which select the fields of each result: `{"a":1,"b.c":1}`, `{"x":0}` or `a,b.c`.
 
 use std::collections::BTreeMap;
 
@@ -21,24 +21,24 @@ use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
 use crate::limits;
 
-/// What is shown of a document. The order of its fields stays as it is.
+/// The fields to include in or exclude from a document. The remaining fields keep their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Projection {
-    /// None: everything.
+    /// `None` includes every field.
     fields: Option<Choice>,
-    /// Whether `_id` is left out.
+    /// Whether `_id` is excluded.
     without_id: bool,
     model: ValueModel,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Choice {
-    /// Whether these are what is shown, or what is left out.
+    /// Whether `fields` lists the included fields instead of the excluded ones.
     are_shown: bool,
     fields: Tree,
 }
 
-/// Members by name; with a tree of their own where only a part of them is meant.
+/// A trie of field names. A field has a subtree if only some of its nested fields are selected.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Tree(BTreeMap<String, Option<Tree>>);
 
@@ -48,10 +48,10 @@ impl Projection {
         Projection { fields: None, without_id: false, model }
     }
 
-    /// Parses a list of paths or an object; absent or empty means whole documents.
+    /// Parses a comma-separated list of paths, or a JSON object. Absent or empty text includes every field.
     ///
     /// # Errors
-    /// `bad_request` for what is no path, for a mixture of both ways, and for too many fields.
+    /// `bad_request` for an invalid path, a mix of inclusion and exclusion, or too many fields.
     pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
         let text = text.map(unicode::trim).unwrap_or_default();
         if text.starts_with('{') {
@@ -81,10 +81,7 @@ impl Projection {
         Ok(Projection { fields, without_id: false, model })
     }
 
-    /// Reads a checked JSON object such as `{"a":1,"b.c":1}`.
-    ///
-    /// # Errors
-    /// As [`Projection::parse`].
+    /// Parses a checked JSON object such as `{"a":1,"b.c":1}`.
     pub fn of_json(json: Value<'_>) -> Result<Self> {
         let paths = json.members().map(|(path, choice)| Ok((path.to_string(), is_included(&path, choice)?)));
         Self::of_paths(paths.collect::<Result<_>>()?, json.model())
@@ -95,7 +92,7 @@ impl Projection {
         let without_id = paths.iter().any(|(path, is_shown)| path == "_id" && !is_shown);
         let mut others = paths.iter().filter(|(path, _)| path != "_id").peekable();
         let Some((_, are_shown)) = others.peek().copied() else {
-            // `_id` alone, or all but `_id`, or nothing is said.
+            // The projection is `{"_id":1}`, `{"_id":0}` or empty.
             let only_id = paths.iter().any(|(path, is_shown)| path == "_id" && *is_shown);
             let fields = only_id.then(|| Choice { are_shown: true, fields: Tree::default() });
             return Ok(Projection { fields, without_id, model });
@@ -119,12 +116,12 @@ impl Projection {
         is_single.then(|| (!self.without_id, fields.keys().next().map(String::as_str)))
     }
 
-    /// Whether whole documents are shown.
+    /// Whether the projection leaves documents unchanged.
     pub fn is_whole(&self) -> bool {
         self.fields.is_none() && !self.without_id
     }
 
-    /// Writes what is shown of a document (checked, compact JSON), as it stands there.
+    /// Appends the projection of a document, which is checked, compact JSON. Values are copied byte for byte.
     pub fn write(&self, document: &[u8], out: &mut BytesMut) {
         if self.is_whole() {
             return out.put_slice(document);
@@ -169,9 +166,6 @@ impl QueryProjection {
     }
 
     /// Parses what [`Projection::parse`] does, and the operators of [`QueryProjection::of_json`].
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn parse(text: Option<&str>, mode: impl Into<ParseMode>) -> Result<Self> {
         let ParseMode { model, notations } = mode.into();
         match text.map(|text| json::compact(text.as_bytes(), model)) {
@@ -181,9 +175,6 @@ impl QueryProjection {
     }
 
     /// Reads a checked JSON object such as `{"a":1,"tags":{"$slice":2},"lines.$":1}`.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
         check_count(json.members().count())?;
         let mut paths = Vec::new();

@@ -31,12 +31,12 @@ const SEARCHED_PARTS: usize = 16;
 /// Steps to read, copy and check one byte of a document.
 const BYTE_STEPS: u64 = 8;
 
-/// What becomes of an object's members.
+/// A transformation of an object that keeps, removes or computes its members, as `$project` and `$addFields` do.
 #[derive(Debug, Clone)]
 pub struct Shape {
-    /// Whether members stay that are not named.
+    /// Whether the members that `parts` does not name are kept.
     others_stay: bool,
-    /// Whether any member, also further inside, gets a value.
+    /// Whether any member is assigned a value, at any depth.
     sets: bool,
     /// Whether an array in place of the object is replaced, like a scalar, instead of being shaped element by element.
     replaces_arrays: bool,
@@ -60,7 +60,7 @@ enum Part {
     Inside(Shape),
 }
 
-/// Where new values come from.
+/// The inputs from which new values are computed.
 #[derive(Clone, Copy)]
 struct Source<'a> {
     document: &'a [u8],
@@ -148,7 +148,7 @@ impl Shape {
         Shape::new(true, at.model).with(parts)
     }
 
-    /// That of `$unset`: a path, or a list of them.
+    /// Parses the operand of `$unset`, which is a path or a list of paths.
     pub fn unset(json: Value<'_>, at: &Place) -> Result<Shape> {
         let paths = if json.kind() == Kind::Array { json.elements().collect() } else { vec![json] };
         let parts = paths.into_iter().take(limits::FIELDS + 1).map(|path| match path.kind() {
@@ -162,7 +162,7 @@ impl Shape {
     /// replaces every other value along the path.
     pub fn putting(path: Path, model: ValueModel) -> Shape {
         let mut shape = Shape { replaces_arrays: true, ..Shape::new(true, model) };
-        // The first path can meet no other.
+        // The shape is empty, so the path cannot conflict with another.
         let _is_first = shape.insert(&path, Part::GetsGiven(0));
         shape
     }
@@ -218,7 +218,7 @@ impl Shape {
         searched.or_else(|| self.positions.get(name).copied())
     }
 
-    /// Whether the path meets none that is there.
+    /// Adds a part at `path`. Returns false if the path overlaps an earlier one.
     fn insert(&mut self, path: &Path, part: Part) -> bool {
         let sets = part.sets();
         let (mut shape, mut names) = (self, path.names().peekable());
@@ -268,7 +268,7 @@ impl Shape {
         })
     }
 
-    /// The document in this shape; `at` says where the stage stands.
+    /// Transforms a document. `at` is the position of the stage, for errors.
     pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
         self.apply_all(document, given.as_slice(), at)
     }
@@ -290,7 +290,7 @@ impl Shape {
         if self.sets {
             compose::check(&out).map_err(|error| placed(error, at))?;
         }
-        // What is kept is counted by its length.
+        // Memory accounting uses the length of a document, so release excess capacity.
         if out.capacity() > 2 * out.len() {
             out.shrink_to_fit();
         }
@@ -423,12 +423,12 @@ impl Shape {
         }
     }
 
-    /// Whether anything is left of a value.
+    /// Whether a value appears in the output. A projection that only includes nested fields drops a scalar.
     fn shows(&self, value: &[u8]) -> bool {
         self.others_stay || self.sets || matches!(self.model.value(value).kind(), Kind::Object | Kind::Array)
     }
 
-    /// Writes a value; what is no object becomes one where a member of it is to be set.
+    /// Writes a transformed value. If the shape assigns members, a scalar is replaced by an object.
     fn write(&self, value: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
         match self.model.value(value).kind() {
             Kind::Object => self.write_object(value, source, out)?,
@@ -503,8 +503,8 @@ pub fn projects_id(operand: Value<'_>) -> bool {
     operand.member("_id").is_none_or(|id| matches!(id.bytes(), b"1" | b"true" | br#""$_id""#))
 }
 
-/// Collects what is said of each path. An object without operators speaks of the members inside. Where `choices` are
-/// taken, 1 and 0, true and false say whether a member is shown.
+/// Collects the action for each path. An object without operators describes nested fields. With `choices`, numbers and
+/// booleans include or exclude a field instead of being its new value.
 fn collect(
     json: Value<'_>,
     above: &str,

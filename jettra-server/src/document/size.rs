@@ -137,9 +137,6 @@ pub struct DocumentLimit {
 
 impl DocumentLimit {
     /// Checks a document against `max_bytes` alone.
-    ///
-    /// # Errors
-    /// `too_large`.
     pub fn check_stored(&self, json: &[u8]) -> Result<()> {
         if json.len() <= self.max_bytes {
             return Ok(());
@@ -178,9 +175,6 @@ impl DocumentLimit {
     }
 
     /// Checks, before a write, that the client can receive the document that the write returns.
-    ///
-    /// # Errors
-    /// `too_large` or `bad_request`.
     pub fn check_returned(&self, json: &[u8]) -> Result<()> {
         let Some(limit) = self.max_bson_bytes else { return Ok(()) };
         let message = |problem: &str| {

@@ -1,4 +1,4 @@
-//! The order of results: `{"age":-1,"name":1}` or `age:desc,name`.
+//! Sort specifications, such as `{"age":-1,"name":1}` or `age:desc,name`.
 
 use std::cmp::Ordering;
 
@@ -13,7 +13,7 @@ use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
-/// Paths in the longest order.
+/// The maximum number of paths in a sort.
 pub(crate) const MOST: usize = 16;
 
 /// The order of a collection where a query does not decide it.
@@ -51,12 +51,10 @@ pub struct Sort {
     model: ValueModel,
 }
 
-/// One of the paths.
+/// One key of a sort or an index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SortPart {
-    /// Where the value stands.
     pub path: Path,
-    /// Whether the greatest comes first.
     pub is_descending: bool,
 }
 
@@ -94,9 +92,6 @@ impl Sort {
     }
 
     /// Like [`Sort::of_json`] for a query, which may also ask for `{"$natural":1}` or `{"$natural":-1}`.
-    ///
-    /// # Errors
-    /// As [`Sort::parse`].
     pub fn of_query(json: Value<'_>) -> Result<Sort> {
         match json.member("$natural").filter(|_| json.members().count() == 1).and_then(Value::integer) {
             Some(direction @ (1 | -1)) => Sort::natural(direction < 0, json.model()),
@@ -148,10 +143,7 @@ impl Sort {
         self.model
     }
 
-    /// Parses an order; an empty text is none.
-    ///
-    /// # Errors
-    /// `bad_request`, with what is wrong.
+    /// Parses a sort in JSON or list form. Empty text means that the query is unsorted.
     pub fn parse(text: &str, model: ValueModel) -> Result<Sort> {
         if unicode::trim(text).starts_with('{') {
             let json = json::compact(text.as_bytes(), model)
@@ -162,7 +154,7 @@ impl Sort {
             return Sort::natural(direction == ":desc", model);
         }
         let parts = text.split(',').map(unicode::trim).filter(|part| !part.is_empty()).map(|part| {
-            // So it is written elsewhere; a field of such a name is named in an object.
+            // Reject other notations, such as `-age` and `age desc`. The JSON form can still name such a field.
             let is_other = part.starts_with(['-', '+', '['])
                 || [" asc", " desc"].iter().any(|end| {
                     part.len() > end.len()
@@ -186,10 +178,7 @@ impl Sort {
         Sort::of_parts(parts.collect::<Result<_>>()?, model)
     }
 
-    /// Reads a checked JSON object such as `{"age":-1,"name":1}`.
-    ///
-    /// # Errors
-    /// As [`Sort::parse`].
+    /// Parses a checked JSON object such as `{"age":-1,"name":1}`.
     pub fn of_json(json: Value<'_>) -> Result<Sort> {
         Sort::of_object(json, true)
     }
@@ -235,7 +224,7 @@ impl Sort {
         part.path.is_id() && !self.has_collated_ids
     }
 
-    /// Bytes that sort as the documents do, as far as this decides; then `_id` does.
+    /// The sort key of a document, without the tiebreaker.
     pub(crate) fn values(&self, document: &[u8]) -> Vec<u8> {
         let mut key = Vec::with_capacity(32);
         self.push_values(&mut key, document);
@@ -254,12 +243,12 @@ impl Sort {
         Ok(self.values(document))
     }
 
-    /// Appends bytes that sort as what stands at the paths.
+    /// Appends the order keys of the values at the sort paths.
     pub(crate) fn push_values(&self, key: &mut Vec<u8>, document: &[u8]) {
         self.parts.iter().for_each(|part| part.push_value(key, self.model.value(document), &self.collation));
     }
 
-    /// Bytes that sort as the documents do. No two documents of a collection have the same.
+    /// The sort key followed by the id, which makes it unique within a collection.
     #[cfg(test)]
     pub(crate) fn key(&self, id: &str, document: &[u8]) -> Vec<u8> {
         let mut key = self.values(document);
@@ -329,9 +318,6 @@ pub(crate) enum ElementOrder {
 
 impl ElementOrder {
     /// Parses `1`, `-1` or an object such as `{"age":-1}`.
-    ///
-    /// # Errors
-    /// As [`Sort::parse`].
     pub fn of_json(json: Value<'_>) -> Result<ElementOrder> {
         match json.integer() {
             Some(direction @ (1 | -1)) => Ok(ElementOrder::Whole { is_descending: direction < 0 }),
@@ -360,7 +346,7 @@ impl ElementOrder {
     }
 }
 
-/// What stands at a path: of several values and elements the least, or the greatest.
+/// The least or the greatest of the values and array elements at a path.
 pub(crate) fn extreme<'a>(
     path: &Path,
     document: Value<'a>,

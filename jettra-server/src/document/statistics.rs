@@ -6,7 +6,7 @@ use super::number;
 use super::numeric::{Numeric, of_digits};
 use crate::error::{Error, Result};
 
-/// An exact sum. Whole numbers of the common size are added by themselves, which is much faster.
+/// A running sum. Small integers are accumulated separately in an `i64`, which is much faster.
 pub(crate) struct Sum {
     count: i64,
     whole: i64,
@@ -160,7 +160,7 @@ pub(crate) fn to_float(number: &[u8]) -> f64 {
     std::str::from_utf8(number).ok().and_then(|text| text.parse().ok()).unwrap_or(f64::NAN)
 }
 
-/// Mean and squared distance from it, after B. P. Welford (1962). Roots have no exact value, so these are floats.
+/// A running mean and sum of squared deviations, by Welford's algorithm (1962). It uses floats, since roots are inexact.
 #[derive(Default)]
 pub(crate) struct Deviation {
     count: u64,

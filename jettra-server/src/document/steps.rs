@@ -158,9 +158,6 @@ impl Shape {
 }
 
 /// Charges for finding the values at `path` and for `per_value` steps on each value in them.
-///
-/// # Errors
-/// `too_large`.
 pub fn charge_path(
     budget: &StepBudget,
     path: &Path,

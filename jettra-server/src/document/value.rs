@@ -32,7 +32,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Whether values of the two can be compared by `$lt` and the like: `false` and `true` are one type.
+    /// Whether range operators such as `$lt` can compare the two kinds. `false` and `true` count as one type.
     pub fn is_comparable(self, other: Kind) -> bool {
         let is_bool = |kind| matches!(kind, Kind::False | Kind::True);
         self == other || (is_bool(self) && is_bool(other))
@@ -136,7 +136,7 @@ impl<'a> Value<'a> {
         std::iter::from_fn(move || Some(self.model.value(fields.as_mut()?.next_value()?)))
     }
 
-    /// The member of an object with this key.
+    /// Looks up a field. Returns `None` if it is missing or the value is not an object.
     pub fn member(self, key: &str) -> Option<Value<'a>> {
         if self.is_object() { Some(self.model.value(member(self.bytes, key)?)) } else { None }
     }

@@ -1,18 +1,18 @@
-//! What the rules for one command may take, since all else waits meanwhile. Each replica must refuse the same commands: so it is
-//! counted, not timed, and what counts depends on the feature level.
+//! The work limit for checking the rules of one command, during which all other writes wait. Every replica must reject the
+//! same commands, so work is counted instead of timed, and the feature level determines what is counted.
 
 use super::steps::StepBudget;
 use crate::error::{Error, Result};
 use crate::feature;
 
-/// Bytes that rules go through, by what each of them costs: some seconds at worst.
+/// The budget of one command, in bytes processed times their cost. It amounts to a few seconds at worst.
 const MOST: u64 = 1 << 40;
-/// Bytes that they may hold in memory instead.
+/// The bytes of retained memory that use up the entire budget.
 const HELD: u64 = 256 << 20;
-/// Characters of a document that an error tells: it may be kept, for a repeat.
+/// The maximum number of characters that an error quotes from a document. The error may be stored for idempotent retries.
 const TOLD: usize = 1_000;
 
-/// What is left of it.
+/// The remaining budget for the rules of one command.
 #[derive(Debug)]
 pub struct Work {
     left: u64,
@@ -22,7 +22,7 @@ pub struct Work {
 }
 
 impl Work {
-    /// All that a cluster of this feature level allows.
+    /// The full budget at a feature level.
     pub fn at_level(level: u64) -> Work {
         Work::within(level, StepBudget::at_level(level))
     }
@@ -32,20 +32,17 @@ impl Work {
         Work { left: MOST, level, steps }
     }
 
-    /// The same of the highest level.
+    /// The full budget at the highest feature level.
     pub fn bounded() -> Work {
         Work::at_level(feature::LEVEL)
     }
 
-    /// Whether what came with `level` counts.
+    /// Whether the behavior introduced with the feature `level` applies.
     pub fn has(&self, level: u64) -> bool {
         self.level >= level
     }
 
-    /// So many bytes are gone through, each at this cost.
-    ///
-    /// # Errors
-    /// `too_large`.
+    /// Charges `cost` for each of `bytes`, and fails with `too_large` if the budget is exceeded.
     pub fn take(&mut self, bytes: usize, cost: u64) -> Result<()> {
         if self.has(feature::RULES_HOLD) {
             self.left = self.left.checked_sub((bytes as u64).saturating_mul(cost)).ok_or_else(|| {
@@ -57,23 +54,17 @@ impl Work {
         Ok(())
     }
 
-    /// The same, of what was not counted before [`feature::FAN_OUT`].
-    ///
-    /// # Errors
-    /// `too_large`.
+    /// Like [`Work::take`] for work that is counted only from [`feature::FAN_OUT`] on.
     pub fn take_too(&mut self, bytes: usize, cost: u64) -> Result<()> {
         if self.has(feature::FAN_OUT) { self.take(bytes, cost) } else { Ok(()) }
     }
 
-    /// So many bytes are held until the command is done.
-    ///
-    /// # Errors
-    /// `too_large`.
+    /// Charges for `bytes` of memory that are retained until the command ends.
     pub fn hold(&mut self, bytes: usize) -> Result<()> {
         self.take_too(bytes, MOST / HELD)
     }
 
-    /// As much of a text as an error tells.
+    /// Truncates document text for an error message, from [`feature::FAN_OUT`] on.
     pub fn told<'a>(&self, text: &'a str) -> &'a str {
         let end = text.char_indices().nth(TOLD).filter(|_| self.has(feature::FAN_OUT));
         end.map_or(text, |(end, _)| &text[..end])

@@ -83,9 +83,6 @@ impl<T: Copy + PartialEq> Setting<T> {
 
 impl Collation {
     /// Parses JSON text, as [`Collation::parse`] does.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn of_text(text: Option<&str>) -> Result<Option<Collation>> {
         let Some(text) = text else { return Ok(None) };
         let json = json::compact(text.as_bytes(), ValueModel::Bson)

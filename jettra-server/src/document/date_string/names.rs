@@ -72,7 +72,7 @@ pub fn month(word: &str) -> Option<i64> {
     regular_month(word).or_else(|| ROMAN_MONTHS.iter().position(|name| *name == word).map(|index| index as i64 + 1))
 }
 
-/// From 0, Sunday, to 6.
+/// Parses the name of a weekday into a number from 0 (Sunday) to 6 (Saturday).
 pub(super) fn weekday(word: &str) -> Option<i64> {
     let is_irregular = ["tues", "wednes", "thur", "thurs"].iter().any(|short| word.eq_ignore_ascii_case(short));
     let word = if is_irregular { &word[..3] } else { word };

@@ -15,7 +15,7 @@ pub struct Fields {
     pub day: Option<i64>,
     /// For an ISO week date, the days since the Monday of week 1. The month and the day are then 1.
     pub days_from_week_one: Option<i64>,
-    /// From 0, Sunday, to 6.
+    /// From 0 (Sunday) to 6 (Saturday).
     pub weekday: Option<i64>,
     /// Milliseconds since midnight.
     pub time: Option<i64>,

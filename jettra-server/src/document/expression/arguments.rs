@@ -1,4 +1,4 @@
-//! What an operator sees: its arguments, worked out when it asks for them, and the variables around it.
+//! The interface of operators: their table entries, their lazily evaluated arguments, and the variables in scope.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -18,7 +18,7 @@ use crate::document::{Collation, Notations, ValueModel, date_literal, numeric_id
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
-/// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
+/// The bytes that all expressions of a request may process for one document. This limits the time of nested loops.
 pub(super) const MOST_WORK: usize = 256 << 20;
 
 /// A row of an operator table.
@@ -57,21 +57,21 @@ impl Operator {
     }
 }
 
-/// Works an operator out.
+/// Evaluates an operator.
 pub(super) type Run = for<'a, 'w> fn(Arguments<'a, 'w>) -> Result<Evaluated<'a>>;
 
-/// What may stand behind an operator's name.
+/// The form of an operator's arguments.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Takes {
-    /// So many values, at least and at most; a single one needs no list.
+    /// A list with this minimum and maximum length. A single argument needs no brackets.
     List(usize, usize),
-    /// An object with these members, of which so many must be there.
+    /// An object with these members, and the number of leading members that are required.
     Members(&'static [&'static str], usize),
-    /// Either, with the members in this order.
+    /// Like `Members`, or a list of the same arguments in this order.
     Both(&'static [&'static str], usize),
-    /// Members, of which `cond` and `in` see these variables; `as` gives a single one another name.
+    /// Like `Members`, followed by the variables that are visible in `cond` and `in`. `as` renames a single variable.
     Loop(&'static [&'static str], usize, &'static [&'static str]),
-    /// Those of `$switch`: the default, then in turn a case and its value.
+    /// The arguments of `$switch`: the default, followed by the condition and the value of each branch.
     Branches,
     /// Those of `$let`: the value of each variable, then the body.
     Variables,
@@ -104,7 +104,7 @@ pub(super) const fn named(
     operator(name, Takes::Members(members, required), summary, run)
 }
 
-/// A variable, and those that were there before.
+/// The value of a variable, linked to the variables of the enclosing scopes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Variable<'a> {
     value: Option<&'a [u8]>,
@@ -123,7 +123,7 @@ impl<'a> Variable<'a> {
     }
 }
 
-/// What is worked on.
+/// The input of an evaluation.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scope<'a, 'w> {
     pub document: Value<'a>,
@@ -153,7 +153,7 @@ impl<'a, 'w> Scope<'a, 'w> {
         self.other_columns.get(other).map(|column| self.document.model().value(column))
     }
 
-    /// The variable that so many others came after.
+    /// The value of a variable, counted outward from the innermost one, which is 0.
     pub fn variable(&self, later: usize) -> Option<&'a [u8]> {
         self.binding(later)?.value
     }
@@ -166,7 +166,7 @@ impl<'a, 'w> Scope<'a, 'w> {
         (0..later).try_fold(self.variables?, |variable, _| variable.outer)
     }
 
-    /// Notes that so many bytes were gone through.
+    /// Charges `bytes` of work, and fails beyond [`MOST_WORK`].
     pub fn note(&self, bytes: usize) -> Result<()> {
         self.work.set(self.work.get().saturating_add(bytes + 1));
         if self.work.get() <= MOST_WORK {
@@ -176,7 +176,7 @@ impl<'a, 'w> Scope<'a, 'w> {
     }
 }
 
-/// The arguments of an operator.
+/// The arguments of one operator call. Each is evaluated only when the operator requests it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Arguments<'a, 'w> {
     pub call: &'a Call,
@@ -211,7 +211,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.call.arguments.get(n)?.as_ref()
     }
 
-    /// Whether the argument was written at all.
+    /// Whether the expression specifies argument `n`.
     pub fn is_written(&self, n: usize) -> bool {
         self.node(n).is_some()
     }
@@ -235,7 +235,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.scope.collation.compare(self.model().value(a), self.model().value(b))
     }
 
-    /// A value that is neither missing nor null.
+    /// Evaluates argument `n`. Returns `None` if it is missing or null.
     pub fn given(&self, n: usize) -> Result<Evaluated<'a>> {
         Ok(self.value(n)?.filter(|value| &**value != b"null"))
     }
@@ -244,7 +244,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         Ok(self.value(n)?.is_some_and(|value| is_true(self.model().value(&value))))
     }
 
-    /// A value of one type, or none where it is missing or null.
+    /// Like [`Self::given`], but fails unless the value is of `kind`.
     fn typed(&self, n: usize, kind: Kind, wanted: &str) -> Result<Evaluated<'a>> {
         let value = self.given(n)?;
         match &value {
@@ -257,7 +257,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.typed(n, Kind::Number, "numbers")?.map(|value| Numeric::of(self.model().value(&value))).transpose()
     }
 
-    /// A whole number; of more than 19 digits the nearest there is.
+    /// Evaluates an integer argument. A value outside the range of `i64` saturates.
     pub fn whole(&self, n: usize) -> Result<Option<i64>> {
         let Some(value) = self.typed(n, Kind::Number, "whole numbers")? else { return Ok(None) };
         let number = Number::of(&value);
@@ -309,7 +309,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         }
     }
 
-    /// A further variable for [`Arguments::seeing`].
+    /// Creates a variable inside the current scope, for [`Arguments::seeing`].
     pub fn variable<'b>(&self, value: Option<&'b [u8]>) -> Variable<'b>
     where
         'a: 'b,
@@ -317,7 +317,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         Variable { value, outer: self.scope.variables, slots: &[] }
     }
 
-    /// The same arguments, which see a further variable.
+    /// The same arguments with one more variable in scope.
     pub fn seeing<'b>(&self, variable: &'b Variable<'b>) -> Arguments<'b, 'w>
     where
         'a: 'b,
@@ -325,12 +325,12 @@ impl<'a, 'w> Arguments<'a, 'w> {
         Arguments { call: self.call, scope: self.scope.with_variable(variable) }
     }
 
-    /// `bad_request` with the operator's name before the message, and its place.
+    /// A `bad_request` error at the operator's position. Its message starts with the operator's name.
     pub fn error(&self, message: impl std::fmt::Display) -> Error {
         self.call.error(message)
     }
 
-    /// The same for an argument of a wrong type.
+    /// The error for an argument of the wrong type.
     pub fn wrong(&self, wanted: &str, found: Option<&[u8]>) -> Error {
         let found = found.map_or_else(|| "a missing value".to_owned(), quoted);
         caused_by(
@@ -358,7 +358,7 @@ pub(super) fn integer<'a>(value: i64) -> Result<Evaluated<'a>> {
     owned(value.to_string().into_bytes())
 }
 
-/// The number of elements or characters.
+/// Returns a count, such as the length of an array or a string, as a JSON number.
 pub(super) fn count<'a>(value: usize) -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Owned(value.to_string().into_bytes())))
 }

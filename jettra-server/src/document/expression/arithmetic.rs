@@ -1,4 +1,4 @@
-//! Arithmetic on exact decimals. What is null or missing makes the result null.
+//! Arithmetic operators. A null or missing operand makes the result null.
 
 use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number, owned};
@@ -13,7 +13,7 @@ use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
 use crate::feature;
 
-/// Places that a number may be rounded to.
+/// The valid numbers of decimal places for `$round` and `$trunc`.
 const PLACES: std::ops::RangeInclusive<i64> = -100..=100;
 
 pub(super) static OPERATORS: &[Operator] = &[
@@ -136,7 +136,7 @@ fn joined<'a>(
     number(total)
 }
 
-/// `work_out` has no result where the second is 0.
+/// Evaluates `$divide` or `$mod`. `work_out` returns `None` if the divisor is 0.
 fn both<'a>(
     args: Arguments<'a, '_>,
     work_out: impl Fn(Numeric, Numeric) -> Result<Option<Numeric>>,

@@ -1,4 +1,4 @@
-//! Arrays, and loops over them. An array that is null or missing makes the result null.
+//! Array operators, including the loops. For most of them, a null or missing array makes the result null.
 
 use std::borrow::Cow;
 
@@ -174,7 +174,7 @@ fn zipped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Owned(out)))
 }
 
-/// An element as long-lived as its array.
+/// The element that `find` selects. It is borrowed if the array is borrowed, and copied otherwise.
 fn taken<'a>(
     array: Cow<'a, [u8]>,
     find: impl for<'b> Fn(Value<'b>) -> Option<Value<'b>>,
@@ -186,7 +186,7 @@ fn taken<'a>(
     }
 }
 
-/// Where a place is that counts from the end where it is negative; `None` before the start.
+/// Resolves an index that counts from the end if it is negative. Returns `None` if it is before the first element.
 fn from_start(place: i64, count: impl FnOnce() -> usize) -> Option<usize> {
     if place >= 0 {
         return usize::try_from(place).ok();
@@ -203,7 +203,7 @@ fn element_at<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     Ok(taken(array, |array| array.elements().nth(from_start(place, || array.elements().count())?), args.model()))
 }
 
-/// The first of an array, or the last where the number is negative; or so many from a place on.
+/// `$slice`: `[array, n]` takes the first `n` elements, or the last if `n` is negative. `[array, start, n]` takes a range.
 fn slice<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let indexed = args.indexed(0);
     let array = match &indexed {
@@ -284,7 +284,7 @@ fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     Ok(Some(Cow::Owned(out)))
 }
 
-/// `in` sees the result so far as `$$value`, and the element as `$$this`.
+/// `$reduce`: the expression `in` gets the accumulated result as `$$value` and the element as `$$this`.
 fn reduced<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let mut result = args.value(1)?.map(Cow::into_owned);

@@ -1,4 +1,4 @@
-//! Comparisons by the one total order, logic, and choices. Only what decides is worked out.
+//! Comparison, logical and conditional operators. Comparisons use the total order of values, and the others short-circuit.
 
 use std::cmp::Ordering;
 
@@ -61,7 +61,7 @@ fn is_any(args: Arguments<'_, '_>, wanted: bool) -> Result<bool> {
     Ok(false)
 }
 
-/// The first value that is neither null nor missing, else the last one.
+/// `$ifNull`: returns the first argument that is neither null nor missing, or else the last argument.
 fn first_given<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let last = args.count() - 1;
     for n in 0..last {

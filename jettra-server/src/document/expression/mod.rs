@@ -1,12 +1,12 @@
-//! Expressions: values that are worked out of a document, as in MongoDB's aggregation.
+//! Expressions, which compute values from a document, as in MongoDB's aggregation framework.
 //!
-//! An expression is parsed once into nodes and then looks at raw JSON; no tree is made of a document. What it yields is
-//! borrowed from the document where it stands there as it is. Numbers are exact decimals.
+//! An expression is parsed once into nodes and evaluated directly on raw JSON, without building a tree of the document. A
+//! result that occurs unchanged in the document is borrowed from it. Numbers in a `json` database are exact decimals.
 //!
-//! - `parse`: from JSON to nodes
+//! - `parse`: converts JSON to nodes
 //! - `path`: `"$a.b"`; `field_set`: the fields that an expression reads
 //! - `predicate`: the parts that the planner understands; `patterns`: constant and computed regular expressions
-//! - `arguments`: what an operator sees of its place, and how it answers
+//! - `arguments`: how an operator reads its arguments and returns its result
 //! - `hoist`, `invariant`, `slot`: the parts of a loop that are evaluated once
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `replicated`: the operators that `apply` knows at each feature level; `numeric_text`: numbers in strings
@@ -78,15 +78,15 @@ use crate::document::{Collate, Collation, Notations, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 
-/// A value as checked, compact JSON; `None` is missing.
+/// The result of an expression as checked, compact JSON. `None` is a missing value.
 pub type Evaluated<'a> = Option<Cow<'a, [u8]>>;
 
-/// An expression, parsed.
+/// A parsed expression.
 #[derive(Debug, Clone)]
 pub struct Expression {
     json: Box<[u8]>,
     node: Node,
-    /// With which others it was parsed.
+    /// The state shared with the other expressions of the same request.
     together: Arc<Together>,
     collation: Collation,
     model: ValueModel,
@@ -114,13 +114,13 @@ enum Node {
     Sql(Box<Call>),
 }
 
-/// An operator with its arguments.
+/// A call of an operator.
 #[derive(Debug, Clone)]
 struct Call {
     operator: &'static Operator,
-    /// Where it stands.
+    /// The position in the request, for errors.
     at: Box<str>,
-    /// None: left out.
+    /// `None` for an omitted argument.
     arguments: Box<[Option<Node>]>,
     prepared: Prepared,
     coercion: Coercion,
@@ -179,10 +179,10 @@ impl Expression {
         self.together.has_strict_conversion.load(Ordering::Relaxed)
     }
 
-    /// Parses an expression (checked, compact JSON) that stands at `at`.
+    /// Parses checked, compact JSON as the expression at the position `at`.
     ///
     /// # Errors
-    /// `bad_request`, with the place as `at`.
+    /// `bad_request` with the position of the invalid part in the detail `at`.
     pub(crate) fn parse(json: Value<'_>, at: &Place) -> Result<Expression> {
         Expression::parse_with(json, if at.defers_now { &["NOW"] } else { &[] }, at)
     }
@@ -199,7 +199,7 @@ impl Expression {
             hoist::rewrite(&mut node, variables.len());
         }
 
-        // Those inside each other are one.
+        // The work limit is divided among the expressions that have loops, so all loops of this one count as one.
         at.together.loops.fetch_min(loops + 1, Ordering::Relaxed);
         Ok(Expression {
             json: json.into(),
@@ -253,18 +253,15 @@ impl Expression {
         })
     }
 
-    /// Its value for a document (checked, compact JSON).
+    /// Evaluates the expression on a document, which is checked, compact JSON.
     ///
     /// # Errors
-    /// `bad_request` where it cannot be worked out, with the place as `at`; `too_large` where that takes too much.
+    /// `bad_request` if an operator fails, with its position in the detail `at`; `too_large` beyond a size or work limit.
     pub fn evaluate<'a>(&'a self, document: &'a [u8]) -> Result<Evaluated<'a>> {
         self.evaluate_in(document, &[])
     }
 
     /// Its value for a row of checked, compact JSON values. A pipeline expression reads column 0. SQL's NULL is `None`.
-    ///
-    /// # Errors
-    /// As [`Expression::evaluate`].
     pub fn evaluate_row<'a>(&'a self, row: &'a [Bytes]) -> Result<Evaluated<'a>> {
         match row {
             [first, others @ ..] => self.evaluate_in(first, others),
@@ -273,9 +270,6 @@ impl Expression {
     }
 
     /// Whether its value for a row is the boolean `true`, as an SQL condition requires.
-    ///
-    /// # Errors
-    /// As [`Expression::evaluate`].
     pub fn holds_for_row(&self, row: &[Bytes]) -> Result<bool> {
         Ok(self.evaluate_row(row)?.is_some_and(|value| &*value == b"true"))
     }
@@ -297,10 +291,7 @@ impl Expression {
         self.node.evaluate(Scope::new(self.model.value(document), &self.collation, &work).with_columns(other_columns))
     }
 
-    /// Whether its value counts as true: all do but false, null, zero and what is missing.
-    ///
-    /// # Errors
-    /// As [`Expression::evaluate`].
+    /// Whether the result is truthy: any value other than false, null, zero and missing.
     pub fn is_true(&self, document: &[u8]) -> Result<bool> {
         Ok(self.evaluate(document)?.is_some_and(|value| is_true(self.model.value(&value))))
     }
@@ -396,7 +387,7 @@ impl Node {
         }
     }
 
-    /// It recurses no deeper than expressions nest, which was checked.
+    /// Evaluates the node. The parser limits the nesting depth, and therefore this recursion.
     fn evaluate<'a>(&'a self, scope: Scope<'a, '_>) -> Result<Evaluated<'a>> {
         let value = match self {
             Node::Literal(json) | Node::Date(json) => Some(Cow::Borrowed(&**json)),
@@ -453,7 +444,7 @@ impl Call {
         Error::bad_request(format!("{} {message}", self.operator.name)).with_location(&*self.at)
     }
 
-    /// An error from inside, with the innermost operator's name and place.
+    /// Adds the operator's name and position to an error, unless an inner operator has already done so.
     fn placed(&self, error: Error) -> Error {
         if error.location().is_some() {
             return error;

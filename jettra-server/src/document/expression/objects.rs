@@ -44,7 +44,7 @@ fn body(args: Arguments<'_, '_>, values: &[Evaluated<'_>]) -> Result<Option<Vec<
     }
 }
 
-/// The member of an object by its whole name, which may have dots in it; by default the document's.
+/// `$getField`: reads a field by its literal name, which may contain dots. The input defaults to the document.
 fn member<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(name) = args.text(0)? else { return Err(args.wrong("a name", None)) };
     if !args.is_written(1) {

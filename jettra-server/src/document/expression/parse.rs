@@ -1,4 +1,4 @@
-//! From JSON to nodes. Whatever is wrong is named with the place where it stands.
+//! Parses expressions into nodes. Every error has the position of the offending part.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -44,7 +44,7 @@ pub(super) fn node(json: Value<'_>, variables: &[&str], at: &Place) -> Result<No
 
 struct Parser {
     nodes: usize,
-    /// That of the expression itself.
+    /// The depth of the expression's root within the request. The nesting limit counts from there.
     depth: usize,
     /// The variables in scope, the innermost last: each name, and whether its value is known to contain a date.
     variables: Vec<(String, bool)>,
@@ -92,7 +92,7 @@ impl Parser {
         values.enumerate().map(|(n, value)| self.node(value, &at.below(&n.to_string()))).collect()
     }
 
-    /// Text, or a path from the document or from a variable.
+    /// Parses a string, which is a literal, a field path (`$a.b`) or a variable with an optional path (`$$v.a`).
     fn string(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
         let text = json.text();
         let placed = |error: Error| at.error(error.message());
@@ -256,7 +256,7 @@ impl Parser {
         Err(at.error(format!("{} takes {wanted}, not {}", operator.name, nodes.len())))
     }
 
-    /// Arguments that have names, in the order of `names`.
+    /// Parses named arguments and returns them in the order of `names`. The first `needed` are required.
     fn members(
         &mut self,
         operator: &Operator,
@@ -386,7 +386,7 @@ fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coer
     }
 }
 
-/// What is the same for every document is worked out at once.
+/// Replaces a constant node by its value, so that it is not evaluated for every document.
 fn constant(node: Node, is_constant: bool, model: ValueModel) -> Result<Node> {
     if !is_constant {
         return Ok(node);

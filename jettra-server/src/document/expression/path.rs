@@ -1,4 +1,4 @@
-//! `"$a.b"`: where in a document, or in a variable, a value stands.
+//! Field paths in expressions, such as `"$a.b"` and `"$$variable.a"`.
 
 use std::borrow::Cow;
 
@@ -23,11 +23,11 @@ pub(super) struct FieldPath {
     pub is_date: bool,
 }
 
-/// What a path starts from.
+/// The value at which a path starts.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Start {
     Document,
-    /// The variable that so many others came after.
+    /// A variable, counted outward from the innermost one, which is 0.
     Variable(usize),
 }
 
@@ -38,7 +38,7 @@ struct Name {
 }
 
 impl FieldPath {
-    /// All of what it starts from.
+    /// The empty path, which yields the starting value itself.
     pub fn whole(from: Start) -> FieldPath {
         FieldPath { from, names: [].into(), is_date: false }
     }
@@ -78,7 +78,7 @@ impl FieldPath {
             },
         };
         let value = walk(&self.names, start);
-        // What was gone through ends with the value.
+        // Charge for the bytes that were scanned. The scan for a borrowed value stopped at the end of that value.
         let gone_through = match &value {
             Some(Cow::Borrowed(value)) => (value.as_ptr() as usize - start.as_ptr() as usize) + value.len(),
             _ => start.len(),
@@ -88,7 +88,7 @@ impl FieldPath {
     }
 }
 
-/// It recurses no deeper than the path has names.
+/// Follows `names` from `value`. The recursion is limited by the number of names.
 fn walk<'a>(names: &[Name], value: Value<'a>) -> Evaluated<'a> {
     let Some((name, rest)) = names.split_first() else { return Some(Cow::Borrowed(value.bytes())) };
     match value.kind() {

@@ -1,4 +1,4 @@
-//! Strings, counted in characters (code points).
+//! String operators. Lengths and positions count code points, unless an operator is defined on bytes.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -87,7 +87,7 @@ fn joined<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     text(&all)
 }
 
-/// From a character on, so many.
+/// `$substrCP`: takes a string, a start and a length, both in code points.
 fn part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let whole = coerced(args, 0)?;
     let (start, length) = (args.index(1, 0)?, args.index(2, 0)?);

@@ -19,7 +19,7 @@ fn evaluated(expression: &str) -> Result<Option<String>> {
     Ok(value.map(|value| String::from_utf8(value.into_owned()).unwrap()))
 }
 
-/// Each expression with its value; `-` is missing.
+/// Asserts that each expression has its expected value. `-` stands for a missing value.
 fn check(table: &[(&str, &str)]) {
     for (expression, want) in table {
         let found = evaluated(expression).unwrap_or_else(|error| panic!("{expression}: {error}"));
@@ -98,7 +98,7 @@ fn comparisons_follow_the_one_order() {
         (r#"{"$and":["$ok","",[]]}"#, "true"),
         (r#"{"$and":["$ok",0.0]}"#, "false"),
         (r#"{"$or":["$none","$absent",0]}"#, "false"),
-        // What no longer decides is not worked out.
+        // `$or` and `$cond` short-circuit, so the division by zero is not evaluated.
         (r#"{"$or":["$ok",{"$divide":["$n",0]}]}"#, "true"),
         (r#"{"$not":["$absent"]}"#, "true"),
         (r#"{"$cond":["$ok","yes",{"$divide":["$n",0]}]}"#, r#""yes""#),
@@ -305,7 +305,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"{"$regexMatch":{"input":"$name","regex":"$name"}}"#, "$regexMatch", "must be constant"),
         (&many, "999", "more than 1000 parts"),
         (&deep, &["$abs.0"; 33].join("."), "deeper than 32"),
-        // These are found only with a document.
+        // These errors occur during evaluation, not during parsing.
         (r#"{"$add":["$n","$name"]}"#, "$add", "$add takes numbers or dates, not \"Ann Lee\""),
         (r#"{"y":{"$abs":{"$divide":["$n",0]}}}"#, "y.$abs.$divide", "$divide cannot divide by 0"),
         (r#"{"$multiply":["$big","$big","$big"]}"#, "$multiply", "$multiply: a number needs more than 34 digits"),
@@ -336,7 +336,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
 fn no_expression_takes_too_much() {
     let doubled = r#"{"$reduce":{"input":"$l","initialValue":"xxxxxxxx","in":{"$concat":["$$value","$$value"]}}}"#;
     let nested = r#"{"$reduce":{"input":"$l","initialValue":0,"in":["$$value"]}}"#;
-    // A long text makes the way short.
+    // The long string reaches the work limit in few iterations.
     let loops = format!(
         r#"{{"$map":{{"input":"$l","as":"outer","in":{{"$map":{{"input":"$l","in":{{"$eq":["{}",["$$this","$$outer"]]}}}}}}}}}}"#,
         "x".repeat(50_000)

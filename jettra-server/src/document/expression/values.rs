@@ -163,12 +163,12 @@ fn to_string<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evalua
     match args.model().value(&value).kind() {
         Kind::String => Ok(Some(value)),
         Kind::Object | Kind::Array => Err(args.wrong("strings, numbers and booleans", Some(&value))),
-        // What it is written as needs no escapes.
+        // The JSON of the remaining types needs no escaping.
         _ => Ok(Some(Cow::Owned([b"\"".as_slice(), &value, b"\""].concat()))),
     }
 }
 
-/// Without its fraction; a string must have none.
+/// Converts a value to an integer. The fraction of a number is dropped, but a string with a fraction is an error.
 fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
     let is_text = args.model().value(&value).kind() == Kind::String;
     let found = to_number(args, value)?;
@@ -181,7 +181,7 @@ fn to_int<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated
     owned(Decimal::of(&found)?.rounded(0, Rounding::ToZero).shortest().to_json())
 }
 
-/// A number as it is written, also in a string; 0 and 1 for false and true.
+/// Converts a value to a JSON number. A numeric string keeps its digits; false and true become 0 and 1.
 fn to_number<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Cow<'a, [u8]>> {
     match args.model().value(&value).kind() {
         Kind::Number => return Ok(value),

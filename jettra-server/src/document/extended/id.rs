@@ -43,9 +43,6 @@ pub(crate) fn key(json: &[u8]) -> String {
 }
 
 /// Checks that a value may be an `_id`.
-///
-/// # Errors
-/// `bad_request`.
 pub(crate) fn check(json: &[u8]) -> Result<()> {
     let json = ValueModel::Bson.value(json);
     if matches!(json.kind(), Kind::Array | Kind::Regex | Kind::Undefined) {

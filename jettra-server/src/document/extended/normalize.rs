@@ -82,9 +82,6 @@ fn write_stored(value: &[u8], at: usize, keeps_nans: bool, out: &mut Vec<u8>) ->
 }
 
 /// Rejects a field name that would turn its object into a wrapped value in a `bson` database.
-///
-/// # Errors
-/// `bad_request`.
 pub(crate) fn check_name(name: &str, model: ValueModel) -> crate::error::Result<()> {
     if name.starts_with('$') && model.is_bson() && kind_of_key(name.as_bytes()).is_some() {
         return Err(Error::bad_request(format!("the field name {name} is reserved for Extended JSON")));

@@ -108,9 +108,6 @@ impl Rate {
 
 impl Filter {
     /// Charges for evaluating the filter on a document that has this shape.
-    ///
-    /// # Errors
-    /// `too_large`.
     pub(crate) fn charge(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
         let conditions = conditions(&self.test);
         budget.charge(

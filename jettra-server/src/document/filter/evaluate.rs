@@ -41,11 +41,11 @@ impl Test {
     }
 }
 
-/// Shows values until its argument returns true, and returns whether that did.
+/// Passes values to a visitor until the visitor returns true, and returns whether it did.
 type AnyOf<'f, 'a> = dyn FnMut(&mut dyn FnMut(Value<'a>) -> bool) -> bool + 'f;
 
 impl Condition {
-    /// Whether the values at `path` are so.
+    /// Whether the values at `path` satisfy the condition.
     pub(super) fn holds_at<'a>(&self, path: &Path, document: Value<'a>) -> Result<bool> {
         let rest = path.enter(document);
         let is_missing = |has_no_value| if document.model().is_bson() { rest.has_gap() } else { has_no_value };
@@ -63,13 +63,13 @@ impl Condition {
         self.holds(&mut any, &elements, &is_missing)
     }
 
-    /// Whether one value, such as an array's element, is so; or, where `elements` count, an element of it.
+    /// Whether a single value satisfies the condition. With `elements`, a matching element of the value suffices.
     pub(super) fn holds_for(&self, value: Value<'_>, elements: bool) -> Result<bool> {
         self.holds(&mut |visit| visit(value), &Cell::new(elements), &|_| false)
     }
 
-    /// Whether the values that `any` shows are so, or, where `elements` count, an element of them.
-    /// `is_missing` says whether the field counts as missing, given that `any` showed no value.
+    /// Whether the values from `any` satisfy the condition. With `elements`, their elements are tested too.
+    /// `is_missing` decides whether the field counts as missing; its argument is whether `any` produced no value.
     fn holds<'a>(
         &self,
         any: &mut AnyOf<'_, 'a>,
@@ -121,7 +121,7 @@ impl Condition {
         })
     }
 
-    /// Whether a value is so, or, where `elements` count, an element of it.
+    /// Whether a value satisfies a simple condition. With `elements`, a matching element of the value suffices.
     fn is_met_by(&self, value: Value<'_>, elements: bool) -> bool {
         let itself = match self {
             Condition::Equal(operand) => operand.equals(value),
@@ -172,7 +172,7 @@ impl ElementTest {
         }
     }
 
-    /// Whether an element is so; or, where `elements` count, one of its own.
+    /// Whether an array element passes the test. With `elements`, the elements of a nested array are tested too.
     pub fn holds(&self, element: Value<'_>, elements: bool) -> Result<bool> {
         match self {
             ElementTest::Value(condition) => condition.holds_for(element, elements),
@@ -182,7 +182,7 @@ impl ElementTest {
     }
 }
 
-/// Whether one of the values that are shown is so, where finding that out may fail.
+/// Whether any value passes a fallible test. Stops at the first error.
 fn one<'a>(any: &mut AnyOf<'_, 'a>, mut test: impl FnMut(Value<'a>) -> Result<bool>) -> Result<bool> {
     let mut failed = None;
     let found = any(&mut |value| {
@@ -194,7 +194,7 @@ fn one<'a>(any: &mut AnyOf<'_, 'a>, mut test: impl FnMut(Value<'a>) -> Result<bo
     failed.map_or(Ok(found), Err)
 }
 
-/// Whether no value is shown, or one that `test` finds right, or, where `elements` count, an element of it.
+/// Whether the field is missing or has a value that passes `test`. With `elements`, array elements are tested too.
 fn none_or<'a>(
     any: &mut AnyOf<'_, 'a>,
     elements: &Cell<bool>,

@@ -1,5 +1,5 @@
-//! Whether whatever passes one filter passes another: only then may a partial index serve a query. Where it is not
-//! plain to see, the answer is no.
+//! Implication between filters. A partial index can serve a query only if the query's filter implies the index's filter.
+//! The test is conservative: it returns false unless it can prove the implication.
 
 use std::cmp::Ordering;
 
@@ -10,7 +10,7 @@ use crate::document::sort::SortPart;
 use crate::document::value;
 
 impl Filter {
-    /// Whether every document that passes this filter surely passes `other`.
+    /// Whether every document that matches this filter provably matches `other`.
     pub fn implies(&self, other: &Filter) -> bool {
         self.model == other.model && implies(&self.conjuncts(), other)
     }
@@ -92,7 +92,7 @@ impl Condition {
             (Condition::In(values), Condition::Equal(wanted)) => {
                 !values.is_empty() && values.iter().all(|value| value.equals(wanted.value()))
             }
-            // Elements of an array are looked at one by one, so a value inside a range implies the range.
+            // Both conditions test the same values and elements, so equality with a value in a range implies the range.
             (Condition::Equal(value), Condition::Compare(comparison, bound)) if !value.is_null() => {
                 comparison.holds(value.value(), bound)
             }
@@ -146,7 +146,7 @@ fn contains(values: &[Operand], value: &Operand) -> bool {
     values.iter().any(|one| one.equals(value.value()))
 }
 
-/// Whether what passes `own value` passes `wanted bound`; both look the same way.
+/// Whether the comparison `own` with `value` implies `wanted` with `bound`. Both must have the same direction.
 fn is_inside(own: Comparison, value: &Operand, wanted: Comparison, bound: &Operand) -> bool {
     let is_nan = |operand: &Operand| operand.kind() == value::Kind::Number && super::is_nan(operand.bytes());
     if !value.kind().is_comparable(bound.kind()) || is_nan(value) != is_nan(bound) {
@@ -159,7 +159,7 @@ fn is_inside(own: Comparison, value: &Operand, wanted: Comparison, bound: &Opera
 }
 
 impl Filter {
-    /// The paths by which an index could find what passes: with 0 for given values, 2 for a range of them.
+    /// The paths on which an index could serve this filter, each with a rank: 0 for equality and 2 for a range.
     pub(crate) fn useful_paths(&self) -> Vec<(&str, u8)> {
         fn rank(condition: &Condition) -> Option<u8> {
             match condition {

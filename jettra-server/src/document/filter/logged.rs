@@ -28,9 +28,6 @@ pub struct LoggedFilter {
 
 impl LoggedFilter {
     /// Parses the filter inside `apply`.
-    ///
-    /// # Errors
-    /// As [`MeteredFilter::parse`].
     pub fn parse(&self, level: u64, model: ValueModel, budget: &StepBudget) -> Result<MeteredFilter> {
         MeteredFilter::parse(self.json.as_bytes(), &self.environment, level, model, budget)
     }

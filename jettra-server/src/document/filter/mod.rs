@@ -1,8 +1,8 @@
-//! Filters: which documents are meant. One kind for queries, counts, watches, partial indexes, updates and aggregation.
+//! Filters, which select documents for queries, counts, watches, partial indexes, updates and aggregation.
 //!
-//! A filter is parsed once (`parse`) and then looks at raw JSON; no tree is made of a document. `implies` says whether
-//! whatever passes one filter passes another, `show` writes it as JSON again. `logged` is its form in a command, and
-//! `metered` evaluates that form inside `apply`.
+//! A filter is parsed once (`parse`) and evaluated directly on raw JSON, without building a tree of the document. `implies`
+//! tests whether one filter implies another, and `show` converts a filter back to JSON. `logged` is its form in a command,
+//! and `metered` evaluates that form inside `apply`.
 
 mod bits;
 mod collate;
@@ -54,18 +54,18 @@ pub struct Filter {
     model: ValueModel,
 }
 
-/// What a document must be like.
+/// A predicate on a document.
 #[derive(Debug, Clone)]
 pub(crate) enum Test {
-    /// All of these hold; none: every document passes.
+    /// A conjunction. An empty one matches every document.
     All(Vec<Test>),
-    /// One of these holds.
+    /// A disjunction.
     Any(Vec<Test>),
-    /// It does not hold.
+    /// A negation.
     Not(Box<Test>),
-    /// What stands at a path is so.
+    /// The values at a path satisfy a condition.
     At(Path, Condition),
-    /// The value of an expression counts as true.
+    /// `$expr`: the result of the expression is truthy.
     Expression(std::sync::Arc<Expression>),
     /// `$text` or `$near`.
     Search(std::sync::Arc<Search>),
@@ -73,32 +73,32 @@ pub(crate) enum Test {
     Schema(std::sync::Arc<JsonSchema>),
 }
 
-/// What the values at a path must be like.
+/// A predicate on the values at a path. Most conditions hold if any one of the values satisfies them.
 #[derive(Debug, Clone)]
 pub(crate) enum Condition {
-    /// One equals it, as a whole or as an element of an array; null equals what is missing.
+    /// A value or one of its array elements equals the operand. Null also matches a missing field.
     Equal(Operand),
-    /// One equals one of them; they are in order, and none is there twice.
+    /// A value equals one of the operands, which are sorted and distinct.
     In(std::sync::Arc<[Operand]>),
-    /// One is of its type and compares so.
+    /// A value has the type of the operand and satisfies the comparison.
     Compare(Comparison, Operand),
-    /// One satisfies a condition with date literals.
+    /// A value satisfies a condition with date literals.
     Date(DateCondition),
-    /// There is one, or there is none.
+    /// The path has a value (`true`) or has none (`false`).
     Exists(bool),
-    /// One is of one of these types.
+    /// A value has one of these types.
     Type(Vec<TypeName>),
     /// A string matches.
     Regex(Pattern),
     /// A point lies in the region.
     Within(std::sync::Arc<Region>),
-    /// An array has so many elements.
+    /// An array has exactly this many elements.
     Size(u64),
-    /// A whole number has this remainder.
+    /// `$mod`: dividing an integer by `divisor` leaves `remainder`.
     Remainder { divisor: i64, remainder: i64 },
     /// An integer or binary data has some bits set or clear.
     Bits(Box<bits::BitTest>),
-    /// An element of an array is so.
+    /// `$elemMatch`: some element of an array passes the test.
     Element(Box<ElementTest>),
     /// All of these hold.
     All(Vec<Condition>),
@@ -108,12 +108,12 @@ pub(crate) enum Condition {
     Not(Box<Condition>),
 }
 
-/// What one element of an array must be like.
+/// The operand of `$elemMatch`: a predicate on one array element.
 #[derive(Debug, Clone)]
 pub(crate) enum ElementTest {
-    /// The element itself.
+    /// A condition on the element itself.
     Value(Condition),
-    /// The element as an object.
+    /// A filter on the fields of an element that is an object.
     Object(Test),
 }
 
@@ -138,7 +138,7 @@ impl Filter {
         self.model
     }
 
-    /// The filter that every document passes.
+    /// The empty filter, which matches every document.
     pub fn all(model: ValueModel) -> Filter {
         Filter::new(Test::All(Vec::new()), model)
     }
@@ -148,15 +148,15 @@ impl Filter {
         matches!(&self.test, Test::All(tests) if tests.is_empty())
     }
 
-    /// Whether a document (checked, compact JSON) passes.
+    /// Whether a document, which is checked, compact JSON, matches the filter.
     ///
     /// # Errors
-    /// `bad_request` where an expression in it cannot be worked out, such as a sum of more than 34 digits.
+    /// `bad_request` if an expression fails, for example on a sum of more than 34 digits.
     pub fn matches(&self, document: &[u8]) -> Result<bool> {
         self.test.holds(self.model.value(document))
     }
 
-    /// What must all hold, one by one.
+    /// The tests that must all hold, with nested conjunctions flattened.
     pub(crate) fn conjuncts(&self) -> Vec<&Test> {
         self.test.conjuncts()
     }
@@ -202,7 +202,7 @@ impl Filter {
         self.conjuncts().iter().any(|test| matches!(test, Test::Any(_)))
     }
 
-    /// Whether it looks for a regular expression.
+    /// Whether the filter has a condition with a regular expression.
     pub fn has_regex(&self) -> bool {
         self.test.has(&|condition| matches!(condition, Condition::Regex(_)))
     }
@@ -222,7 +222,7 @@ impl Filter {
         self.test.has(&|condition| matches!(condition, Condition::Date(_)))
     }
 
-    /// Whether it works an expression out, which may fail.
+    /// Whether the filter evaluates an expression, which may fail.
     pub fn has_expression(&self) -> bool {
         self.test.has_expression()
     }

@@ -16,7 +16,7 @@ pub(crate) enum Comparison {
     GreaterOrEqual,
 }
 
-/// A value that others are compared with: checked, compact JSON.
+/// The constant operand of a condition, as checked, compact JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Operand {
     pub(super) bytes: Box<[u8]>,
@@ -27,7 +27,7 @@ pub(crate) struct Operand {
     pub(super) is_binary: bool,
 }
 
-/// A type by its name.
+/// A type that `$type` can test for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TypeName {
     /// One BSON type, in a `bson` database.
@@ -95,12 +95,12 @@ impl Operand {
 }
 
 impl Comparison {
-    /// Whether what is equal passes.
+    /// Whether a value equal to the operand matches.
     pub fn takes_equal(self) -> bool {
         matches!(self, Comparison::LessOrEqual | Comparison::GreaterOrEqual)
     }
 
-    /// Whether what passes is below the operand.
+    /// Whether the operand is an upper bound.
     pub fn is_below(self) -> bool {
         matches!(self, Comparison::Less | Comparison::LessOrEqual)
     }

@@ -1,4 +1,4 @@
-//! From JSON to a filter. Whatever is wrong is named with the place where it stands.
+//! Parses filters. Every error has the position of the offending part.
 
 use std::sync::atomic::Ordering;
 
@@ -25,7 +25,7 @@ use crate::document::{ParseMode, ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
 use crate::feature;
 
-/// Filters and conditions inside each other.
+/// The maximum nesting depth of filters and conditions.
 const DEEPEST: usize = 32;
 /// It is not in [`LOGICAL`], whose names appear in errors that `apply` stores.
 const SCHEMA: &str = "$jsonSchema";
@@ -195,15 +195,12 @@ impl Filter {
     /// Parses the filter of a query over stored documents.
     ///
     /// # Errors
-    /// `bad_request`, with the place as `at`.
+    /// `bad_request` with the position of the invalid part in the detail `at`.
     pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Filter> {
         Filter::parse_beside(text, &Place::query(mode))
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.
-    ///
-    /// # Errors
-    /// As [`Filter::parse`].
     pub fn parse_replicated(text: &[u8], level: u64, model: ValueModel) -> Result<Filter> {
         Filter::parse_beside(text, &Place { is_replicated: true, ..Place::at_level(model, level) })
     }
@@ -303,7 +300,7 @@ impl Parser {
         filters.iter().enumerate().map(|(n, filter)| self.filter(*filter, &at.below(&n.to_string()))).collect()
     }
 
-    /// What stands under a path: a value, or operators.
+    /// Parses the condition on a path, which is a value or an object of operators.
     fn condition(&mut self, json: Value<'_>, at: &Place) -> Result<Condition> {
         if is_operators(json) && !is_date(json, at) {
             return self.operators(json, at);
@@ -363,7 +360,7 @@ impl Parser {
 }
 
 impl ElementTest {
-    /// Parses what `$elemMatch` takes: a checked, compact object.
+    /// Parses the operand of `$elemMatch`, which is a checked, compact object.
     pub fn parse(json: Value<'_>, at: &Place) -> Result<ElementTest> {
         Parser { conditions: 0 }.element(json, at)
     }
@@ -374,13 +371,13 @@ fn is_dbref_path(name: &str, at: &Place) -> bool {
     crate::document::extended::is_dbref_field(name) && at.model.is_bson() && !at.is_replicated
 }
 
-/// Whether an object's first member is an operator.
+/// Whether an object consists of operators, judging by its first member.
 fn is_operators(json: Value<'_>) -> bool {
     json.members().next().is_some_and(|(name, _)| name.starts_with('$') && !(name == "$ref" && json.model().is_bson()))
 }
 
-/// A value that is to be compared with. Names that start with `$` are data below `$eq` only: elsewhere they are meant as
-/// operators, and would be ignored.
+/// Parses a literal operand. A name that starts with `$` is accepted as data only below `$eq`. Elsewhere the user probably
+/// meant an operator, which would silently have no effect. A `bson` database rejects only a leading operator.
 fn literal(json: Value<'_>, at: &Place) -> Result<Operand> {
     if let Some(name) = dollar(json).filter(|_| at.model.is_json() || is_operators(json)) {
         return Err(at.error(format!(
@@ -392,7 +389,7 @@ fn literal(json: Value<'_>, at: &Place) -> Result<Operand> {
     Ok(Operand::new(json))
 }
 
-/// A name in a value that starts with `$`.
+/// The first field name that starts with `$`, at any depth.
 fn dollar(json: Value<'_>) -> Option<String> {
     match json.kind() {
         Kind::Object => json

@@ -1,17 +1,17 @@
-//! A filter as JSON again, for people who read a plan.
+//! Converts a filter back to JSON, for query plans and stored definitions.
 
 use super::{Comparison, Condition, DateCondition, ElementTest, Filter, Test, TypeName};
 use crate::document::json::push_string;
 
 impl Filter {
-    /// The filter as compact JSON.
+    /// Serializes the filter as compact JSON.
     pub fn to_json(&self) -> Vec<u8> {
         self.test.to_json()
     }
 }
 
 impl Test {
-    /// The test as a filter in compact JSON.
+    /// Serializes the test as a filter in compact JSON.
     pub fn to_json(&self) -> Vec<u8> {
         let mut out = Vec::new();
         show(self, &mut out);
@@ -58,7 +58,7 @@ fn show_condition(condition: &Condition, out: &mut Vec<u8>) {
     }
 }
 
-/// The operators that stand in one object.
+/// Splits a condition into the operators that are written as members of one object.
 fn parts(condition: &Condition) -> Vec<&Condition> {
     match condition {
         Condition::All(conditions) if conditions.iter().all(|part| matches!(part, Condition::Element(_))) => {

@@ -1,6 +1,6 @@
-//! Walks over the fields of an object, or the elements of an array, that was checked and made compact before.
+//! Iterates over the fields of an object, or the elements of an array, in checked, compact JSON.
 //!
-//! Text that was not is no danger: the walk ends early or with an error.
+//! Unchecked input is safe too: the iteration then ends early or returns an error.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use super::blocks::{BLOCK_BYTES, KeySearch, find_key};
 use super::skip::{skip_string, skip_value, string_end};
 use super::text::{unescape, unquote};
 
-/// The fields of an object or the elements of an array, in order, as they are written.
+/// An iterator over the raw fields of an object or the raw elements of an array.
 pub(crate) struct Fields<'a> {
     json: &'a [u8],
     at: usize,
@@ -20,10 +20,10 @@ pub(crate) struct Fields<'a> {
 /// The key of a field, without its quotes, and the value, both as written.
 pub(crate) type RawField<'a> = (&'a [u8], &'a [u8]);
 
-/// One field; the key of an array's element is empty.
+/// A field of an object, or an array element with an empty key.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Field<'a> {
-    /// What stands between the key's quotes.
+    /// The key without its quotes, still escaped.
     raw_key: &'a str,
     has_escape: bool,
     /// The value as written.
@@ -33,31 +33,31 @@ pub(crate) struct Field<'a> {
 }
 
 impl<'a> Field<'a> {
-    /// What the key reads as.
+    /// The unescaped key.
     #[inline]
     pub fn key(&self) -> Cow<'a, str> {
         if self.has_escape { unescape(self.raw_key) } else { Cow::Borrowed(self.raw_key) }
     }
 
-    /// Whether the key reads as `name`.
+    /// Whether the unescaped key equals `name`.
     pub fn is_called(&self, name: &str) -> bool {
         self.raw_key == name || (self.has_escape && self.key() == name)
     }
 
-    /// The key as it is written, without quotes.
+    /// The key without its quotes, still escaped.
     pub fn raw_key(&self) -> &'a str {
         self.raw_key
     }
 }
 
 impl<'a> Fields<'a> {
-    /// The fields of `json`; an error where it is no object.
+    /// Iterates over the fields of `json`. Fails if it is not an object.
     #[inline]
     pub fn of_object(json: &'a [u8]) -> Result<Self, JsonError> {
         Self::of(json, b'{', b'}', "expected an object")
     }
 
-    /// The elements of `json`; an error where it is no array.
+    /// Iterates over the elements of `json`. Fails if it is not an array.
     #[inline]
     pub fn of_array(json: &'a [u8]) -> Result<Self, JsonError> {
         Self::of(json, b'[', b']', "expected an array")
@@ -72,7 +72,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The value of the field that is called `name`; the walk goes on behind it.
+    /// Advances past the next field called `name`, and returns its value.
     pub fn find(&mut self, name: &str) -> Option<&'a [u8]> {
         while self.at + 1 < self.json.len() {
             let (raw_key, has_escape, value) = self.raw_field().ok()?;
@@ -114,7 +114,7 @@ impl<'a> Fields<'a> {
         self.json.get(self.raw_field().ok()?.2)
     }
 
-    /// The value of the next field, without a walk through it, where that is written as `name`: the caller knows that it stands last.
+    /// If the next field is `name`, returns its value without scanning it. The caller must know that it is the last field.
     #[inline]
     pub fn rest_if(&mut self, name: &str) -> Option<&'a [u8]> {
         let rest = self.json.get(self.at..self.json.len() - 1)?;
@@ -196,8 +196,8 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// Refuses text that must not be read into a `serde_json::Value`. Under one key serde_json takes a string for further JSON, and begins to
-/// count its depth anew: it would see another value than there is, or run out of stack.
+/// Rejects JSON that is unsafe to parse into a `serde_json::Value`. Under one private key, serde_json parses a string as
+/// nested JSON and resets its depth counter, so it would produce a different value or overflow the stack.
 pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
     const KEY: &str = "$serde_json::private::RawValue";
     let mut at = 0;
@@ -212,7 +212,7 @@ pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
     Ok(())
 }
 
-/// A value that is a whole number without sign, fraction or exponent.
+/// Parses a number that consists only of digits. Returns `None` for any other value, and on overflow.
 pub(crate) fn parse_u64(value: &[u8]) -> Option<u64> {
     if value.is_empty() {
         return None;

@@ -1,7 +1,7 @@
-//! JSON as bytes: checked once, then carried as it was written.
+//! Raw JSON, which is validated once and then passed around as bytes, with its values as they were written.
 //!
-//! - `scan`: checks a document and removes the white space around its tokens
-//! - `fields`: walks over the fields of an object that was checked before
+//! - `scan`: validates a document and removes the whitespace between its tokens
+//! - `fields`: iterates over the fields of a validated object
 //! - `skip`: finds the end of a value; `structure`: counts its values and levels
 //! - `blocks`: the searches that use vector instructions
 //! - `text`: escapes and unescapes strings
@@ -19,13 +19,13 @@ pub(crate) use skip::{skip_string, skip_value, string_end};
 pub(crate) use structure::Structure;
 pub(crate) use text::{compare_plain, is_plain, push_string, unquote};
 
-/// Why bytes are not JSON that is taken, and where.
+/// The reason that JSON input was rejected, and the position of the fault.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what} at byte {offset}")]
 pub struct JsonError {
-    /// What is wrong.
+    /// The description of the fault.
     pub what: String,
-    /// Bytes before the place where it was found.
+    /// The byte offset of the fault, starting at 0.
     pub offset: usize,
 }
 

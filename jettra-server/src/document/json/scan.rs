@@ -1,4 +1,4 @@
-//! Checks JSON text and makes it compact, in one pass without recursion.
+//! Validates and compacts JSON text in a single pass, without recursion.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -13,17 +13,17 @@ use crate::document::semantics::Semantics;
 use crate::document::unicode;
 use crate::feature;
 
-/// How deep objects and arrays may nest.
+/// The maximum nesting depth of objects and arrays.
 pub(crate) const MAX_DEPTH: usize = 100;
 
-/// From how many keys of one object on their set is hashed rather than searched.
+/// Beyond this many keys in an object, duplicates are detected with a hash set instead of a linear search.
 const HASHED_FROM: usize = 16;
 
-/// Checks that `input` is one JSON value and returns it without white space around its tokens; borrowed where there
-/// was none. Numbers, strings and the order of fields stay as written.
+/// Validates `input` as a single JSON value and removes the whitespace between its tokens. Compact input is borrowed.
+/// Numbers, strings and the order of fields are preserved as written.
 ///
-/// Refused beyond what the grammar refuses: bytes that are not UTF-8, a key twice in one object (compared as they
-/// read, not as they are written), escapes of lone surrogates, and nesting deeper than [`MAX_DEPTH`].
+/// In addition to syntax errors, this rejects invalid UTF-8, duplicate keys in an object (compared after unescaping),
+/// escapes of lone surrogates, and nesting deeper than [`MAX_DEPTH`].
 ///
 /// In a `bson` database, numbers and wrapped values are also rewritten in their stored form.
 pub(crate) fn compact(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
@@ -62,10 +62,10 @@ struct Scanner<'a> {
     text: &'a str,
     bytes: &'a [u8],
     at: usize,
-    /// Everything before this is in `out`; where `out` is empty, nothing has been left out yet.
+    /// The input before this offset is in `out`, without its whitespace. Copying starts at the first whitespace.
     copied: usize,
     out: Vec<u8>,
-    /// The keys of all open objects that are not hashed yet.
+    /// A stack with the keys of the open objects that do not use a hash set.
     keys: Vec<Cow<'a, str>>,
     open: Vec<Frame<'a>>,
     /// Affects only how a message shows a key.
@@ -74,7 +74,7 @@ struct Scanner<'a> {
 
 enum Frame<'a> {
     Array,
-    /// `keys[from..]` are its keys so far, or all are in `hashed`.
+    /// The keys so far are in `hashed` if that is set, and otherwise in `keys[from..]`.
     Object {
         from: usize,
         hashed: Option<HashSet<Cow<'a, str>>>,
@@ -85,7 +85,7 @@ impl<'a> Scanner<'a> {
     fn run(mut self) -> Result<Cow<'a, [u8]>, JsonError> {
         self.skip_white_space();
         'value: loop {
-            // At the start of a value.
+            // A value starts here.
             match self.peek() {
                 Some(b'{') => {
                     self.enter(Frame::Object { from: self.keys.len(), hashed: None })?;
@@ -113,7 +113,7 @@ impl<'a> Scanner<'a> {
                 Some(b'n') => self.literal("null")?,
                 _ => return Err(self.unexpected("a value")),
             }
-            // After a value: what the object or array around it goes on with.
+            // A value has ended. Close containers until a comma announces the next value.
             loop {
                 self.skip_white_space();
                 let in_object = match self.open.last() {
@@ -180,7 +180,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// Goes over a token of one byte and the white space after it.
+    /// Skips a one-byte token and the whitespace after it.
     fn advance_past_token(&mut self) {
         self.at += 1;
         self.skip_white_space();
@@ -202,7 +202,7 @@ impl<'a> Scanner<'a> {
         self.at += 1;
     }
 
-    /// A key and its colon, up to the start of the value.
+    /// Scans a key and its colon, and rejects a duplicate.
     fn key(&mut self) -> Result<(), JsonError> {
         if self.peek() != Some(b'"') {
             return Err(self.unexpected("a key in quotes"));
@@ -238,7 +238,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// A string; returns what it reads as.
+    /// Scans a string and returns its unescaped text.
     #[inline(always)]
     fn string(&mut self) -> Result<Cow<'a, str>, JsonError> {
         let start = self.at + 1;
@@ -256,7 +256,7 @@ impl<'a> Scanner<'a> {
                 None => return Err(JsonError::new("an unterminated string", start - 1)),
             }
         }
-        // Both ends stand at an ASCII byte, so they are character boundaries.
+        // Both ends are next to a quote, which is ASCII, so they are character boundaries.
         let raw = &self.text[start..self.at];
         self.at += 1;
         Ok(if escaped { unescape(raw) } else { Cow::Borrowed(raw) })

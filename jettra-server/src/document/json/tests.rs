@@ -146,7 +146,7 @@ proptest! {
         let mut text = serde_json::to_vec(&value).unwrap();
         let at = at.index(text.len());
         if cut { text.remove(at); } else { text[at] = byte; }
-        // Ours refuses more: keys that stand twice. It never takes what serde refuses.
+        // The scanner also rejects duplicate keys. It accepts more than serde only for numbers beyond a float's range.
         let serde = serde_json::from_slice::<serde_json::Value>(&text);
         match (compact(&text, ValueModel::Json), serde) {
             (Ok(ours), Ok(theirs)) => prop_assert_eq!(serde_json::from_slice::<serde_json::Value>(&ours).unwrap(), theirs),
@@ -162,7 +162,7 @@ proptest! {
         push_string(&mut out, &text);
         prop_assert_eq!(serde_json::from_slice::<String>(&out).unwrap(), text.clone());
         prop_assert_eq!(unquote(&out).unwrap(), text.clone());
-        // And as one that escapes everything.
+        // Repeat the check with every character escaped.
         let escaped: String = text.encode_utf16().map(|unit| format!("\\u{unit:04x}")).collect();
         prop_assert_eq!(unescape(&escaped), text.clone());
         let quoted = format!("\"{escaped}\"");

@@ -1,13 +1,13 @@
-//! Strings: from what stands between the quotes to what it reads as, and back.
+//! Escapes and unescapes JSON strings.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use super::skip::plain_text_end;
 
-/// What the inside of a checked JSON string reads as.
+/// Decodes the escapes in the text between the quotes of a checked JSON string.
 pub(crate) fn unescape(raw: &str) -> Cow<'_, str> {
-    // Most are a few bytes: setting a search up would take longer.
+    // Most strings are short, and a plain loop is then faster than setting up a search.
     let first = if raw.len() < 32 { raw.bytes().position(|byte| byte == b'\\') } else { raw.find('\\') };
     let Some(first) = first else { return Cow::Borrowed(raw) };
     let mut text = String::with_capacity(raw.len());
@@ -27,7 +27,7 @@ pub(crate) fn unescape(raw: &str) -> Cow<'_, str> {
             Some('u') => {
                 let unit = hex4(&mut rest);
                 let scalar = if (0xD800..0xDC00).contains(&unit) {
-                    // The low half: `\u` and four digits. In text that nobody has checked it may be anything.
+                    // Read the low surrogate: `\u` and four digits. Mask it, since unchecked text may have anything here.
                     rest.next();
                     rest.next();
                     0x10000 + ((unit - 0xD800) << 10) + (hex4(&mut rest) & 0x3FF)
@@ -47,7 +47,7 @@ fn hex4(chars: &mut std::str::Chars<'_>) -> u32 {
     (0..4).fold(0u32, |value, _| (value << 4) | chars.next().and_then(|c| c.to_digit(16)).unwrap_or(0))
 }
 
-/// What a checked JSON value reads as where it is a string; `None` where it is none.
+/// The unescaped text of a checked JSON value, or `None` if the value is not a string.
 pub(crate) fn unquote(value: &[u8]) -> Option<Cow<'_, str>> {
     let inside = value.strip_prefix(b"\"")?.strip_suffix(b"\"")?;
     Some(unescape(std::str::from_utf8(inside).ok()?))
@@ -74,7 +74,7 @@ pub(crate) fn compare_plain(a: &[u8], b: &[u8]) -> Option<Ordering> {
     }
 }
 
-/// Appends `text` as a JSON string, with quotes.
+/// Appends `text` as a quoted and escaped JSON string.
 pub(crate) fn push_string(out: &mut Vec<u8>, text: &str) {
     out.push(b'"');
     let mut copied = 0;

@@ -56,7 +56,7 @@ fn native_prefix(text: &str, options: &str) -> String {
         return String::new();
     };
     let mut prefix: String = rest.chars().take_while(plain).collect();
-    // The last one may be there never.
+    // A quantifier can make the last character optional.
     if rest[prefix.len()..].trim_start_matches('+').starts_with(['*', '?', '{']) {
         prefix.pop();
     }

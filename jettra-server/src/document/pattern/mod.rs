@@ -59,7 +59,7 @@ struct Reduction {
     cost: RegexCost,
 }
 
-/// A regular expression, as it was written and ready for use.
+/// A compiled regular expression with its source text.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern {
     pub text: Box<str>,
@@ -67,13 +67,14 @@ pub(crate) struct Pattern {
     matcher: Matcher,
     reduction: Option<Arc<Reduction>>,
     prefix: Box<str>,
-    /// How much it takes once it is compiled, in bytes, about.
+    /// The approximate size of the compiled form, in bytes.
     pub bytes: usize,
 }
 
 impl Pattern {
-    /// What is always looked through: a small expression, and as much work as takes some seconds at worst.
+    /// A pattern up to this compiled size is matched against text of any length.
     const SMALL: usize = 32 << 10;
+    /// For a larger pattern, the maximum product of its size and the text's length. That takes a few seconds at worst.
     const WORK: usize = 16 << 30;
 
     /// The estimated memory of the compiled pattern and of the scratch space for ordinary matches.
@@ -81,10 +82,10 @@ impl Pattern {
         self.bytes as u64 + (32 << 10)
     }
 
-    /// Whether it finds something in a text.
+    /// Whether the pattern matches anywhere in `text`.
     ///
     /// # Errors
-    /// `too_large` where that could take minutes: there is no stopping in the middle.
+    /// `too_large` if the match could take too long. This is checked in advance because a match cannot be interrupted.
     pub fn finds(&self, text: &str) -> Result<bool> {
         let is_bounded = matches!(self.matcher, Matcher::Backtracking(_))
             || self.reduction.as_ref().is_some_and(|reduction| reduction.cost.steps(text.len()) <= MAX_STEPS);
@@ -141,7 +142,7 @@ impl Pattern {
         }
     }
 
-    /// Whether a value is a text in which it finds something, or, where `elements` count, has such an element.
+    /// Whether a value is a matching string or an identical regex literal. With `elements`, array elements are tested too.
     pub fn holds(&self, value: Value<'_>, elements: bool) -> Result<bool> {
         match value.kind() {
             Kind::String => self.finds(&value.text()),
@@ -160,13 +161,13 @@ impl Pattern {
         }
     }
 
-    /// What every string begins with that it finds; empty where nothing is sure.
+    /// A prefix of every matching string. It is empty if none is known.
     pub(crate) fn prefix(&self) -> String {
         self.prefix.to_string()
     }
 }
 
-/// Compiles a regular expression within bounds.
+/// Compiles a regular expression, and enforces the size limits.
 pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
     let limit = at.limits.pattern_bytes;
     if text.len() > limit {

@@ -14,11 +14,12 @@ use crate::document::work::Work;
 use crate::error::{Error, Result};
 use crate::feature;
 
-/// The cost of a byte for a simple rule. That of a regular expression is its own length once it is compiled, up to a bound: most
-/// take far less than they could.
+/// The cost per byte of a document for a simple rule.
 pub const SIMPLE: u64 = 64;
+/// The cost per byte for a regular expression is its compiled size, up to this cap. Most patterns are far cheaper than
+/// their worst case.
 const EXPRESSION: u64 = 128 << 10;
-/// The same for one test of a schema.
+/// The cost per byte for each test of a schema.
 const TEST: u64 = 256;
 
 impl Rule {
@@ -33,18 +34,15 @@ impl Rule {
         charge_path(budget, &self.path, (ValueModel::Json.value(document), shape), per_value)
     }
 
-    /// Looks at a document alone (checked, compact JSON).
+    /// Validates a document, which is checked, compact JSON. Uniqueness and references need other documents and are skipped.
     ///
     /// # Errors
-    /// `validation_failed` with the sentence of the old product; `too_large` where that would take too much `work`.
+    /// `validation_failed` with the message of JettraDBVM; `too_large` if the check exceeds `work`.
     pub fn check(&self, document: &[u8], work: &mut Work) -> Result<()> {
         self.check_measured(document, Shape::of(document), work)
     }
 
     /// [`Rule::check`] for a document whose shape is known.
-    ///
-    /// # Errors
-    /// As [`Rule::check`].
     pub fn check_measured(&self, document: &[u8], shape: Shape, work: &mut Work) -> Result<()> {
         work.take(document.len(), SIMPLE)?;
         self.charge(document, shape, &work.steps)?;
@@ -58,7 +56,7 @@ impl Rule {
         match &self.test {
             Test::NotNull => {
                 let found = self.path.values(ValueModel::Json.value(document));
-                // Of several places each counts.
+                // If the path leads through an array, every element must have the field.
                 let lacks_one =
                     work.has(feature::RULES_HOLD) && self.path.is_missing_somewhere(ValueModel::Json.value(document));
                 if lacks_one || found.is_empty() || found.iter().any(|value| *value == b"null") {
@@ -120,7 +118,7 @@ impl Rule {
             Test::Schema(json, schema) => {
                 let schema = schema.get(&work.steps, || Schema::parse(json, &Place::of_rules()))?;
                 work.take(document.len(), schema.tests.saturating_mul(TEST))?;
-                // Less than for a rule of its own: few bytes of a document are looked through, and the largest one is to pass.
+                // The cap is lower than for a regex rule: patterns scan only part of a document, and the largest must pass.
                 work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;
                 return schema.check(document, shape, work);
             }

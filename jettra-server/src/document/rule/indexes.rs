@@ -7,7 +7,7 @@ use crate::document::IndexDefinition;
 use crate::document::json::push_string;
 use crate::error::Result;
 
-/// An index that a rule needs.
+/// An index that a uniqueness or reference rule requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Needed {
     /// The collection's name. It is shared, because it is not validated yet and may be long.
@@ -17,7 +17,7 @@ pub struct Needed {
 }
 
 impl Rules {
-    /// The indexes without which they cannot be kept.
+    /// The indexes that are required to enforce the rules. The `_id` index is omitted.
     pub fn needed(&self) -> Vec<Needed> {
         let mut needed = Vec::new();
         let all = self.by_collection.iter().flat_map(|(name, rules)| rules.iter().map(move |rule| (name, rule)));
@@ -41,14 +41,14 @@ impl Rules {
         needed
     }
 
-    /// All needed indexes, the unique ones first: those serve for others on their paths, too.
+    /// All required indexes, with the unique ones first, since they also satisfy the other requirements on their path.
     pub fn needed_in_turn(&self) -> Vec<Needed> {
         let mut needed = self.needed();
         needed.sort_by_key(|index| !index.is_unique);
         needed
     }
 
-    /// The fewest indexes that a collection needs: a unique one serves for all on its path.
+    /// The minimal set of indexes that a collection requires. A unique index satisfies every requirement on its path.
     pub fn needed_by(&self, collection: &str) -> Vec<Needed> {
         let mut needed = self.needed();
         needed.retain(|index| &*index.collection == collection);
@@ -59,10 +59,7 @@ impl Rules {
 }
 
 impl Needed {
-    /// The same index as [`Needed::definition`], by another name where one of the `others` has that and is another index.
-    ///
-    /// # Errors
-    /// The same.
+    /// Like [`Needed::definition`], but named `rule_<n>` if a different index among `others` has the default name.
     pub fn definition_beside<'a>(
         &self,
         others: impl Iterator<Item = &'a IndexDefinition> + Clone,
@@ -76,10 +73,10 @@ impl Needed {
         Ok(definition)
     }
 
-    /// The index as it is made where there is none that serves.
+    /// The definition of the index to create if no existing one is suitable.
     ///
     /// # Errors
-    /// `bad_request` where there can be none on this path.
+    /// `bad_request` if the path cannot be indexed.
     pub fn definition(&self) -> Result<IndexDefinition> {
         let mut json = b"{\"keys\":[[".to_vec();
         push_string(&mut json, &self.field);
@@ -93,12 +90,11 @@ impl Needed {
         &self.field
     }
 
-    /// Whether the index has to be unique.
     pub fn is_unique(&self) -> bool {
         self.is_unique
     }
 
-    /// Whether an index can be asked for it: it has every value at the path.
+    /// Whether `index` is suitable: it must contain every value at the path, and be unique if the rule requires that.
     pub fn is_served_by(&self, index: &IndexDefinition) -> bool {
         let is_on_path = matches!(&index.keys[..], [part] if part.path.text() == self.field);
         is_on_path

@@ -1,4 +1,4 @@
-//! Rules that a database keeps of its documents, as a document of `_rules` has them:
+//! Validation rules, which a database enforces on its documents. They are stored in the collection `_rules`, for example:
 //! `{"person":[{"name":{"type":"validation","value":"notnull"}},{"age":{"type":"min_value","value":18}}]}`.
 //!
 //! - `parse`: compiles such a document
@@ -33,17 +33,17 @@ pub use cache::{MAX_RULE_BYTES, RuleCache};
 pub use check::SIMPLE;
 pub use indexes::Needed;
 
-/// The rules of one document of `_rules`, by collection.
+/// The parsed rules of one document in `_rules`, grouped by collection.
 #[derive(Debug, Clone, Default)]
 pub struct Rules {
     by_collection: BTreeMap<Arc<str>, Vec<Rule>>,
     memory_bytes: u64,
 }
 
-/// One rule: of one field of the documents of a collection.
+/// A constraint on one field of every document in a collection.
 #[derive(Debug, Clone)]
 pub struct Rule {
-    /// The path as it was written.
+    /// The text of `path`, for messages.
     field: String,
     path: Path,
     test: Test,
@@ -54,7 +54,7 @@ enum Test {
     NotNull,
     NotEmpty,
     NotNegative,
-    /// Bounds of numbers, as written.
+    /// The inclusive minimum and maximum of a number, as JSON text.
     Within(Option<Box<str>>, Option<Box<str>>),
     Matches {
         text: String,
@@ -62,18 +62,18 @@ enum Test {
         cost: RegexCost,
         pattern: Cached<Pattern>,
     },
-    /// The list as it was written, and what sorts as its values do.
+    /// The JSON list of allowed values, and their order keys.
     OneOf(Box<[u8]>, Cached<BTreeSet<Vec<u8>>>),
     /// The schema as it was written, and compiled.
     Schema(Box<[u8]>, Cached<Schema>),
-    /// A document of this collection has the value there.
+    /// A foreign key: some document in this collection must have the value at this path.
     Exists(String, Path),
-    /// Its index sees to that.
+    /// Enforced by a unique index.
     Unique,
 }
 
 impl Rules {
-    /// The rules of a collection.
+    /// The rules that apply to `collection`.
     pub fn of(&self, collection: &str) -> &[Rule] {
         self.by_collection.get(collection).map_or(&[], |rules| rules)
     }
@@ -88,14 +88,14 @@ impl Rules {
         self.memory_bytes
     }
 
-    /// The collections that have rules, with them.
+    /// Every rule, with the name of its collection.
     pub fn all(&self) -> impl Iterator<Item = (&str, &Rule)> {
         self.by_collection.iter().flat_map(|(collection, rules)| rules.iter().map(|rule| (&**collection, rule)))
     }
 }
 
 impl Rule {
-    /// The collection and the path where each of these values has to be found: those by which the document refers to others.
+    /// For a reference rule: the target collection and path, and the values in `document` that must exist there.
     pub fn refers<'a>(&self, document: &'a [u8]) -> Option<(&str, &Path, Vec<Value<'a>>)> {
         let Test::Exists(target, path) = &self.test else { return None };
         let mut values = Vec::new();
@@ -109,17 +109,17 @@ impl Rule {
         Some((target, path, values))
     }
 
-    /// The path at which no two documents may have the same value, where it says so.
+    /// For a uniqueness rule: the path whose values must be unique.
     pub fn unique(&self) -> Option<&Path> {
         matches!(self.test, Test::Unique).then_some(&self.path)
     }
 
-    /// What it refers to, where it does: a collection and a path there.
+    /// For a reference rule: the target collection and path.
     pub fn target(&self) -> Option<(&str, &Path)> {
         if let Test::Exists(target, path) = &self.test { Some((target, path)) } else { None }
     }
 
-    /// The paths at which documents refer to others.
+    /// For a reference rule: the paths that can contain the reference, either directly or in an embedded object.
     pub fn sources(&self) -> Vec<String> {
         let Test::Exists(_, path) = &self.test else { return Vec::new() };
         vec![self.field.clone(), format!("{}.{}", self.field, path.text())]
@@ -131,7 +131,7 @@ fn key_set(list: &[u8]) -> BTreeSet<Vec<u8>> {
     ValueModel::Json.value(list).elements().map(|value| value.order_key()).collect()
 }
 
-/// A document that has nothing but `value` at `path`.
+/// Builds a document that contains only `value` at `path`.
 pub fn document_with(path: &str, value: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     for name in path.split('.') {

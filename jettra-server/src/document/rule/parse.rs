@@ -13,7 +13,7 @@ use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
 
-/// Rules of one document, at most.
+/// The maximum number of rules in one document of `_rules`.
 const MOST: usize = 1_000;
 /// Steps to parse one byte of a rule, to compile one byte of a schema, and to produce one byte of a compiled expression.
 const RULE_BYTE_STEPS: u64 = 64;
@@ -24,7 +24,7 @@ const PART_BYTES: u64 = 512;
 const VALUE_BYTES: u64 = 64;
 /// The least memory that is assumed for a compiled list or schema.
 const COMPILED_BYTES: u64 = 4 << 10;
-/// What `type` may be.
+/// The valid values of `type`.
 const TYPES: [&str; 15] = [
     "validation",
     "notnull",
@@ -44,11 +44,8 @@ const TYPES: [&str; 15] = [
 ];
 
 impl Rules {
-    /// Refuses what was taken before, and no document is to say any more: `validation` with the value of another type, and a
-    /// bound with blanks around it, which counts as another number.
-    ///
-    /// # Errors
-    /// `bad_request`.
+    /// Applies stricter checks to a new rule document than [`Rules::parse`], which must still accept the stored ones. It
+    /// rejects unknown values of `validation`, and bounds with surrounding whitespace, which would be misread.
     pub fn check_new(document: &[u8]) -> Result<()> {
         Rules::check_schemas(document)?;
         for (field, rule) in unparsed(ValueModel::Json.value(document)) {
@@ -74,27 +71,21 @@ impl Rules {
     }
 
     /// Rejects a schema in MongoDB's dialect or with a misspelled keyword, which would check nothing.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn check_schemas(document: &[u8]) -> Result<()> {
         unparsed(ValueModel::Json.value(document)).filter(|(field, _)| field == ".").try_for_each(|(_, rule)| {
             ["schema", "value"].into_iter().filter_map(|name| rule.member(name)).try_for_each(check_keywords)
         })
     }
 
-    /// Reads a checked document of `_rules`.
+    /// Parses a checked document of `_rules`.
     ///
     /// # Errors
-    /// `bad_request` with what is wrong and where: a rule that is not understood is none that is kept.
+    /// `bad_request` with the fault and its position. An unknown rule is an error, because it could not be enforced.
     pub fn parse(document: &[u8]) -> Result<Rules> {
         Rules::load(document, &RuleCache::default())
     }
 
     /// [`Rules::parse`] for one of many stored documents, which share `cache`.
-    ///
-    /// # Errors
-    /// As [`Rules::parse`].
     pub fn load(document: &[u8], cache: &RuleCache) -> Result<Rules> {
         Rules::parse_within(document, &StepBudget::new(u64::MAX), cache)
     }
@@ -239,7 +230,7 @@ fn unparsed(document: Value<'_>) -> impl Iterator<Item = (std::borrow::Cow<'_, s
     document.members().flat_map(|(_, list)| list.elements()).flat_map(Value::members)
 }
 
-/// A number; old rules have some as text.
+/// Parses a numeric bound, which JettraDBVM's rules may give as a string.
 fn number(value: Option<Value<'_>>) -> Result<Box<str>> {
     let text = value.map(|value| {
         if value.kind() == Kind::String {

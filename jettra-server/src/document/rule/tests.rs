@@ -12,7 +12,7 @@ fn what_a_rule_takes_is_bounded() {
         let rules = Rules::parse(format!(r#"{{"c":[{rule}]}}"#).as_bytes()).unwrap();
         rules.of("c")[0].check(format!(r#"{{"a":[{values}]}}"#).as_bytes(), &mut Work::bounded())
     };
-    // Each value alone would otherwise go through the whole list.
+    // A linear search of the list for each value would be quadratic.
     let listed = format!(r#"{{"a.x":{{"type":"enum","value":[{}]}}}}"#, many(200_000));
     check(&listed, &many(200_000).split(',').map(|n| format!(r#"{{"x":{n}}}"#)).collect::<Vec<_>>().join(",")).unwrap();
     let schema = |values: &str| {
@@ -62,7 +62,7 @@ fn schemas_of_trees_are_no_great_work() {
     };
     check("k39").unwrap();
     assert_eq!(check("none").unwrap_err().code(), ErrorCode::ValidationFailed);
-    // References of every kind, and data that look like one.
+    // This schema has every kind of reference, and an example that only looks like one.
     let bundled = r##"{"c":[{".":{"type":"schema","schema":{"$id":"https://a.example/s/order","$defs":{
         "p":{"$id":"/s/part","$defs":{"n":{"type":"integer"}},"properties":{"n":{"$ref":"#/$defs/n"}}},
         "t":{"$anchor":"tree","properties":{"all":{"items":{"$ref":"#tree"}}}}},
@@ -70,7 +70,7 @@ fn schemas_of_trees_are_no_great_work() {
         "t":{"$ref":"#tree"}}}}}]}"##;
     let rules = Rules::parse(bundled.as_bytes()).unwrap();
     rules.of("c")[0].check(br#"{"a":{"n":1},"b":2,"t":{"all":[{}]}}"#, &mut Work::bounded()).unwrap();
-    // Each reference is meant from the part with an `$id` that it stands in, whatever else has such a place.
+    // A reference resolves within the enclosing `$id`, even if another resource has a subschema at the same pointer.
     let heavy = vec!["{}"; 15_000].join(",");
     let two = format!(
         r##"{{"$ref":"http://x/a","$defs":{{"a":{{"$id":"http://x/a","$ref":"#/$defs/t","$defs":{{"t":{{"type":"object"}}}}}},
@@ -80,7 +80,7 @@ fn schemas_of_trees_are_no_great_work() {
         let schema = Schema::parse(two.as_bytes(), &Place::of("", ValueModel::Json)).unwrap();
         assert!(schema.tests < 10, "{}", schema.tests);
     }
-    // Nobody knows how often this one tests a value.
+    // A schema that refers to itself for the same value has no bound on its number of tests.
     let endless = r##"{"c":[{".":{"type":"schema","schema":{"allOf":[{"$ref":"#"}]}}}]}"##;
     let refused = Rules::parse(endless.as_bytes()).unwrap().of("c")[0].check(b"{}", &mut Work::bounded()).unwrap_err();
     assert_eq!(refused.code(), ErrorCode::TooLarge);
@@ -126,7 +126,7 @@ fn a_schema_says_where_a_document_does_not_fit() {
     ] {
         assert_eq!(Rules::parse(wrong.as_bytes()).unwrap_err().code(), ErrorCode::BadRequest, "{wrong}");
     }
-    // Each is taken alone, and all together would take too much.
+    // Each pattern is within the size limit, but their total is not.
     let many = |n: usize| {
         let patterns: Vec<String> = (0..n).map(|n| format!(r#"{{"pattern":"\\p{{L}}{{20}}{n}"}}"#)).collect();
         format!(r#"{{"c":[{{".":{{"type":"jsonschema","schema":{{"allOf":[{}]}}}}}}]}}"#, patterns.join(","))

@@ -1,4 +1,4 @@
-//! JSON Schema as a rule: compiled once, and weighed, since whoever writes one decides how long all others wait.
+//! JSON Schema rules. A schema is compiled once, and its cost is estimated, because a slow validation delays other writes.
 
 mod keywords;
 mod memory;
@@ -21,36 +21,38 @@ use super::work::Work;
 use crate::error::{Error, Result};
 use crate::feature;
 
-/// Bytes of the longest schema.
+/// The maximum length of a schema, in bytes.
 pub const LONGEST: usize = 64 << 10;
-/// Bytes of one of its expressions, compiled.
+/// The maximum compiled size of one regular expression in a schema, in bytes.
 const PATTERN: usize = 1 << 20;
-/// Errors of a schema's alternatives that are looked through for what to say of a document.
+/// A schema with alternatives gives detailed errors only below this many tests per value.
 const MOST_TOLD: u64 = 10_000;
-/// The same for all values of a document together, and what `unevaluatedProperties` or `unevaluatedItems` may have to gather.
+/// The maximum number of results that the validator may collect: the errors of alternatives for an entire document, or the
+/// annotations for `unevaluatedProperties` and `unevaluatedItems`.
 const MOST_HELD: u64 = 200_000;
 /// The estimated memory of those errors.
 const MAX_ERROR_BYTES: u64 = 256 << 20;
-/// Bytes of stack that the library takes at most for each part that it passes through about one value; and for each part of a schema while it
-/// compiles or drops it. References make chains of thousands, which begin anew at each level of a document.
+/// The validator's maximum stack use per subschema that it enters for one value. References can form chains of thousands of
+/// subschemas, and a chain can restart at each level of the document.
 const STACK_A_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
+/// The maximum stack use per object or array of a schema while it is compiled or dropped.
 const STACK_A_PART: usize = 16 * STACK_A_LINK;
 /// Steps to parse one value of a document into a tree, and to drop it.
 const PARSE_STEPS: u64 = 80;
 /// Steps for a test that does not read the document, such as that of the schema `true`.
 const TEST_STEPS: u64 = 4;
 
-/// By these a part of a schema hands its value on to others.
+/// The keywords that apply subschemas to the same value.
 const LINKS: [&str; 9] =
     ["$ref", "$dynamicRef", "allOf", "anyOf", "oneOf", "not", "if", "dependentSchemas", "dependencies"];
 
-/// Runs `work` with so many bytes of stack. What is not used of them takes no memory.
+/// Runs `work` with at least `bytes` of stack. Unused stack pages take no physical memory.
 fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
     let bytes = bytes + 256 * STACK_A_LINK;
     stacker::maybe_grow(bytes, bytes, work)
 }
 
-/// The library's form of a schema, and the stack that it was made with.
+/// A validator and the stack size with which it was compiled. Dropping it recurses just as deeply.
 #[derive(Debug)]
 struct Compiled(Option<jsonschema::Validator<MeteredJson>>, usize);
 
@@ -60,22 +62,22 @@ impl Drop for Compiled {
     }
 }
 
-/// A compiled schema, and what is known of it.
+/// A compiled schema with the estimates of its cost.
 #[derive(Debug, Clone)]
 pub struct Schema {
     compiled: Arc<Compiled>,
-    /// Through how many parts it may pass about one value, one inside the other.
+    /// An upper bound on the number of nested subschemas that apply to one value.
     links: usize,
-    /// How many tests it makes of one value at most, about.
+    /// The estimated maximum number of tests of one value.
     pub tests: u64,
     /// The tests of one value if each reference is followed every time, as it is for errors.
     expanded_tests: u64,
-    /// Whether it can be said what is wrong with a document: of alternatives that lead to others, that would have no end.
+    /// Whether errors can be detailed. With recursive or very many alternatives, collecting them would take too long.
     tells: bool,
     has_alternatives: bool,
-    /// Whether nobody knows how much memory it takes to hold a document to it.
+    /// Whether there is no known bound on the memory that a validation needs.
     is_boundless: bool,
-    /// Bytes of its largest expression, compiled.
+    /// The compiled size of the largest regular expression, in bytes.
     pub pattern_bytes: u64,
     /// Bytes of all its expressions, compiled.
     pub compiled_bytes: u64,
@@ -89,15 +91,15 @@ pub struct Schema {
 }
 
 impl Schema {
-    /// Compiles one. `place` counts what the expressions of all rules take.
+    /// Compiles a schema. `place` accumulates the size of the regular expressions of all rules.
     ///
     /// # Errors
-    /// `too_large`; `bad_request` for what is no schema, or refers to others.
+    /// `too_large` if it is too long; `bad_request` if it is invalid or refers to an external schema.
     pub fn parse(json: &[u8], place: &Place) -> Result<Schema> {
         if json.len() > LONGEST {
             return Err(Error::too_large(format!("a schema has {} KiB at most", LONGEST >> 10)));
         }
-        // Where it hides further JSON, each two bytes may be a level.
+        // With serde_json's private key, a string can hide nested JSON with up to one level for every two bytes.
         let hidden = if check_for_tree(json).is_err() { json.len() / 2 } else { 0 };
         with_stack(hidden * STACK_A_PART, || {
             let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
@@ -112,20 +114,20 @@ impl Schema {
         patterns.add(json, place)?;
         let mut look = Tests::new(json);
         let tests = look.of(json);
-        // For these the library follows each reference as often as it is led there.
+        // For these keywords, the library follows a reference every time it reaches it.
         let is_boundless = tests > MOST_HELD && having(json, &["unevaluatedProperties", "unevaluatedItems"]) > 0;
         let may_hide_cycle = tests > MOST_HELD && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0;
         let tells = !look.has_alternatives || (!look.leads_back && tests < MOST_TOLD);
         let expanded_tests = tests;
-        // What references lead to is tested once for a value, however often they lead there.
+        // Without a cycle, the target of a reference is tested once per value, however many references lead to it.
         let tests = if look.turn_anywhere(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
-        // The engine that takes linear time, as everywhere.
+        // Use the regex engine with linear-time matching.
         let options = jsonschema::options_for::<MeteredJson>()
             .with_draft(Draft::Draft202012)
             .with_pattern_options(PatternOptions::regex().size_limit(PATTERN));
         let built = options.build(json);
         let built = built.map(|schema| Arc::new(Compiled(Some(schema), stack)));
-        // Some more for the schema of schemas, to which it may refer.
+        // Allow 8 more links for the meta-schema, which a schema may refer to.
         let (links, has_alternatives) = (having(json, &LINKS) + 8, look.has_alternatives);
         let built = built.map(|compiled| Schema {
             compiled,
@@ -145,10 +147,10 @@ impl Schema {
         built.map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
     }
 
-    /// Holds a document to it.
+    /// Validates a document.
     ///
     /// # Errors
-    /// `validation_failed`, with the place; `too_large`; `bad_request` for a document that the library would misread.
+    /// `validation_failed` with the detail `pointer`; `too_large`; `bad_request` for serde_json's private key.
     pub fn check(&self, document: &[u8], shape: Shape, work: &Work) -> Result<()> {
         if work.has(feature::FAN_OUT) {
             if self.is_boundless {
@@ -175,7 +177,8 @@ impl Schema {
 
     fn validate(&self, document: &Value, work: &Work) -> Result<()> {
         let validator = self.compiled.0.as_ref().ok_or_else(|| Error::internal("a schema that was dropped"))?;
-        // Of alternatives the library gathers every error. What was told at a lower level stays what is told there.
+        // The library collects the errors of all alternatives, so omit the details if there could be too many. Messages are
+        // replicated state, so each limit applies only from its feature level.
         let are_large = || {
             work.has(feature::SIZE_LIMITS)
                 && self.expanded_tests.saturating_mul(memory::errors_bytes(document, self.error_bytes))
@@ -202,16 +205,15 @@ impl Schema {
     }
 }
 
-/// Goes through a schema for how many tests it makes of one value at most, about: those of all its parts that may be about the
-/// same one.
+/// Estimates the maximum number of tests that a schema makes on one value, by adding up the subschemas that may apply to it.
 struct Tests<'a> {
-    /// The parts that have an `$id`, by it and by its end.
+    /// The subschemas with an `$id`, by the full id and by its last path segment.
     resources: HashMap<String, &'a Value>,
-    /// The parts with an `$anchor`, by their resource and it.
+    /// The subschemas with an `$anchor`, by resource and anchor name.
     anchors: HashMap<(*const Value, String), &'a Value>,
-    /// To which resource each part belongs: references in it are meant from there.
+    /// The resource of each subschema, which is the base of its references.
     homes: HashMap<*const Value, &'a Value>,
-    /// What each part comes to; nothing while it is being counted.
+    /// The number of tests of each subschema, or `None` while it is being counted.
     known: HashMap<*const Value, Option<u64>>,
     has_alternatives: bool,
     leads_back: bool,
@@ -231,7 +233,7 @@ impl<'a> Tests<'a> {
         tests
     }
 
-    /// Notes the names of a part and of what is in it.
+    /// Records the ids, anchors and resources of a subschema and its descendants.
     fn name(&mut self, schema: &'a Value, mut home: &'a Value) {
         match schema {
             Value::Array(parts) => parts.iter().for_each(|part| self.name(part, home)),
@@ -253,8 +255,8 @@ impl<'a> Tests<'a> {
         }
     }
 
-    /// What a reference in the part `within` leads to, where that is in the schema. It must not depend on the order of a
-    /// `HashMap`: each replica has another one, and all must refuse the same documents.
+    /// Resolves a reference in the subschema `within`, if its target is in this schema. The result must not depend on the
+    /// iteration order of a `HashMap`: that order differs between replicas, which must all reject the same documents.
     fn target(&self, within: &'a Value, reference: &str) -> Option<&'a Value> {
         let resource = |name: &str| self.resources.get(name).copied();
         let (base, place) = reference.split_once('#').unwrap_or((reference, ""));
@@ -272,7 +274,7 @@ impl<'a> Tests<'a> {
         let Value::Object(members) = schema else { return 1 };
         match self.known.get(&std::ptr::from_ref(schema)) {
             Some(Some(known)) => return *known,
-            // It is about a part of the value.
+            // A recursive reference is assumed to apply to a nested value. `turns` detects those that apply to the same one.
             Some(None) => {
                 self.leads_back = true;
                 return 1;
@@ -298,7 +300,7 @@ impl<'a> Tests<'a> {
         count
     }
 
-    /// Whether a part leads back to itself about the same value, or may: then nobody knows how often it is tested.
+    /// Whether a subschema may lead back to itself for the same value, which leaves the number of tests unbounded.
     fn turns(&self, schema: &'a Value, open: &mut Vec<*const Value>, done: &mut HashSet<*const Value>) -> bool {
         let Value::Object(members) = schema else { return false };
         let this = std::ptr::from_ref(schema);
@@ -323,12 +325,12 @@ impl<'a> Tests<'a> {
         turns
     }
 
-    /// Whether any part does, wherever it stands.
+    /// Whether [`Self::turns`] holds for any subschema, at any depth.
     fn turn_anywhere(&self, schema: &'a Value, done: &mut HashSet<*const Value>) -> bool {
         self.turns(schema, &mut Vec::new(), done)
             || match schema {
                 Value::Array(parts) => parts.iter().any(|part| self.turn_anywhere(part, done)),
-                // What stands there is data, whatever it looks like.
+                // These keywords contain data, even if it looks like a schema.
                 Value::Object(members) => members
                     .iter()
                     .filter(|(name, _)| !matches!(name.as_str(), "const" | "enum" | "default" | "examples"))
@@ -338,27 +340,27 @@ impl<'a> Tests<'a> {
     }
 }
 
-/// The elements or members of a value.
+/// The direct children of an array or object.
 fn inside(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|members| members.values()))
 }
 
-/// How many values there are in one, itself among them.
+/// The number of values in a tree, including its root.
 fn parts(value: &Value) -> u64 {
     1 + inside(value).map(parts).sum::<u64>()
 }
 
-/// How many of them have others inside.
+/// The number of non-empty arrays and objects in a tree.
 fn brackets(value: &Value) -> usize {
     usize::from(inside(value).next().is_some()) + inside(value).map(brackets).sum::<usize>()
 }
 
-/// How many of them stand one inside the other.
+/// The height of a tree. A scalar has height 1.
 fn depth(value: &Value) -> usize {
     1 + inside(value).map(depth).max().unwrap_or(0)
 }
 
-/// How many parts of a schema have one of these keywords.
+/// The number of objects in a schema that have at least one of these keywords.
 fn having(schema: &Value, keywords: &[&str]) -> usize {
     let within: usize = inside(schema).map(|part| having(part, keywords)).sum();
     within + usize::from(keywords.iter().any(|name| schema.get(name).is_some()))

@@ -88,9 +88,6 @@ impl VectorIndex {
 
 impl IndexDefinition {
     /// The vector index with these [`FIELDS`].
-    ///
-    /// # Errors
-    /// `bad_request` or `invalid_name`.
     pub fn of_vector_fields(name: &str, fields: Value<'_>) -> Result<IndexDefinition> {
         let index = VectorIndex::of_fields(fields)?;
 

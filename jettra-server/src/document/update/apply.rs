@@ -1,4 +1,4 @@
-//! From a document to the next one, member by member.
+//! Applies a parsed update to a document, member by member.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -23,7 +23,7 @@ use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
-/// Elements that a change may add before its place in an array.
+/// The maximum number of nulls with which an update may pad arrays to reach an index beyond their end.
 const MOST_PADDING: usize = 10_000;
 /// The limit of [`Context::charge`] for one document.
 const MAX_WORK: usize = 256 << 20;
@@ -34,7 +34,7 @@ pub(crate) fn is_element_conflict(error: &Error) -> bool {
     error.message().contains(ELEMENT_CONFLICT)
 }
 
-/// What an update is applied to.
+/// The state of applying one update to one document.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub update: &'a Update,
@@ -47,7 +47,7 @@ pub(super) struct Context<'a> {
     pub is_insert: bool,
     /// Whether the path to the current value passes an array.
     pub is_in_array: bool,
-    /// Elements that were put before new ones, in all arrays.
+    /// The nulls that were added as padding so far, in all arrays.
     pub padding: &'a Cell<usize>,
     /// The work done for `$[…]` so far.
     pub work: &'a Cell<usize>,
@@ -72,7 +72,7 @@ impl Context<'_> {
 }
 
 impl Changes {
-    /// The object after the changes; `None` where it stays as it is.
+    /// Applies the changes to an object. Returns `None` if it is unchanged.
     pub(super) fn of_object<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
         let mut out = buffer_for(&old);
         let mut object = ObjectWriter::new(&mut out);
@@ -124,8 +124,8 @@ impl Changes {
         Ok(is_changed.then_some(out))
     }
 
-    /// The same for an array, whose elements are named by their places. Those removed become null, as do those that are
-    /// missing before a new one.
+    /// Applies the changes to an array, where names are indexes. A removed element becomes null, and so does the gap before
+    /// an element that is set beyond the end.
     fn of_array<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
         if self.list.first().is_some_and(|(name, _)| name.starts_with("$[")) {
             return self.of_selected(old, context);
@@ -215,7 +215,7 @@ impl Change {
         Err(self.error(ELEMENT_CONFLICT))
     }
 
-    /// It recurses no deeper than paths have names.
+    /// Computes the effect on one value. The recursion is limited by the number of names in a path.
     fn outcome<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
         let changes = match self {
             Change::Here { action, .. } => {
@@ -250,7 +250,7 @@ impl Change {
         Ok(after.map_or(Outcome::Kept, |after| Outcome::Set(Cow::Owned(after))))
     }
 
-    /// An error where the change would make a value at a place that cannot have one.
+    /// Fails if the change would create a value, for a position where none can exist.
     fn refuse_new(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
         let has_rename_errors = context.is_in_array && context.update.semantics.has(feature::RENAME_ERRORS);
 
@@ -271,7 +271,7 @@ impl Change {
         }
     }
 
-    /// `bad_request` with the place of the operator, the first one inside where there are several.
+    /// A `bad_request` error at the operator's position. For nested changes, that is the position of the first one.
     fn error(&self, message: impl Into<String>) -> Error {
         match self {
             Change::Here { at, .. } => {
@@ -329,7 +329,7 @@ impl Action {
     }
 }
 
-/// What is missing counts as an array without elements.
+/// Requires an array. A missing field counts as an empty one.
 fn array(old: Option<Value<'_>>, model: ValueModel) -> Result<Value<'_>> {
     match old {
         Some(old) if old.kind() != Kind::Array => Err(Error::bad_request(format!("{} is not an array", quoted(old)))),

@@ -12,14 +12,14 @@ use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel, date_literal};
 use crate::error::Result;
 
-/// What `$push` adds, and what it does with the array then.
+/// The operand of `$push`: the values to add, and the modifiers.
 #[derive(Debug, Clone)]
 pub(super) struct Push {
     values: Vec<Box<[u8]>>,
-    /// Where they go: from the end where it is negative; none: to the end.
+    /// `$position`: the index at which to insert, counted from the end if it is negative. `None` appends.
     position: Option<i64>,
     order: Option<ElementOrder>,
-    /// How many stay: the last ones where it is negative.
+    /// `$slice`: the number of elements to keep, counted from the end if it is negative.
     slice: Option<i64>,
 }
 
@@ -93,13 +93,13 @@ impl Push {
     }
 }
 
-/// A place that counts from the end where it is negative, no further than the ends.
+/// Resolves an index that counts from the end if it is negative, and clamps it to `0..=length`.
 fn place(position: i64, length: usize) -> usize {
     let distance = usize::try_from(position.unsigned_abs()).unwrap_or(usize::MAX).min(length);
     if position < 0 { length - distance } else { distance }
 }
 
-/// The values of `$each`, where it is there.
+/// The values of `$each`, or `None` if the operand is a single value.
 fn each(json: Value<'_>, at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
     match json.member("$each") {
         Some(values) if values.elements().nth(MAX_OPERANDS).is_some() => Err(at
@@ -136,7 +136,7 @@ fn write_appended<'a>(out: &mut Vec<u8>, old: &[u8], values: impl Iterator<Item 
     array.end();
 }
 
-/// What `$addToSet` adds where no equal element is there: each value once, with the bytes of its order.
+/// The operand of `$addToSet`: the distinct values to add, and their positions by order key.
 #[derive(Debug, Clone)]
 pub(super) struct Addition {
     values: Vec<Box<[u8]>>,

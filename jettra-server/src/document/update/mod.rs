@@ -1,10 +1,10 @@
-//! Updates as in MongoDB: operators that change a document at paths, or a whole new document.
+//! MongoDB-style updates: operators that change a document at given paths, or a replacement document.
 //!
-//! They work on raw JSON: what an update does not touch stays byte for byte at its place, new members come last. The
-//! same update, document and time always make the same bytes, so replicas may apply it each for itself.
+//! Updates work on raw JSON. Untouched fields keep their bytes and their position, and new fields are appended. The same
+//! update, document and time always produce the same bytes, so each replica can apply an update independently.
 //!
-//! - `parse`: from JSON to what happens at which place
-//! - `apply`: from a document to the next one
+//! - `parse`: converts JSON to a tree of changes
+//! - `apply`: computes the new document
 //! - `computed`: assignments whose values are expressions; `collate`: collations
 //! - `pipeline`: stages that compute the new document; `metered`: evaluation against a step budget
 //! - `footprint`: the fields on which an update in a transaction depends
@@ -78,16 +78,16 @@ pub struct Update {
 
 #[derive(Debug, Clone)]
 enum Form {
-    /// The whole new document, perhaps without `_id`.
+    /// A replacement document, which may lack `_id`.
     Replacement(Box<[u8]>),
     Changes(Changes),
     Pipeline(UpdatePipeline),
 }
 
-/// What happens to the members of an object, or to the elements of an array.
+/// The changes to the members of one object, or to the elements of one array.
 #[derive(Debug, Clone, Default)]
 struct Changes {
-    /// In the order in which they were written.
+    /// The changes by name, in the order of the request.
     list: Vec<(SmolStr, Change)>,
     /// The positions in `list` after the first few, which are searched directly.
     places: BTreeMap<SmolStr, usize>,
@@ -98,7 +98,7 @@ struct Changes {
 #[derive(Debug, Clone)]
 enum Change {
     Inside(Changes),
-    /// What happens to the value itself; `at` says where the operator stands.
+    /// An action on the value itself. `at` is the position of the operator, for errors.
     Here {
         at: SmolStr,
         action: Action,
@@ -121,15 +121,15 @@ enum Action {
     Multiply {
         by: Numeric,
     },
-    /// The value, unless what is there is less.
+    /// `$min`: stores the operand if the field is missing or greater.
     Least(Limit),
-    /// The value, unless what is there is greater.
+    /// `$max`: stores the operand if the field is missing or less.
     Greatest(Limit),
-    /// `$rename` takes it away from here.
+    /// The source of a `$rename`.
     MovedAway,
-    /// `$rename` brings it from there.
+    /// The target of a `$rename` from this path.
     MovedFrom(Path),
-    /// The time, as RFC 3339 or in milliseconds since 1970.
+    /// `$currentDate`: stores the time of the update, as a date or, with `in_ms`, as a timestamp.
     Now {
         in_ms: bool,
     },
@@ -148,7 +148,7 @@ fn buffer_for(old: &[u8]) -> Vec<u8> {
     Vec::with_capacity(old.len() + old.len() / 64 + 64)
 }
 
-/// What becomes of a value.
+/// The effect of a change on one value.
 enum Outcome<'a> {
     Kept,
     Removed,
@@ -178,18 +178,15 @@ impl Limit {
 }
 
 impl Update {
-    /// The document (checked, compact JSON) as it is after the update at the time `now_ms`, in milliseconds since 1970.
+    /// Applies the update to a document, which is checked, compact JSON. `now_ms` is in milliseconds since 1970.
     ///
     /// # Errors
-    /// `bad_request` where the update does not fit the document, or changes its `_id`.
+    /// `bad_request` if an operator cannot be applied to the document, or if the update changes `_id`.
     pub fn apply(&self, document: &[u8], now_ms: u64) -> Result<Vec<u8>> {
         self.apply_matched(document, &Filter::all(self.model), UpdateTime::of_ms(now_ms))
     }
 
-    /// The same for a document that `filter` selected, which determines the element for the positional operator `$`.
-    ///
-    /// # Errors
-    /// As [`Update::apply`].
+    /// Like [`Update::apply`] for a document that `filter` selected. The filter determines the element for the operator `$`.
     pub fn apply_matched(&self, document: &[u8], filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         self.applied(document, filter, time, false)
     }
@@ -250,11 +247,11 @@ impl Update {
         }
     }
 
-    /// The new document where nothing passed `filter`: made of the filter's equalities and the update. It has an `_id`
-    /// where one of them says so.
+    /// Builds the document that an upsert inserts if nothing matches `filter`, by applying the update to the filter's
+    /// equalities. The result has an `_id` only if the filter or the update specifies one.
     ///
     /// # Errors
-    /// As [`Update::apply`], and where two equalities contradict each other.
+    /// As [`Update::apply`], and if the paths of two equalities conflict.
     pub fn upserted(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         self.applied(&self.seed(filter, time)?, &Filter::all(self.model), time, true)
     }

@@ -1,4 +1,4 @@
-//! From JSON to what happens at which place. Nothing is ignored, and no place is changed twice.
+//! Parses updates into a tree of changes. Unknown operators and conflicting paths are errors.
 
 use std::collections::BTreeSet;
 
@@ -81,26 +81,20 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
 }
 
 impl Update {
-    /// Parses an update: an object of operators, or a document that replaces the old one.
+    /// Parses an object of update operators, or a replacement document.
     ///
     /// # Errors
-    /// `bad_request`, with the place as `at`.
+    /// `bad_request` with the position of the invalid part in the detail `at`.
     pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
         Update::parse_filtered(text, b"[]", mode)
     }
 
     /// Parses an update together with its `arrayFilters`, which are checked, compact JSON.
-    ///
-    /// # Errors
-    /// As [`Update::parse`].
     pub fn parse_filtered(text: &[u8], array_filters: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
         Update::parse_at(text, array_filters, Place::root(mode))
     }
 
     /// Like [`Update::parse_filtered`] inside `apply`, with the semantics of a feature level.
-    ///
-    /// # Errors
-    /// As [`Update::parse`].
     pub fn parse_replicated(text: &[u8], array_filters: &[u8], level: u64, model: ValueModel) -> Result<Update> {
         Ok(Update::parse_at(text, array_filters, Place::at_level(model, level))?.at_level(level))
     }

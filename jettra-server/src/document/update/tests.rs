@@ -107,7 +107,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         (r#"{"$pull":{"a":{"$gtt":1}}}"#, "$pull.a.$gtt", "did you mean $gt?"),
         (r#"{"$pop":{"a":2}}"#, "$pop.a", "takes 1 (the last)"),
         (r#"{"$currentDate":{"a":5}}"#, "$currentDate.a", "takes true"),
-        // These are found only with the document.
+        // These errors occur when the update is applied, not when it is parsed.
         (r#"{"$inc":{"s":1}}"#, "$inc.s", "$inc at s: \"t\\u0065xt\" is not a number"),
         (r#"{"$inc":{"n":1e33}}"#, "$inc.n", "34 digits"),
         (r#"{"$set":{"n.x.y":1}}"#, "$set.n.x.y", "x cannot be set inside 1.50, which is not an object"),
@@ -153,7 +153,7 @@ fn an_upsert_is_made_of_the_equalities_and_the_update() {
 }
 
 proptest! {
-    /// Setting a member and taking it away again leaves the document; the rest of it never changes.
+    /// Setting a new field and unsetting it restores the document, and neither step changes the other fields.
     #[test]
     fn set_and_unset_are_opposites(names in prop::collection::btree_set("[a-f]", 1..6), value in any::<i64>()) {
         let members: Vec<String> = names.iter().map(|name| format!("{name:?}:{{\"x\":{value}.0}}")).collect();

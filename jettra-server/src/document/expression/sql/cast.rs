@@ -21,16 +21,16 @@ use crate::error::{Error, Result};
 /// Requires [`Parameter::Cast`].
 pub(crate) static CAST: Definition = Definition::new("CAST", 1, 1, cast);
 
-/// What a value is turned into.
+/// The target type of a `CAST`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Type {
-    /// A text, maybe of so many characters at most: the rest is cut off.
+    /// A string, which is truncated to the given number of characters, if any.
     Text(Option<usize>),
-    /// A number without fraction; halves go away from zero.
+    /// An integer. Ties are rounded away from zero.
     Whole,
     /// An exact number: a decimal128 in a `bson` database.
     Number,
-    /// A number with so many digits in all, and of them so many behind the point.
+    /// `DECIMAL(digits, places)`: `digits` is the precision and `places` is the scale.
     Decimal {
         digits: u8,
         places: u8,
@@ -56,10 +56,10 @@ impl Type {
         }
     }
 
-    /// Turns a value into one of this type.
+    /// Converts a value to this type.
     ///
     /// # Errors
-    /// `bad_request` where it says nothing of the kind.
+    /// `bad_request` if the value cannot be converted.
     pub fn of(self, value: Value<'_>) -> Result<Vec<u8>> {
         let refused = |what: &str| Error::bad_request(format!("CAST: {} is not a {what}", quoted(value)));
         let model = value.model();

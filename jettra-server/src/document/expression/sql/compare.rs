@@ -27,7 +27,7 @@ pub(crate) static AS_ID: Definition = Definition::new("AS ID", 1, 1, |args| {
     unless_null("=", args, |operands| owned(numeric_id::of_each(operands.value(0)).into()))
 });
 
-/// How two values are to each other.
+/// A comparison operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Relation {
     Equal,
@@ -38,10 +38,10 @@ pub(crate) enum Relation {
     GreaterOrEqual,
 }
 
-/// The constants of an `IN`.
+/// The constant operands of an `IN` list, prepared for binary search.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Constants {
-    /// In order, each once.
+    /// Sorted and without duplicates.
     pub values: Vec<Box<[u8]>>,
     pub has_null: bool,
 }
@@ -62,7 +62,7 @@ impl Constants {
 }
 
 impl Relation {
-    /// The relation of the second value to the first one.
+    /// The equivalent relation with the operands swapped.
     pub fn turned(self) -> Relation {
         match self {
             Relation::Equal | Relation::NotEqual => self,

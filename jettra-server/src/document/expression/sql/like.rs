@@ -1,7 +1,7 @@
-//! `LIKE` and `ILIKE`: `%` stands for any text, `_` for one character.
+//! `LIKE` and `ILIKE`, in whose patterns `%` matches any text and `_` matches one character.
 //!
-//! A pattern is what stands between its `%`s, in order. Of each of them the first place that fits is the right one, so a text
-//! is gone through once, however many there are.
+//! A pattern is split at each `%` into parts, which must occur in order. The earliest match of an inner part is always a
+//! valid choice, so the matcher never backtracks to a previous part, however many there are.
 
 use super::{Definition, Parameter, unprepared};
 use crate::document::expression::Evaluated;
@@ -12,33 +12,33 @@ use crate::error::{Error, Result};
 /// Requires [`Parameter::Like`].
 pub(crate) static LIKE: Definition = Definition::new("LIKE", 2, 2, like);
 
-/// Bytes in the longest pattern.
+/// The maximum length of a pattern, in bytes.
 const LONGEST: usize = 4 << 10;
 
-/// Characters that are compared for one text where a pattern has `_`.
+/// The maximum number of character comparisons for one string. Only parts that contain `_` count.
 const MOST_STEPS: usize = 1 << 27;
 
-/// How a pattern is read.
+/// The options of a `LIKE` or `ILIKE` predicate.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Like {
-    /// What takes the meaning from the character behind it.
+    /// The `ESCAPE` character, which makes the next character literal.
     escape: Option<char>,
     ignores_case: bool,
-    /// The pattern, where it is the same for all rows.
+    /// The parsed pattern, if it is a constant.
     known: Option<Pattern>,
 }
 
-/// A character of a pattern; `None`: any one.
+/// A character of a pattern. `None` is the wildcard `_`.
 type One = Option<char>;
 
-/// What stands between the `%`s: one part where there is none.
+/// The parts between the `%` wildcards. A pattern without `%` has one part.
 #[derive(Debug, Clone, PartialEq)]
 struct Pattern(Vec<Part>);
 
 #[derive(Debug, Clone, PartialEq, Default)]
 struct Part {
     characters: Vec<One>,
-    /// The same as text, where it is one.
+    /// `characters` as a string, if there is no `_` among them.
     text: Option<String>,
 }
 
@@ -56,10 +56,10 @@ fn like<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 }
 
 impl Like {
-    /// Gets ready for `pattern`, which is read now where it is a constant.
+    /// Creates the predicate. A constant `pattern` is parsed here, instead of once per row.
     ///
     /// # Errors
-    /// `bad_request` for what is no pattern.
+    /// `bad_request` if the pattern is too long or ends with its escape character.
     pub fn new(pattern: Option<Value<'_>>, escape: Option<char>, ignores_case: bool) -> Result<Like> {
         let mut like = Like { escape, ignores_case, known: None };
         if let Some(pattern) = pattern.filter(|pattern| pattern.kind() == Kind::String) {
@@ -68,7 +68,7 @@ impl Like {
         Ok(like)
     }
 
-    /// What all texts begin with that fit `pattern`.
+    /// A prefix of every string that matches `pattern`. It is empty for `ILIKE`.
     pub fn beginning(&self, pattern: Value<'_>) -> String {
         if self.ignores_case {
             return String::new();
@@ -126,7 +126,7 @@ impl Pattern {
                 None => return Ok(false),
             }
         }
-        // The last part is at the end, and each of its characters is one of the text.
+        // The last part must match at the end of the text, and has a fixed number of characters.
         let mut ends = rest.char_indices().rev().map(|(at, _)| at);
         let at = match last.characters.len() {
             0 => return Ok(true),
@@ -137,7 +137,7 @@ impl Pattern {
 }
 
 impl Part {
-    /// What stands behind this part where `text` begins with it. Counts the characters that it compares.
+    /// If `text` starts with this part, returns the rest of it. Adds the comparisons to `steps` if the part contains `_`.
     fn begins<'a>(&self, text: &'a str, steps: &mut usize) -> Option<&'a str> {
         if let Some(own) = &self.text {
             return text.strip_prefix(own.as_str());
@@ -153,7 +153,7 @@ impl Part {
         Some(rest.as_str())
     }
 
-    /// What stands behind the first place in `text` where this part is.
+    /// Returns the text after the first match of this part.
     fn first_in<'a>(&self, text: &'a str, steps: &mut usize) -> Result<Option<&'a str>> {
         if let Some(own) = &self.text {
             return Ok(text.find(own.as_str()).map(|at| &text[at + own.len()..]));
@@ -172,7 +172,7 @@ impl Part {
     }
 }
 
-/// A character without its case, where that is one character too.
+/// Folds the case of a character, ignoring mappings that would produce several characters.
 fn folded(c: char) -> char {
     fn only(mut characters: impl Iterator<Item = char>) -> Option<char> {
         characters.next().filter(|_| characters.next().is_none())
