@@ -1,4 +1,4 @@
-//! gzip and zstd around a stream.
+//! Streaming gzip and zstd compression for imports and exports.
 
 use std::io::{BufReader, Read, Write};
 
@@ -9,13 +9,13 @@ use flate2::write::GzEncoder;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
-/// How much zstd may look back, as a power of two: 8 MiB of memory.
+/// The base-2 logarithm of the largest accepted zstd window, which limits the decoder's buffer to 8 MiB.
 const WINDOW: u32 = 23;
 
-/// What `Content-Encoding` says of a body, taken away.
+/// Decompresses a body according to its `Content-Encoding`.
 ///
 /// # Errors
-/// `bad_request` for another encoding than gzip and zstd.
+/// `bad_request` for an encoding other than `identity`, gzip and zstd.
 pub fn reader<'r>(encoding: &str, body: impl Read + 'r) -> Result<Box<dyn Read + 'r>> {
     Ok(match encoding.trim().to_ascii_lowercase().as_str() {
         "" | "identity" => Box::new(body),
@@ -43,18 +43,16 @@ pub(super) fn detect(prefix: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// Text on its way out.
+/// Compresses a response chunk by chunk.
 pub enum Packer {
-    /// As it is.
+    /// No compression.
     Plain(Vec<u8>),
-    /// With gzip.
     Gzip(Box<GzEncoder<Vec<u8>>>),
-    /// With zstd.
     Zstd(Box<zstd::Encoder<'static, Vec<u8>>>),
 }
 
 impl Packer {
-    /// The one that `Accept-Encoding` asks for, and its name.
+    /// Chooses an encoding from `Accept-Encoding`, preferring zstd. Also returns its name for `Content-Encoding`.
     pub fn accepted(header: &str) -> (Packer, Option<&'static str>) {
         let is_zero = |part: &str| part.strip_prefix("q=").is_some_and(|weight| weight.trim().parse() == Ok(0.0));
         let takes = |name: &str| {
@@ -74,9 +72,9 @@ impl Packer {
         (Packer::Plain(Vec::new()), None)
     }
 
-    /// Packs `text`, and gives what is ready of it.
+    /// Compresses `text` and returns the output that is available so far.
     pub fn put(&mut self, text: &[u8]) -> Vec<u8> {
-        // Writing into memory does not fail.
+        // The results can be ignored because writing to a `Vec` does not fail.
         match self {
             Packer::Plain(out) => {
                 out.extend_from_slice(text);
@@ -93,7 +91,7 @@ impl Packer {
         }
     }
 
-    /// The rest.
+    /// Ends the stream and returns the remaining output.
     pub fn finish(self) -> Vec<u8> {
         match self {
             Packer::Plain(out) => out,

@@ -118,7 +118,7 @@ mod tests {
         documents(input, format, "", 100)
     }
 
-    /// What was read, as `line:json`, and what ended it.
+    /// Returns the entries as `line:json`, and the message of the error that ended the input, if any.
     fn read(text: &str, format: Format) -> (Vec<String>, Option<String>) {
         let mut read = Vec::new();
         for entry in open(text.as_bytes(), format).unwrap() {

@@ -1,4 +1,4 @@
-//! MongoDB's Extended JSON, version 2, as `mongoexport` writes it: the values that JSON does not have become plain ones.
+//! Converts MongoDB Extended JSON v2, as `mongoexport` writes it, to plain JSON.
 
 use std::borrow::Cow;
 
@@ -16,16 +16,16 @@ pub struct Plain<'j> {
     pub has_new_strings: bool,
 }
 
-/// The same value in plain JSON: ids and dates as strings, numbers as written. What has no plain form stays as it is.
+/// Converts ObjectIds and dates to strings, and wrapped numbers to bare ones. Types without a plain form are unchanged.
 ///
 /// # Errors
-/// What cannot be kept, such as `NaN`.
+/// Fails for invalid JSON, an invalid date, or a number that JSON cannot represent, such as `NaN`.
 pub fn plain(json: &[u8]) -> Result<Plain<'_>, String> {
-    // Most documents have none of it.
+    // Most documents contain no wrapper.
     if !json.windows(2).any(|two| two == b"\"$") {
         return Ok(Plain { json: Cow::Borrowed(json), has_new_strings: false });
     }
-    // Nobody has looked yet how deep it is.
+    // The input is still unchecked. Checking it limits the depth to which `write` recurses.
     let json = &*compact(json, ValueModel::Json).map_err(|e| e.to_string())?;
     let mut out = Vec::with_capacity(json.len());
     let has_new_strings = write(ValueModel::Json.value(json), &mut out)?;
@@ -59,7 +59,7 @@ fn write(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
     Ok(has_new_strings)
 }
 
-/// Writes an object that stands for one value; false where it is none such.
+/// Writes the plain value of a wrapper such as `{"$oid":…}`. Returns false if the object is not a convertible wrapper.
 fn single(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
     let mut members = json.members();
     let (Some((name, value)), None) = (members.next(), members.next()) else { return Ok(false) };
@@ -68,7 +68,7 @@ fn single(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
     match &*name {
         "$oid" if is_text => push_string(out, &text),
         "$numberLong" | "$numberInt" | "$numberDecimal" | "$numberDouble" if is_text => {
-            // As JSON writes numbers: without a plus sign, and with a digit before the point.
+            // JSON does not allow a leading plus sign.
             let digits = text.trim_start_matches('+');
             let is_number = compact(digits.as_bytes(), ValueModel::Json).is_ok()
                 && ValueModel::Json.value(digits.as_bytes()).kind() == Kind::Number;

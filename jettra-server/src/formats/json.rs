@@ -204,7 +204,7 @@ impl<'r> JsonReader<'r> {
         if kind == b'/' { Ok(()) } else { Err(invalid_at(line, format!("line {line}: the comment is not closed"))) }
     }
 
-    /// One value, to its end: where its brackets are closed, or where something stands that parts it from the next.
+    /// Reads the text of one value, up to its closing bracket or to the separator before the next value.
     fn value(&mut self) -> Result<Entry> {
         let line = self.line;
         let mut json = Vec::with_capacity(512);

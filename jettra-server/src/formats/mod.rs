@@ -27,22 +27,19 @@ mod wrapper;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
-/// How documents are written.
+/// The file format of an import or an export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// An array; coming in also one document after the other.
+    /// A JSON array. An import also accepts concatenated documents.
     Json,
-    /// One document a line.
+    /// One document per line (NDJSON).
     Lines,
-    /// A table with a line of names (RFC 4180).
+    /// CSV with a header row (RFC 4180).
     Csv,
 }
 
 impl Format {
     /// Reads `format=`.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn parse(text: &str) -> Result<Format> {
         match text.to_ascii_lowercase().as_str() {
             "json" => Ok(Format::Json),
@@ -52,7 +49,7 @@ impl Format {
         }
     }
 
-    /// The ending of such a file's name, and its media type.
+    /// The file extension and the media type.
     pub fn names(self) -> (&'static str, &'static str) {
         match self {
             Format::Json => ("json", "application/json"),

@@ -1,5 +1,5 @@
-//! The old product's files: a document in CBOR (RFC 8949), or in a form of its own that may be packed with gzip. What comes out
-//! is JSON with the members in their order.
+//! Decodes JettraDBVM's document files to JSON, preserving the order of fields. A file contains either CBOR (RFC 8949) or
+//! JettraDBVM's own binary format, which may be compressed with gzip.
 
 use std::io::Read;
 
@@ -8,17 +8,17 @@ use flate2::read::GzDecoder;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
 
-/// How deep a value may be nested.
+/// The maximum nesting depth of a value.
 const DEPTH: usize = 100;
-/// Bytes of a packed document.
+/// The maximum size of a decompressed document, in bytes.
 const LONGEST: u64 = 64 << 20;
 
 type Result<T> = std::result::Result<T, String>;
 
-/// The value in a file as JSON.
+/// Decodes the contents of a file to JSON.
 ///
 /// # Errors
-/// What is broken, cut short or not known: nothing is guessed.
+/// Fails if the data is corrupt, truncated or of an unknown type. The decoder never guesses.
 pub fn json(bytes: &[u8]) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len() * 2);
     match bytes {
@@ -57,7 +57,7 @@ fn push(out: &mut Vec<u8>, number: impl std::fmt::Display) {
     out.extend_from_slice(number.to_string().as_bytes());
 }
 
-/// A float as the shortest decimal that reads back the same.
+/// Appends a float, given as the shortest decimal that round-trips. JSON cannot represent NaN or infinity.
 fn push_float(out: &mut Vec<u8>, is_finite: bool, shortest: String) -> Result<()> {
     if !is_finite {
         return Err(format!("{shortest} cannot be represented as a JSON number"));
@@ -87,7 +87,7 @@ fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
         }
         return Ok(());
     }
-    // Lists and texts may come in pieces, with a mark at the end.
+    // Strings, arrays and maps may have an indefinite length, which the break byte `0xff` ends.
     let is_open = short == 31 && (3..=5).contains(&major);
     let number = match short {
         31 if is_open => 0,
@@ -171,7 +171,7 @@ fn cbor_text(input: &mut &[u8], is_open: bool, length: usize) -> Result<String> 
     }
 }
 
-/// 7 bits a byte, the least first; more follow where the high bit is set.
+/// Reads an unsigned LEB128 integer: 7 bits per byte, least significant first, with the high bit as continuation flag.
 fn varint(input: &mut &[u8]) -> Result<u32> {
     let mut value = 0u64;
     for place in 0..5 {
@@ -184,7 +184,7 @@ fn varint(input: &mut &[u8]) -> Result<u32> {
     Err("a variable-length integer exceeds five bytes".to_owned())
 }
 
-/// How many elements follow, each of one byte at least.
+/// Reads an element count. Each element takes at least one byte, so the count cannot exceed the remaining input.
 fn count(input: &mut &[u8]) -> Result<usize> {
     let count = varint(input)? as usize;
     if count > input.len() { Err("a length exceeds the remaining data".to_owned()) } else { Ok(count) }

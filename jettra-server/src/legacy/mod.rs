@@ -1,18 +1,18 @@
 //! Detects and reads the data directories and backups of JettraDBVM, the predecessor of JettraDB.
 //!
-//! - `decode`: its files
-//! - [`walk`]: what lies where in a data directory, or in a backup
+//! - `decode`: decodes its files
+//! - [`walk`]: lists the contents of a data directory or a backup
 
 mod decode;
 pub mod walk;
 
 use std::path::{Path, PathBuf};
 
-/// Folders that are looked into, at most: a data directory of ours has fewer, and one of the old product shows a
-/// document in one of the first.
+/// The maximum number of folders to search. A JettraDB data directory has fewer, and a JettraDBVM directory has a document
+/// in one of the first.
 const FOLDERS: usize = 10_000;
 
-/// One of the old product's documents in `dir`, as `<database>/<collection>/<id>.jdb`, if there is any.
+/// Finds a JettraDBVM document in `dir`, and returns its relative path, `<database>/<collection>/<id>.jdb`.
 pub fn example_in(dir: &Path) -> Option<PathBuf> {
     let mut looked = 0;
     for database in folders(dir) {

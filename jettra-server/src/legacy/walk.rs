@@ -1,4 +1,4 @@
-//! What lies in a data directory of the old product, or in one of its backups.
+//! Lists and reads the files in a JettraDBVM data directory or backup.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,50 +11,47 @@ use zip::ZipArchive;
 use super::decode;
 use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 
-/// Bytes of a document's file.
+/// The maximum number of bytes that are read from a document file.
 const LONGEST: u64 = 64 << 20;
-/// The ending of a document's file.
+/// The extension of document files.
 const ENDING: &str = "jdb";
-/// What is said of any other file.
+/// The message for a file that is not recognized, which follows the file's name.
 pub const UNKNOWN: &str = "is not a document file and was skipped";
 
-/// An index as the old product defined it.
+/// An index definition of JettraDBVM.
 #[derive(Debug, Clone, Deserialize)]
 pub struct OldIndex {
-    /// The paths.
+    /// The indexed paths.
     pub fields: Vec<String>,
-    /// Whether no two documents may be the same there.
+    /// Whether the index rejects duplicate keys.
     #[serde(default)]
     pub unique: bool,
-    /// Kept, without effect.
+    /// Preserved on import, but without effect.
     #[serde(default)]
     pub sequential: bool,
 }
 
 impl OldIndex {
-    /// As `POST /api/index` takes it.
+    /// The definition as a request body for `POST /api/index`.
     pub fn definition(&self) -> serde_json::Value {
         serde_json::json!({ "field": self.fields.join(","), "unique": self.unique, "sequential": self.sequential })
     }
 }
 
-/// A collection's files by document, and those of older states, oldest first.
+/// The files of one JettraDBVM collection.
 #[derive(Debug, Default)]
 pub struct OldCollection {
-    /// The documents' files, by id.
+    /// The file of each document, by id.
     pub documents: BTreeMap<String, PathBuf>,
-    /// Older states, by id.
+    /// The files of each document's previous versions, oldest first, by id.
     pub versions: BTreeMap<String, Vec<PathBuf>>,
-    /// Where its indexes are defined.
+    /// The file with the index definitions.
     pub indexes: Option<PathBuf>,
-    /// Files that are none of these.
+    /// The files that are not recognized.
     pub unknown: Vec<PathBuf>,
 }
 
-/// The databases in `dir`, with their collections.
-///
-/// # Errors
-/// I/O errors.
+/// Lists the databases in `dir` and their collections, by name.
 pub fn databases(dir: &Path) -> std::io::Result<BTreeMap<String, BTreeMap<String, OldCollection>>> {
     let mut databases = BTreeMap::new();
     for (db, path) in folders(dir)? {
@@ -62,7 +59,7 @@ pub fn databases(dir: &Path) -> std::io::Result<BTreeMap<String, BTreeMap<String
         for (col, path) in folders(&path)? {
             collections.insert(col, collection(&path)?);
         }
-        // Other folders may lie beside the databases.
+        // A folder without any documents or indexes is not a database.
         if collections.values().any(|collection| !collection.documents.is_empty() || collection.indexes.is_some()) {
             databases.insert(db, collections);
         }
@@ -93,7 +90,7 @@ fn collection(dir: &Path) -> std::io::Result<OldCollection> {
                 if is_top && name == "_versions" {
                     versions(&path, &mut collection)?;
                 } else {
-                    // An id with a slash made a folder.
+                    // JettraDBVM stores a document whose id contains a slash in a subfolder.
                     left.push(path);
                 }
             } else if is_top && name == "_indexes.jdb" {
@@ -138,16 +135,13 @@ fn slashed(path: &Path) -> String {
     path.iter().map(|part| part.to_string_lossy()).collect::<Vec<_>>().join("/")
 }
 
-/// The id of the document in a file.
+/// Derives a document's id from the path of its file, relative to the collection's folder.
 fn id_of(dir: &Path, path: &Path) -> Option<String> {
     let inside = slashed(path.strip_prefix(dir).ok()?);
     inside.strip_suffix(&format!(".{ENDING}")).map(str::to_owned)
 }
 
-/// Reads a file's value as JSON.
-///
-/// # Errors
-/// What is wrong with it.
+/// Reads a file and decodes it to JSON.
 pub fn read(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let file = File::open(path).map_err(|e| e.to_string())?;
@@ -155,45 +149,41 @@ pub fn read(path: &Path) -> Result<Vec<u8>, String> {
     decode::json(&bytes)
 }
 
-/// The document that a file's value is; the file's name is its id.
+/// Validates the decoded JSON of a file as the document `id`, which comes from the file's name.
 ///
 /// # Errors
-/// `bad_request` where it is none, or has another id.
+/// `bad_request` if the JSON is not an object, or has a different `_id`.
 pub fn document(id: &str, json: Vec<u8>) -> crate::error::Result<IdentifiedDocument> {
     Document::parse(&json.into(), usize::MAX, ValueModel::Json)?.with_id(DocumentId::of_string(id)?)
 }
 
-/// The indexes that a file defines.
-///
-/// # Errors
-/// What is wrong with it.
+/// Parses the decoded JSON of an `_indexes.jdb` file.
 pub fn indexes(json: &[u8]) -> Result<Vec<OldIndex>, String> {
     serde_json::from_slice(json).map_err(|e| e.to_string())
 }
 
-/// A file in a backup.
+/// An entry in the ZIP file of a JettraDBVM backup.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OldFile {
-    /// Its collection.
+    /// The name of its collection.
     pub col: String,
-    /// What is in it.
     pub holds: Holds,
-    /// Its path.
+    /// Its path in the ZIP file.
     pub name: String,
 }
 
-/// What is in a file.
+/// The kind of content that a backup entry has.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holds {
-    /// The definitions of its collection's indexes.
+    /// The index definitions of the collection.
     Indexes,
     /// The document with this id.
     Document(String),
-    /// Nothing that the old product wrote.
+    /// A file that JettraDBVM did not write.
     Unknown,
 }
 
-/// What a backup of one database holds: by the path in it, `<collection>/<id>.jdb`.
+/// A JettraDBVM backup of one database: a ZIP file with entries named `<collection>/<id>.jdb`.
 pub struct OldBackup(ZipArchive<BufReader<File>>);
 
 impl OldBackup {
@@ -201,7 +191,7 @@ impl OldBackup {
     /// a ZIP without files.
     ///
     /// # Errors
-    /// Where it is no ZIP.
+    /// Fails if the file cannot be opened or is not a complete ZIP file.
     pub fn open(path: &Path) -> Result<Option<OldBackup>, String> {
         let file = File::open(path).map_err(|e| format!("{}: {e}", path.display()))?;
         let zip = ZipArchive::new(BufReader::new(file))
@@ -212,7 +202,7 @@ impl OldBackup {
         Ok(is_old.then_some(backup))
     }
 
-    /// Its files but for older states, by collection.
+    /// Lists the entries, sorted by collection. Folders and previous versions of documents are omitted.
     pub fn files(&self) -> Vec<OldFile> {
         let names = self.0.file_names().filter_map(|name| name.ok().map(std::borrow::Cow::into_owned));
         let mut files: Vec<_> = names
@@ -231,10 +221,7 @@ impl OldBackup {
         files
     }
 
-    /// A value in it as JSON.
-    ///
-    /// # Errors
-    /// What is wrong with it.
+    /// Reads an entry and decodes it to JSON.
     pub fn read(&mut self, name: &str) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
         let file = self.0.by_name(name).map_err(|e| e.to_string())?;

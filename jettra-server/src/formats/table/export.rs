@@ -205,9 +205,6 @@ impl TableWriter {
     }
 
     /// The second pass: appends the row of a document to `out`.
-    ///
-    /// # Errors
-    /// As [`TableWriter::observe`].
     pub fn write_row(&mut self, document: &[u8], out: &mut Vec<u8>) -> Result<()> {
         let cells = self.cells(document)?;
         let mut row = vec![Cow::Borrowed(""); self.columns.len()];
