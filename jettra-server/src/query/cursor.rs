@@ -1,4 +1,4 @@
-//! Where the next page begins: after the last document of this one, by its place in the order.
+//! Keyset pagination: the next page starts after the sort position of the previous page's last document.
 
 use std::cmp::Ordering;
 
@@ -15,30 +15,29 @@ use crate::document::sort::{NaturalOrder, Sort};
 use crate::error::{Error, Result};
 use crate::state::InsertPosition;
 
-/// Bytes of the hash that names filter, order and place, and of that which tells a token from an `_id`.
+/// The length of each hash in a token. One binds the token to its filter and sort; another distinguishes it from an `_id`.
 const HASH: usize = 8;
-/// Bytes of the longest values that go into a header.
+/// The maximum bytes of sort values in a token, which must fit into an HTTP header. Longer values are hashed.
 const LONGEST: usize = 2 << 10;
 /// Set in the kind of a token whose values follow an [`InsertPosition`].
 const HAS_POSITION: u8 = 0x80;
 
-/// A place in an order: the last document that was seen.
+/// A position in a sort order, identified by the last document that was returned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor {
-    /// What it is sorted by.
     values: Values,
-    /// Its id.
+    /// The id of the document.
     pub(super) id: String,
     /// Its position, if the collection has the option `insertionOrder`.
     inserted: Option<InsertPosition>,
 }
 
-/// What a document is sorted by.
+/// The sort key of a cursor's document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Values {
     /// Its `Sort::values`.
     Whole(Vec<u8>),
-    /// Their hash, where they are too long for a header: the document has them.
+    /// The hash of values that are too long for a token. They are recomputed from the stored document.
     Hashed([u8; HASH]),
     /// Its position in a capped collection, or in the result of a view.
     Position([u8; 8]),
@@ -67,7 +66,7 @@ impl Boundary {
 }
 
 impl Cursor {
-    /// The place of a document.
+    /// The position after `found` in the order `sort`.
     pub fn of(found: &Found, sort: &Sort) -> Cursor {
         let values = sort.values(&found.body);
         let values = if values.len() <= LONGEST { Values::Whole(values) } else { Values::Hashed(hash(&[&values])) };
@@ -75,9 +74,6 @@ impl Cursor {
     }
 
     /// Like [`Cursor::of`], but it also stays valid in insertion order after the document is deleted.
-    ///
-    /// # Errors
-    /// If the store fails.
     pub fn in_source(source: &dyn Source, found: &Found, sort: &Sort) -> Result<Cursor> {
         let has_position = source.natural_order() == NaturalOrder::ByInsertion;
         let inserted = if has_position { source.position(&found.id)? } else { None };
@@ -98,7 +94,7 @@ impl Cursor {
         if let Values::Position(bytes) = self.values { Some(u64::from_be_bytes(bytes)) } else { None }
     }
 
-    /// As text for `after=`.
+    /// Encodes the cursor as a token for `after=`, which is valid only with this filter and sort.
     pub fn token(&self, filter: &Filter, sort: &Sort) -> String {
         let (kind, values): (u8, _) = match &self.values {
             Values::Whole(values) => (0, &values[..]),
@@ -116,15 +112,15 @@ impl Cursor {
         BASE64.encode([&query[..], &hash(&[&place]), &place].concat())
     }
 
-    /// Reads what [`Cursor::token`] gave for the same filter and order; where no order is asked for, also an `_id`.
+    /// Parses a [`Cursor::token`] of the same filter and sort. For an unsorted query, `text` may also be an `_id`.
     ///
     /// # Errors
-    /// `bad_request` for what is none, or one of another query.
+    /// `bad_request` if `text` is not a token, or is the token of another query.
     pub fn parse(text: &str, filter: &Filter, sort: &Sort) -> Result<Cursor> {
         let token = BASE64.decode(text).unwrap_or_default();
         let (query, rest) = token.split_at_checked(HASH).unwrap_or_default();
         let (mark, place) = rest.split_at_checked(HASH).unwrap_or_default();
-        // Nobody has an `_id` that looks like this.
+        // An `_id` is very unlikely to contain a valid checksum by accident.
         let is_token = mark == hash(&[place]);
         if is_token
             && query == hash(&[&filter.to_json(), &sort.to_json(), place])
@@ -183,10 +179,10 @@ impl Cursor {
         Ok(Boundary { values, position, id })
     }
 
-    /// What its document is sorted by; `document` is how that stands now.
+    /// Returns the sort values. If the cursor has only their hash, it recomputes them from the current `document`.
     ///
     /// # Errors
-    /// `compacted` where it has changed, and only it had what it was sorted by.
+    /// `compacted` if that document was deleted or its sort values have changed.
     fn values(&self, sort: &Sort, document: impl FnOnce(&str) -> Result<Option<Bytes>>) -> Result<Vec<u8>> {
         let known = match &self.values {
             Values::Whole(values) => return Ok(values.clone()),

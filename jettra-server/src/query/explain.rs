@@ -252,9 +252,6 @@ fn record(
 }
 
 /// Like [`explain`] for a plan, with its operators.
-///
-/// # Errors
-/// As [`explain`].
 pub fn explain_plan(database: &Arc<Database>, budget: &Budget, revision: u64, plan: Plan) -> Result<Vec<u8>> {
     record_plan(database, budget, revision, plan)?.to_json()
 }
@@ -276,9 +273,6 @@ fn record_plan(database: &Arc<Database>, budget: &Budget, revision: u64, mut pla
 
 /// Like [`explain_plan`] for the plan of a `SELECT`, which joins and sorts after its scan. `sorted` is the scan that would
 /// satisfy `ORDER BY`, given an index. `obstacles` are the reasons against vector indexes, by name.
-///
-/// # Errors
-/// As [`explain`].
 pub fn explain_select(
     database: &Arc<Database>,
     budget: &Budget,

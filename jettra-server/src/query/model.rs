@@ -1,5 +1,5 @@
-//! Filters and orders as the contract words them, over trees and without a thought of time; and documents and filters of every
-//! kind, by chance. It shares no code with what it is compared to.
+//! A naive reference implementation of filters and sorts on `serde_json` trees, with generators of random documents and
+//! filters. It follows the specification, ignores performance, and shares no code with the query engine.
 
 use std::cmp::Ordering;
 
@@ -18,7 +18,7 @@ fn type_of(value: &Value) -> (u8, &'static str) {
     }
 }
 
-/// A number in hundredths, which is exact for those of the tests.
+/// Scales a number by 100, which represents every generated number exactly.
 fn hundredths(value: &Value) -> Option<i128> {
     value.as_i64().map(|n| i128::from(n) * 100).or_else(|| Some((value.as_f64()? * 100.0).round() as i128))
 }
@@ -31,7 +31,7 @@ fn elements(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The one order of all values.
+/// The total order of JSON values.
 pub(super) fn order(a: &Value, b: &Value) -> Ordering {
     match (a, b) {
         (Value::Number(_), Value::Number(_)) => hundredths(a).cmp(&hundredths(b)),
@@ -48,7 +48,7 @@ pub(super) fn order(a: &Value, b: &Value) -> Ordering {
     }
 }
 
-/// What a path yields.
+/// The values at a path.
 fn at<'a>(document: &'a Value, path: &str) -> Vec<&'a Value> {
     path.split('.').fold(vec![document], |found, name| {
         let below = |value: &'a Value| {
@@ -104,7 +104,7 @@ fn holds(operator: &str, operand: &Value, found: &[&Value], with_elements: bool)
         "$type" => some(&|value| operand == type_of(value).1 || (operand == "int" && whole(value).is_some())),
         "$size" => found.iter().any(|value| value.is_array() && *operand == elements(value).len()),
         "$mod" => some(&|value| whole(value).map(|n| n % whole(&listed[0]).unwrap()) == whole(&listed[1])),
-        // Those below are plain letters.
+        // The generated patterns contain only letters, so a substring search is equivalent.
         "$regex" => some(&|value| value.as_str().is_some_and(|text| text.contains(operand.as_str().unwrap()))),
         "$elemMatch" => found.iter().flat_map(|value| elements(value)).any(|one| {
             if has_operators(operand) {
@@ -117,7 +117,7 @@ fn holds(operator: &str, operand: &Value, found: &[&Value], with_elements: bool)
     }
 }
 
-/// Puts documents in an order such as `{"a":1,"b":-1}`.
+/// Sorts documents by a specification such as `{"a":1,"b":-1}`, and then by `_id`.
 pub(super) fn sort(documents: &mut [Value], by: &Value) {
     fn counted<'a>(document: &'a Value, path: &str, descends: bool) -> Option<&'a Value> {
         let inside = |one: &'a Value| if elements(one).is_empty() { std::slice::from_ref(one) } else { elements(one) };
@@ -137,7 +137,7 @@ pub(super) fn sort(documents: &mut [Value], by: &Value) {
     });
 }
 
-/// Few enough of them that they meet. Two of the numbers are one to a float.
+/// Values from a set small enough for frequent matches. The two large integers are equal when converted to a float.
 fn any_value() -> BoxedStrategy<Value> {
     let plain = json!([
         null,
@@ -170,7 +170,7 @@ fn any_path() -> impl Strategy<Value = &'static str> {
     select(&["a", "a", "a", "b", "b", "a.a", "a.b", "a.0", "b.1.a", "a.0.0"][..])
 }
 
-/// In the order of their ids.
+/// Random documents, sorted by `_id`.
 pub(super) fn any_documents() -> impl Strategy<Value = Vec<Value>> {
     let member = || prop::option::weighted(0.9, any_value());
     prop::collection::vec((member(), member(), prop::option::of(-9..9)), 0..12).prop_map(|all| {

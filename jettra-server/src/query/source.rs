@@ -1,4 +1,4 @@
-//! What a query reads: the documents and indexes of one collection, at one revision.
+//! The input of a query: the documents and indexes of one collection at one revision.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -21,14 +21,13 @@ use crate::error::Result;
 use crate::state::{CappedOrder, InsertPosition, VectorReader};
 use crate::storage::{Order, Screen, Screened};
 
-/// An index as a query finds it.
+/// An index and its state, as the planner sees it.
 #[derive(Debug, Clone)]
 pub struct Index {
-    /// Its number, under which its entries stand.
+    /// The id under which its entries are stored.
     pub id: u64,
-    /// What it is.
     pub definition: Arc<IndexDefinition>,
-    /// Whether it has all documents.
+    /// Whether its build has finished, so that it covers every document.
     pub is_ready: bool,
     /// The paths at which a document may have several keys.
     pub multikey: Multikey,
@@ -52,12 +51,11 @@ impl Index {
     }
 }
 
-/// A document: checked, compact JSON.
+/// A document that was read from a [`Source`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// Its id.
     pub id: String,
-    /// The JSON, with its `_id`.
+    /// Checked, compact JSON, including `_id`.
     pub body: Bytes,
 }
 
@@ -67,23 +65,23 @@ pub type Positioned = (Found, Option<InsertPosition>);
 /// An entry of an index. Entries compare in the order of their index.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Entry {
-    /// The key, as `index_key` makes it.
+    /// The key in the encoding of `index_key`.
     pub key: Bytes,
     /// The position of its document, if the index is ordered by that.
     pub position: Option<InsertPosition>,
-    /// Whose it is.
+    /// The id of its document.
     pub id: String,
 }
 
-/// What comes one after the other; it ends after an error.
+/// A stream of results that ends after the first error.
 pub type Items<T> = Box<dyn Iterator<Item = Result<T>> + Send>;
 
-/// A collection at one revision.
+/// Read access to a collection at one revision.
 pub trait Source: Send + Sync {
     /// The value model of the documents.
     fn model(&self) -> ValueModel;
 
-    /// Its indexes, beside that by `_id`.
+    /// The secondary indexes, which do not include the `_id` index.
     fn indexes(&self) -> &[Index];
 
     /// The id under which uses of the `_id` index are counted; `None` if the collection is not stored.
@@ -133,15 +131,15 @@ pub trait Source: Send + Sync {
         self.options().map(|options| options.collation.clone()).unwrap_or_default()
     }
 
-    /// How many documents there are.
+    /// The exact number of documents.
     fn count(&self) -> u64;
 
-    /// About how many there are, for choosing a way.
+    /// An estimate of the number of documents, for cost decisions.
     fn about(&self) -> u64 {
         self.count()
     }
 
-    /// So many documents are about to be asked for, in the order of their ids: they may be read together.
+    /// A hint that this many documents will be fetched in id order, so that the source can batch its reads.
     fn announce(&self, _documents: usize) {}
 
     /// These documents are about to be asked for, in this order: they may be looked up together.
@@ -192,10 +190,10 @@ pub trait Source: Send + Sync {
     /// A plan relies on no further path of `index` being multikey. Without that assumption it would read `otherwise`.
     fn assume_single_key(&self, _index: u64, _otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {}
 
-    /// A document.
+    /// Fetches a document by its id.
     fn document(&self, id: &str) -> Result<Option<Bytes>>;
 
-    /// The documents whose ids lie between the bounds.
+    /// Scans the documents whose ids are within the bounds.
     fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found>;
 
     /// Like [`Source::documents`], but the source may apply `screen` to the bodies, on any thread.
@@ -261,7 +259,7 @@ pub enum Candidates<'a> {
     Collection,
 }
 
-/// A few documents that are in memory.
+/// A small in-memory collection without indexes.
 pub struct Held {
     documents: BTreeMap<String, Bytes>,
     model: ValueModel,

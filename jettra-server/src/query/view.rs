@@ -1,4 +1,4 @@
-//! The state as queries read it: collections at a pinned revision, and the few that are laid over it.
+//! Presents the state to queries: stored collections at a pinned revision, and the computed collections that overlay them.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -24,7 +24,7 @@ use crate::state::{CappedOrder, CollectionView, Doc, Halt, InsertPosition, Pin, 
 use crate::storage::keys::{CollectionId, after_prefix};
 use crate::storage::{Order, Screen, Screened};
 
-/// A collection at a pinned revision.
+/// A [`Source`] for a stored collection at a pinned revision.
 pub struct Pinned {
     view: Arc<CollectionView>,
     indexes: Vec<Index>,
@@ -32,13 +32,11 @@ pub struct Pinned {
 }
 
 impl Pinned {
-    /// What `view` shows.
     pub fn new(view: CollectionView, model: ValueModel) -> Self {
         let indexes = view.indexes().iter().map(|index| Index::from(&**index));
         Pinned { indexes: indexes.collect(), view: Arc::new(view), model }
     }
 
-    /// What it shows.
     pub fn view(&self) -> &Arc<CollectionView> {
         &self.view
     }
@@ -315,9 +313,6 @@ impl Database {
     }
 
     /// The cursor after `last`, which ends a page of `rows` results of a scan.
-    ///
-    /// # Errors
-    /// If the store fails.
     pub fn cursor_after(&self, scan: &Scan, rows: usize, last: &Found) -> Result<Cursor> {
         if self.is_view(&scan.collection) {
             let earlier = scan.after.as_ref().and_then(Cursor::position).unwrap_or(0);

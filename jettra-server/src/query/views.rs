@@ -243,9 +243,6 @@ fn too_deep(name: &str) -> Error {
 
 /// Checks a definition for the view `name`: its stages, that it does not depend on itself, and that the views that it
 /// reads have its collation. The options of a collection always pass.
-///
-/// # Errors
-/// `bad_request`.
 pub fn check_view(name: &str, options: &CollectionOptions, options_of: &OptionsOf) -> Result<()> {
     let (Some(view), model) = (&options.view, options.model) else { return Ok(()) };
     Pipeline::parse_view(&view.pipeline, model.into())?;

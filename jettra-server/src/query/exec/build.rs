@@ -44,9 +44,6 @@ pub(in crate::query) fn results(plan: Plan, executor: &Executor, has_metadata: b
 }
 
 /// Runs a pipeline on documents that are not stored, such as events. All collections appear empty.
-///
-/// # Errors
-/// As [`run`].
 pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget) -> Result<Vec<Bytes>> {
     let model = pipeline.model;
     let collections = Arc::new(Sources(move |_: &str| Ok(Arc::new(Held::new([], model)) as Arc<dyn Source>)));

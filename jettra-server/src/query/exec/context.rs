@@ -30,15 +30,9 @@ pub struct Access {
 /// The collections of one database at one revision. A collection that does not exist is empty.
 pub trait Collections: Send + Sync {
     /// Starts a scan.
-    ///
-    /// # Errors
-    /// As [`find`].
     fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>>;
 
     /// Plans a scan without running it.
-    ///
-    /// # Errors
-    /// As [`find`].
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access>;
 
     /// The rows of `$collStats` or `$indexStats`.
@@ -187,9 +181,6 @@ impl Executor {
     }
 
     /// Plans a scan without running it.
-    ///
-    /// # Errors
-    /// As [`find`].
     pub fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
         let (collation, mut filter, mut sort) = (self.default_collation(collection), filter.clone(), sort.clone());
         filter.collate(&collation);
@@ -198,9 +189,6 @@ impl Executor {
     }
 
     /// The documents of a scan, with their ids.
-    ///
-    /// # Errors
-    /// As [`find`].
     pub fn scan(&self, scan: &Scan) -> Result<Items<Found>> {
         if scan.collation.is_none() && self.collation.is_some() {
             return self.collections.scan(&Scan { collation: self.collation.clone(), ..scan.clone() }, &self.budget);
@@ -209,9 +197,6 @@ impl Executor {
     }
 
     /// Whether a document matches `filter`. With `sample`, only that many documents from the start are examined.
-    ///
-    /// # Errors
-    /// As [`find`].
     pub fn exists(&self, collection: &str, filter: &Filter, sample: Option<usize>) -> Result<bool> {
         let scanned = if sample.is_some() { Filter::all(filter.model()) } else { filter.clone() };
         let mut reads = PathSet::Nothing;

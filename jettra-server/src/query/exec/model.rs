@@ -1,4 +1,4 @@
-//! Pipelines against a naive model over trees.
+//! Compares the results of pipelines with a naive model that works on `serde_json` trees.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -15,7 +15,7 @@ enum Stage {
     Limit(usize),
     Unwind(&'static str),
     Unset(&'static str),
-    /// What comes of it has the members that documents have, so any stage can follow.
+    /// A group has the same fields as an input document, so any stage can follow.
     Group(&'static str),
 }
 
@@ -75,7 +75,7 @@ fn groups(documents: &[Value], name: &str) -> Vec<Value> {
     }
     let shown = |group: Vec<&Value>| {
         let pushed: Vec<&Value> = group.iter().filter_map(|document| document.get("a")).collect();
-        // Quarters are exact in floats, too.
+        // The values are multiples of 0.25, so their sum is exact in floating point.
         let sum: f64 = group.iter().filter_map(|document| document["n"].as_f64()).sum();
         json!({"_id": group[0][name], "a": pushed, "b": group.len(), "n": sum})
     };

@@ -42,9 +42,6 @@ enum Remaining {
 
 impl Resumable {
     /// Starts a plan. With its `database`, an idle scan may give up its read-ahead and read those documents again.
-    ///
-    /// # Errors
-    /// As [`run`].
     pub fn start(plan: Plan, executor: &Executor, database: Option<&Database>) -> Result<Resumable> {
         let stored =
             |name: &str| database.filter(|database| !database.is_view(name)).map(|database| database.source(name));

@@ -14,7 +14,7 @@ use crate::query::memory::tests::{assert_unused, small_pool};
 use crate::query::memory::{Budget, Pool};
 use crate::query::source::{Found, Items};
 
-/// Collections in memory that note what they are asked for.
+/// In-memory collections that record their scans.
 #[derive(Default, Clone)]
 pub(super) struct Store {
     pub collections: BTreeMap<&'static str, Vec<Bytes>>,
@@ -108,7 +108,7 @@ fn shop() -> Store {
     ])
 }
 
-/// Each pipeline with its answer.
+/// Asserts that each pipeline returns its expected result.
 fn check(table: &[(&str, &str)]) {
     let store = shop();
     for (pipeline, want) in table {
@@ -314,7 +314,7 @@ fn facets_see_the_same_documents() {
         r#"[{"$match":{"city":"Rome"}},{"$facet":{"n":[{"$count":"n"}],"top":[{"$sort":{"total":-1}},{"$limit":1},{"$project":{"total":1}}],"none":[{"$match":{"x":1}}]}}]"#,
         r#"[{"n":[{"n":2}],"top":[{"_id":"o1","total":12.50}],"none":[]}]"#,
     )]);
-    // More than is kept: the stages before are run again.
+    // The input is too large to buffer, so the earlier stages run again for each facet.
     let document = |n: usize| Bytes::from(format!(r#"{{"_id":"{n:05}","text":"{}"}}"#, "x".repeat(10_000)));
     let store = Store { collections: [("orders", (0..3_000).map(document).collect())].into(), ..Store::default() };
     let answer = run(
@@ -464,7 +464,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
             "0.$bucket.default",
             "between the boundaries",
         ),
-        // These are found only with documents.
+        // These errors occur during execution, not during parsing.
         (r#"[{"$bucket":{"groupBy":"$total","boundaries":[0,1]}}]"#, "0.$bucket", "give $bucket a default"),
         (r#"[{"$replaceWith":"$city"}]"#, "0.$replaceWith", "not an object"),
         (
@@ -490,7 +490,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
 
 #[test]
 fn the_deepest_pipeline_fits_the_stack() {
-    // The threads of tests have 2 MiB, as those of the server have. `$group` works while the pipeline is started.
+    // Test threads have a 2 MiB stack, like the server's threads. `$group` runs its input while the pipeline starts.
     let stages = r#",{"$skip":0}"#.repeat(998);
     let pipeline = (0..20).fold(r#"[{"$count":"n"}]"#.to_owned(), |inner, _| {
         format!(r#"[{{"$lookup":{{"from":"orders","as":"c","pipeline":{inner}}}}},{{"$group":{{"_id":null,"c":{{"$first":"$c"}}}}}}{stages}]"#)

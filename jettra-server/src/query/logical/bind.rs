@@ -1,7 +1,7 @@
-//! The variables of a `$lookup`'s `let`, put as values into the JSON of its pipeline.
+//! Substitutes the values of a `$lookup`'s `let` variables into the JSON of its pipeline.
 //!
-//! So filters and expressions need not know of them. A pipeline is read as its stages read it: what is a literal there,
-//! or a value in a filter, stays.
+//! Filters and expressions therefore need no support for these variables. The substitution follows the grammar of each
+//! stage: it leaves literals, and the operands of filters, unchanged.
 
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::{Expression, is_variable};
@@ -14,16 +14,16 @@ use crate::document::value::{Kind, Value};
 use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
-/// A name and its value; `None` is missing.
+/// The name and the value of a variable. `None` is a missing value.
 pub type Variable<'a> = (&'a str, Option<&'a [u8]>);
 
 /// The size of a pipeline with the values in place of its variables.
 const MAX_BOUND_BYTES: usize = 32 << 20;
 
-/// Those that loops have by themselves.
+/// The variables that `$map`, `$filter` and `$reduce` bind implicitly.
 const OF_LOOPS: [&str; 2] = ["this", "value"];
 
-/// Checks the name of a variable.
+/// Rejects a variable name that is malformed or reserved for loops.
 pub(super) fn check_name(name: &str) -> Result<()> {
     if is_variable(name, Semantics::Latest) && !OF_LOOPS.contains(&name) {
         return Ok(());
@@ -90,7 +90,7 @@ fn append(out: &mut Vec<u8>, json: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Writes an object with new values; what is none stays.
+/// Copies an object, with each value rewritten by `write`. Any other JSON value is copied unchanged.
 fn members(
     json: Value<'_>,
     out: &mut Vec<u8>,
@@ -107,7 +107,7 @@ fn members(
     Ok(())
 }
 
-/// In a filter only `$expr` sees variables.
+/// Substitutes variables in a filter, where they are visible only inside `$expr`.
 fn filter(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
     members(json, out, |name, operand, out| match name {
         "$expr" => expression(operand, variables, out),
@@ -123,7 +123,7 @@ fn filter(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
     })
 }
 
-/// A variable of an inner `$lookup` hides one of the same name.
+/// Substitutes variables in a nested `$lookup`, whose own variables shadow those of the same name.
 fn lookup(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
     let inner = json.member("let").unwrap_or(json.model().value(b"{}"));
     let seen = without(variables, |name| inner.member(name).is_some());
@@ -164,7 +164,7 @@ fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) ->
             let renamed = json.member("as").map(Value::text);
             members(json, out, |name, operand, out| match (name, &renamed) {
                 ("$literal" | "$const" | "$elemMatch", _) => append(out, &operand),
-                // Inside a loop its own variable is meant.
+                // The variable of a loop shadows an outer one of the same name.
                 ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
                 ("in", None) if json.member("vars").is_some() => {
                     let own = json.member("vars").unwrap_or(json.model().value(b""));

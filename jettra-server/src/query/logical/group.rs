@@ -30,13 +30,13 @@ pub struct Group {
 
 #[derive(Debug, Clone)]
 struct Buckets {
-    /// Ascending; each is the start of a bucket, but for the last one.
+    /// The boundaries in ascending order. Each one except the last is the inclusive lower bound of a bucket.
     bounds: Box<[Box<[u8]>]>,
-    /// The name of the bucket for all the rest.
+    /// The `_id` of the bucket for values outside the boundaries.
     default: Option<Box<[u8]>>,
     /// Whether the bounds are date literals, so that date strings compare as instants.
     has_dates: bool,
-    /// Where the stage stands.
+    /// The position of the stage, for errors.
     at: Box<str>,
 }
 
@@ -48,7 +48,7 @@ impl Collate for Group {
 }
 
 impl Group {
-    /// That of `GROUP BY`.
+    /// The grouping of `GROUP BY`.
     pub fn sql(keys: Vec<Expression>, accumulators: Vec<Accumulator>) -> Group {
         Group { keys, accumulators, names: None, buckets: None }
     }
@@ -66,12 +66,12 @@ impl Group {
         Ok(Group::documents(key, None, fields(json, at)?))
     }
 
-    /// One group for each value of an expression, with its `count`; that of `$sortByCount`.
+    /// The grouping of `$sortByCount`: one group with a `count` for each value of an expression.
     pub fn counted(json: Value<'_>, at: &Place) -> Result<Group> {
         Ok(Group::documents(Expression::parse(json, at)?, None, fields(at.model.value(COUNT), at)?))
     }
 
-    /// That of `$bucket`.
+    /// The grouping of `$bucket`.
     pub fn bucket(json: Value<'_>, at: &Place) -> Result<Group> {
         if let Some((other, _)) =
             json.members().find(|(name, _)| !["groupBy", "boundaries", "default", "output"].contains(&&**name))
@@ -181,7 +181,7 @@ impl Buckets {
         }
     }
 
-    /// The start of the bucket that a value is in.
+    /// The lower bound of the bucket that contains `value`, or `None` if it is outside the boundaries.
     fn start(&self, value: Value<'_>, collation: &Collation) -> Option<&[u8]> {
         let canonical = self.has_dates.then(|| date_literal::canonical(value));
         let value = canonical.as_deref().map_or(value, |canonical| value.model().value(canonical));
@@ -191,7 +191,7 @@ impl Buckets {
     }
 }
 
-/// What is worked out where nothing else is said.
+/// The output of `$sortByCount`, and the default output of a bucket.
 const COUNT: &[u8] = br#"{"count":{"$sum":1}}"#;
 
 fn fields(json: Value<'_>, at: &Place) -> Result<Fields> {

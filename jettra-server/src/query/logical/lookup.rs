@@ -18,10 +18,10 @@ pub struct LookupOperands {
     pub from: Option<Box<str>>,
     pub on: Option<On>,
     pub equality: Option<Equality>,
-    /// Values of the document that the pipeline sees.
+    /// The `let` variables: expressions over the input document whose values the pipeline can use.
     pub variables: Box<[(Box<str>, Expression)]>,
     pub template: Option<Template>,
-    /// Puts what was found into the document.
+    /// Stores the matches in the input document.
     pub into: Shape,
     /// The value of `as`.
     pub path: Path,

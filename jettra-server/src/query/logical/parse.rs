@@ -1,4 +1,4 @@
-//! From JSON to stages. Whatever is wrong is named with the place where it stands.
+//! Parses aggregation pipelines. Every error has the position of the offending part.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -42,9 +42,9 @@ use crate::query::memory::Consumer;
 
 /// Bytes in the longest pipeline, which has room for a value of the largest size.
 const MAX_BYTES: usize = 17 << 20;
-/// Pipelines inside each other; each of them works on the stack of the one around it.
+/// The maximum nesting depth of pipelines. An inner pipeline runs on the stack of the enclosing one.
 const MAX_DEPTH: usize = 20;
-/// Stages of a pipeline.
+/// The maximum number of stages in a pipeline.
 const MAX_STAGES: usize = 1_000;
 
 /// How a stage is parsed, and whether an operand leaves `_id` as it is stored.
@@ -170,10 +170,10 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
 }
 
 impl Pipeline {
-    /// Parses a pipeline: an array of stages.
+    /// Parses a JSON array of stages.
     ///
     /// # Errors
-    /// `bad_request`, with the place as `at`, such as `2.$group.total`.
+    /// `bad_request` with the position in the detail `at`, such as `2.$group.total`.
     pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Pipeline> {
         Pipeline::parse_from(text, 0, mode.into())
     }
@@ -192,9 +192,6 @@ impl Pipeline {
     }
 
     /// Parses the checked, compact stages of a view.
-    ///
-    /// # Errors
-    /// As [`Pipeline::parse`].
     pub fn parse_view(json: &[u8], mode: ParseMode) -> Result<Pipeline> {
         let model = mode.model;
         let mut pipeline = Pipeline::parse(json, mode)?;
@@ -208,17 +205,11 @@ impl Pipeline {
     }
 
     /// Checks that a member at feature level `level` can parse the stages of a view.
-    ///
-    /// # Errors
-    /// As [`Pipeline::parse`].
     pub fn check_level(json: Value<'_>, level: u64) -> Result<()> {
         pipeline(json, &Place { semantics: Semantics::Level(level), ..Place::query(json.model()) }).map(drop)
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.
-    ///
-    /// # Errors
-    /// As [`Pipeline::parse`].
     pub fn parse_update(text: &[u8], mode: ParseMode) -> Result<UpdatePipeline> {
         let parsed = UpdatePipeline::parse(text, &Place::query(mode));
         if parsed.is_ok() {
@@ -253,7 +244,7 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
             at.error(format!("a pipeline is an array of stages such as [{{\"$match\":{{…}}}}], not {}", quoted(json)))
         );
     }
-    // Each has a place, a stage and a name around it.
+    // Each nested pipeline adds three levels to the position: the stage's index, its name, and the field with the pipeline.
     if at.depth > 3 * MAX_DEPTH {
         return Err(at.error(format!("pipelines are nested more than {MAX_DEPTH} deep")));
     }
@@ -515,7 +506,7 @@ fn unknown(name: &str, at: &Place) -> Error {
     .with_fault_id(crate::error::ValueFault::UnknownStage.id())
 }
 
-/// A filter's error, with its place in the pipeline.
+/// Prefixes the position of a filter's error with the position of the filter in the pipeline.
 fn placed(error: &Error, at: &Place) -> Error {
     let placed = match error.location().filter(|inner| !inner.is_empty()) {
         Some(inner) => at.below(inner).error(error.message()),

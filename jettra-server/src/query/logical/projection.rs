@@ -66,9 +66,6 @@ impl FindProjection {
     }
 
     /// Parses a JSON object or a comma-separated list of paths.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn parse(text: Option<&str>, mode: impl Into<ParseMode>) -> Result<Self> {
         let mode: ParseMode = mode.into();
         let model = mode.model;
@@ -85,9 +82,6 @@ impl FindProjection {
     }
 
     /// Parses a JSON object.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
         let memory = PARSED_BYTES_PER_BYTE * json.len();
         if !is_computed(json) {

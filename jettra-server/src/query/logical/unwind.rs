@@ -1,4 +1,4 @@
-//! `$unwind`: a document for each element of an array.
+//! The `$unwind` stage, which produces one document for each element of an array.
 
 use crate::document::ValueModel;
 use crate::document::field_set::FieldSet;
@@ -12,11 +12,11 @@ use crate::error::Result;
 #[derive(Debug, Clone)]
 pub struct Unwind {
     pub path: Path,
-    /// Takes away what stands at the path.
+    /// Removes the field at `path`.
     pub without: Shape,
-    /// Puts the place of the element into the document.
+    /// Stores the index of the element, for `includeArrayIndex`.
     pub place: Option<Shape>,
-    /// Whether a document without elements stays.
+    /// `preserveNullAndEmptyArrays`: whether a document without elements is passed on.
     pub keeps_empty: bool,
     /// The fields that this stage and the later ones read.
     pub needed: FieldSet,

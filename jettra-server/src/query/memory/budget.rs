@@ -272,9 +272,6 @@ impl Budget {
     }
 
     /// Reserves memory until the query ends.
-    ///
-    /// # Errors
-    /// As [`Reservation::grow`].
     pub fn take(&self, bytes: usize, consumer: &'static str) -> Result<()> {
         self.require(bytes, &Consumer::Named(consumer))
     }
@@ -403,9 +400,6 @@ impl Reservation {
     }
 
     /// Checks that one value is within the memory that a query may require.
-    ///
-    /// # Errors
-    /// `too_large`.
     pub fn check_limit(&self, bytes: usize) -> Result<()> {
         let limit = self.budget.max_required_bytes();
         if bytes <= limit { Ok(()) } else { Err(self.consumer.too_large(limit)) }

@@ -57,9 +57,6 @@ impl RowMemory {
     }
 
     /// Covers at least a row of the expected size.
-    ///
-    /// # Errors
-    /// As [`RowMemory::hold`].
     #[inline]
     pub fn prepare(&self) -> Result<()> {
         self.hold(self.held.load(Relaxed) / COPIES)

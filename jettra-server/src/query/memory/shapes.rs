@@ -15,9 +15,6 @@ pub struct ShapeMemory {
 
 impl ShapeMemory {
     /// Covers the regions. `None` if the filter parses no geometry.
-    ///
-    /// # Errors
-    /// As [`RowMemory::hold`].
     pub fn of(filter: &Filter, budget: &Budget) -> Result<Option<ShapeMemory>> {
         let region_bytes = filter.test.region_memory();
         if region_bytes == 0 && !filter.has_near() {
@@ -30,9 +27,6 @@ impl ShapeMemory {
     }
 
     /// Covers the shapes of a document in place of those of the previous one.
-    ///
-    /// # Errors
-    /// As [`RowMemory::hold`].
     pub fn cover(&self, document: &[u8]) -> Result<()> {
         self.held.hold(self.region_bytes + geo::parsed_bytes(document))
     }

@@ -19,7 +19,7 @@ pub struct Bounds {
     pub ranges: Vec<Range>,
     /// Whether every document with such a key matches.
     pub are_exact: bool,
-    /// Whether each range is one value.
+    /// Whether every range contains a single value.
     pub are_points: bool,
 }
 
@@ -264,7 +264,7 @@ impl Bounds {
         Bounds { ranges, are_exact: false, are_points: false }
     }
 
-    /// Values that equal one of these.
+    /// The bounds for equality with any of the operands.
     fn points(operands: &[Operand], model: ValueModel, is_null_exact: bool) -> Bounds {
         let (mut ranges, mut are_exact) = (Vec::new(), true);
         for operand in operands {
@@ -276,7 +276,7 @@ impl Bounds {
             } else if operand.is_null() {
                 ranges.push(missing());
             }
-            // A whole array is found by its first element.
+            // An index has the elements of an array, so an array operand is looked up by its first element.
             if let Some(first) = operand.value().elements().next() {
                 ranges.push(Range::equal_to(first, operand.collation()));
                 are_exact = false;
@@ -293,7 +293,7 @@ impl Bounds {
                 Bounds::exact(Vec::new())
             });
         }
-        // A whole array has no entry of its own.
+        // An index has no entry for an array as a whole, so it cannot serve a comparison with one.
         if matches!(operand.kind(), Kind::Array | Kind::MinKey | Kind::MaxKey | Kind::Undefined) {
             return None;
         }
@@ -365,7 +365,7 @@ impl Bounds {
         self.take_missing(model) && !are_unlimited
     }
 
-    /// Whether what is missing lies there.
+    /// Whether the ranges include the key of a missing field.
     fn take_missing(&self, model: ValueModel) -> bool {
         let missing = if model.is_bson() { Kind::Null as u8 } else { order_key::MISSING };
         self.ranges.iter().any(|range| range.from[..] <= [missing][..])
@@ -379,7 +379,7 @@ impl Bounds {
             if ends_before_values {
                 *range = null.clone();
             }
-            // What is found there may be the other one.
+            // Null and missing share a key, so a match in such a range must be checked against the document.
             self.are_exact &= range.from > null.from;
         }
         self.ranges = in_order(self.ranges);

@@ -8,11 +8,11 @@ use crate::document::value::{Kind, Value};
 use crate::document::{Collation, ValueModel, order_key};
 use crate::storage::keys::after_prefix;
 
-/// Values from one on and before another.
+/// A half-open range of order keys: `from` is included and `to` is excluded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Range {
     pub from: Vec<u8>,
-    /// `None` is the end.
+    /// `None` if there is no upper bound.
     pub to: Option<Vec<u8>>,
     /// Both bounds as `explain` shows them, such as `[10` and `∞)`.
     pub shown: [String; 2],
@@ -35,7 +35,7 @@ impl Range {
         Range { to: after_prefix(&from), from, shown: [["[", &text].concat(), [&text, "]"].concat()] }
     }
 
-    /// All values of a type.
+    /// The range of all values of one type. Both booleans count as one type.
     pub fn of_kind(kind: Kind, model: ValueModel) -> Range {
         let (first, last) = match kind {
             Kind::False | Kind::True => (Kind::False, Kind::True),
@@ -45,12 +45,12 @@ impl Range {
         Range { from: vec![first], to: Some(vec![last + 1]), shown: ["(-∞".to_owned(), "∞)".to_owned()] }
     }
 
-    /// Strings that begin so.
+    /// The strings that start with `prefix`.
     pub fn beginning(prefix: &str, model: ValueModel) -> Range {
         let mut quoted = Vec::new();
         crate::document::json::push_string(&mut quoted, prefix);
         let mut from = model.value(&quoted).order_key();
-        // Without the byte that ends a string.
+        // Remove the string's terminator, so that the key is a prefix of the keys of longer strings.
         from.pop();
         Range { to: after_prefix(&from), from, shown: [format!("[{prefix:?}"), format!("{prefix:?}…)")] }
     }
@@ -92,8 +92,7 @@ impl Range {
         Range { from: from.from.clone(), to: to.to.clone(), shown: [from.shown[0].clone(), to.shown[1].clone()] }
     }
 
-    /// The same values in an index that is in descending order by them. What begins there with a single value is not the same: its
-    /// bytes are complemented.
+    /// The range of the same values in a descending index, whose key bytes are complemented.
     pub fn reversed(&self) -> Range {
         let flip = |bound: &[u8]| {
             let mut bound = bound.to_vec();
@@ -101,7 +100,7 @@ impl Range {
             after_prefix(&bound)
         };
         let from = self.to.as_deref().and_then(flip).unwrap_or_default();
-        // What begins nowhere ends nowhere.
+        // A missing lower bound becomes a missing upper bound.
         let to = if self.from.is_empty() { None } else { flip(&self.from) };
         Range { from, to, shown: self.shown.clone() }
     }
@@ -124,7 +123,7 @@ pub fn missing() -> Range {
     }
 }
 
-/// Ranges in order, without those that lie in another one.
+/// Sorts ranges and merges those that overlap.
 pub fn in_order(mut ranges: Vec<Range>) -> Vec<Range> {
     if ranges.len() < 2 {
         return ranges;

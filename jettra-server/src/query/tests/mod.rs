@@ -1,4 +1,4 @@
-//! Queries over documents in memory, beside a model that looks at every document.
+//! Runs queries on in-memory collections, and compares the results with those of a full scan.
 
 mod arrays;
 mod costs;
@@ -30,7 +30,7 @@ use crate::feature::LEVEL;
 use crate::state::InsertPosition;
 use crate::storage::Order;
 
-/// A collection at one revision.
+/// An in-memory collection with indexes.
 struct Memory {
     documents: BTreeMap<String, Bytes>,
     indexes: Vec<Index>,
@@ -218,7 +218,7 @@ fn value() -> impl Strategy<Value = String> {
     ]
 }
 
-/// Texts whose keys are about as long as those that are cut, many with the same beginning.
+/// Strings with a long common prefix, whose lengths are near the limit at which index keys are truncated.
 fn long() -> impl Strategy<Value = String> {
     let lengths = prop::sample::select(vec![1_000, 1_004, 1_006, 1_012, 1_018, 1_022, 1_100, 2_100]);
     (lengths, 0..3i32).prop_map(|(length, n)| format!("\"{}{n}\"", "z".repeat(length)))
@@ -271,7 +271,7 @@ fn sort() -> impl Strategy<Value = &'static str> {
     ])
 }
 
-/// Every document, one by one.
+/// Computes the expected ids by testing every document, without indexes.
 fn by_looking_at_all(memory: &Memory, filter: &Filter, sort: &Sort) -> Vec<String> {
     let mut found: Vec<_> = memory.documents.iter().filter(|(_, body)| filter.matches(body).unwrap()).collect();
     if sort.is_natural() || memory.order == Some(NaturalOrder::ByInsertion) {
@@ -312,11 +312,11 @@ proptest! {
                 continue;
             };
             prop_assert_eq!(memory.ids(results), want.clone(), "{} hint {:?}", text, hint);
-            // What only gives the order has nothing for a count.
+            // A count rejects a hint for an index that provides only the order.
             if let Ok(counted) = count(&memory.source(), &scan_of(&filter, &sort, hint), &budget) {
                 prop_assert_eq!(counted, want.len() as u64, "{} hint {:?}", text, hint);
             }
-            // A page, and the next ones after it.
+            // Check one page by offset, and then all pages by cursor.
             let page: Vec<String> = want.iter().skip(offset).take(limit.unwrap_or(usize::MAX)).cloned().collect();
             prop_assert_eq!(memory.ids(find(&memory.source(), &Scan { offset, limit, ..query.clone() }, &budget).unwrap()), page, "{} hint {:?}", text, hint);
             let (mut all, mut after) = (Vec::new(), None);
@@ -344,7 +344,7 @@ proptest! {
             r#"{"field":"a"}"#, r#"{"keys":[["a",-1],["b",1]]}"#, r#"{"field":"a.a"}"#, r#"{"field":"a.0","sparse":true}"#,
         ][..]),
     ) {
-        // They get their ids there.
+        // `Memory::new` assigns the ids.
         let bare = |mut document: Value| {
             document.as_object_mut().unwrap().retain(|name, _| name != "_id");
             document.to_string()

@@ -31,9 +31,6 @@ const LOOKUP_COST: u64 = 10;
 pub(super) type Hash = [u8; 8];
 
 /// Whether an index finds the documents for these keys.
-///
-/// # Errors
-/// Those of planning a scan.
 pub fn is_indexed(collection: &ForeignCollection, keys: &[JoinKey], executor: &Executor) -> Result<bool> {
     if keys.iter().all(|key| key.field.is_none()) {
         return Ok(false);

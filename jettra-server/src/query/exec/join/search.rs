@@ -37,9 +37,6 @@ struct Limits {
 }
 
 /// Whether an index finds the documents for these searches.
-///
-/// # Errors
-/// Those of planning a scan.
 pub fn is_indexed(collection: &ForeignCollection, searches: &[JoinSearch], executor: &Executor) -> Result<bool> {
     // An index that finds a string under the collation finds every value.
     let text = |limit: bool| limit.then(|| b"\"a\"".to_vec());

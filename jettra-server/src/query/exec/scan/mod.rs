@@ -75,9 +75,6 @@ pub fn find(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<It
 }
 
 /// Counts the documents of a scan.
-///
-/// # Errors
-/// As [`find`].
 pub fn count(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<u64> {
     if scan.filter.is_all() && scan.hint.is_none() && scan.bounds.is_none() && scan.after.is_none() {
         let count = source.count().saturating_sub(scan.offset as u64);

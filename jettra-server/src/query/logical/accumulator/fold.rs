@@ -185,7 +185,7 @@ impl Accumulator {
 impl Choice {
     /// Replaces the retained value if the new one is preferred, and returns the additional bytes of memory.
     fn choose(self, kept: &mut Option<Vec<u8>>, value: Option<Value<'_>>, collation: &Collation) -> usize {
-        // As in MongoDB, the least and the greatest are never null.
+        // As in MongoDB, `$min` and `$max` ignore null.
         let given = value.filter(|value| *value != b"null");
         let is_wanted = match (self, &*kept, given) {
             (Choice::First, kept, _) => kept.is_none(),

@@ -138,7 +138,7 @@ pub struct Accumulator {
     pub fractions: Fractions,
     /// `sortBy`; empty if the accumulator does not take it.
     sort: Sort,
-    /// Whether equal values count once.
+    /// Whether duplicates are ignored, as with SQL's `DISTINCT`.
     pub is_distinct: bool,
     counts_truth: bool,
     pub is_empty_sum_null: bool,
@@ -230,7 +230,7 @@ pub enum State {
     One(Choice, Option<Vec<u8>>),
     /// The value that all rows have had.
     Single(Option<Vec<u8>>),
-    /// Values with commas between them.
+    /// The collected values as comma-separated JSON.
     All(Vec<u8>),
     /// Distinct values with commas between them, and their sort keys.
     Set(Vec<u8>, HashSet<Vec<u8>>),
