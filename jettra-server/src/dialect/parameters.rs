@@ -71,12 +71,12 @@ pub(super) enum Dollars {
 
 impl Dollars {
     /// The first name or string in a parameter that would be interpreted as an operator or a field path.
-    pub fn meant_in(self, json: Value<'_>) -> Option<String> {
+    pub fn find_injection(self, json: Value<'_>) -> Option<String> {
         match json.kind() {
             Kind::Object if self != Dollars::Plain => json.members().find_map(|(name, value)| {
-                if name.starts_with('$') { Some(name.into_owned()) } else { self.meant_in(value) }
+                if name.starts_with('$') { Some(name.into_owned()) } else { self.find_injection(value) }
             }),
-            Kind::Array if self != Dollars::Plain => json.elements().find_map(|value| self.meant_in(value)),
+            Kind::Array if self != Dollars::Plain => json.elements().find_map(|value| self.find_injection(value)),
             Kind::String if self == Dollars::Paths => {
                 Some(json.text()).filter(|text| text.starts_with('$')).map(|text| text.into_owned())
             }

@@ -126,7 +126,7 @@ impl<'a> Reader<'a> {
         let place = self.place();
         let name = if self.take('?') { "?" } else { self.word() };
         let value = self.parameters.get(name).map_err(|message| place.error(message))?;
-        match self.dollars.meant_in(self.model.value(value)) {
+        match self.dollars.find_injection(self.model.value(value)) {
             None => Ok(value),
             Some(meant) => Err(place.error(format!(
                 "a parameter is a value, but {} would be an operator or a path here: write it in the statement",

@@ -21,10 +21,10 @@ pub(crate) const KEPT: usize = CUT - 16;
 pub(crate) const MAX_KEYS: usize = 200_000;
 /// The limit for an ordinary index of a `json` database, and for any index below [`crate::feature::INDEX_TYPES`].
 pub(crate) const MAX_JSON_KEYS: usize = 10_000;
-/// Before truncation, the keys of a document may total this multiple of its size, or [`SMALL`] bytes if that is more. The
-/// limit is needed because a compound index repeats a long value in the key of every array element.
-const TIMES: usize = 16;
-const SMALL: usize = 1 << 20;
+/// Before truncation, the keys of a document may total this multiple of its size, or [`MIN_KEY_BYTES_LIMIT`] if that is
+/// more. The limit is needed because a compound index repeats a long value in the key of every array element.
+const MAX_KEY_BYTES_FACTOR: usize = 16;
+const MIN_KEY_BYTES_LIMIT: usize = 1 << 20;
 
 /// How a missing field is encoded in a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub(crate) fn of(
         if let ([key], Some(value)) = (&mut keys[..], rest.scalar()) {
             let length = key.len();
             collation.push_key(key, Some(&value), part.is_descending, document.model());
-            if key.len() <= SMALL {
+            if key.len() <= MIN_KEY_BYTES_LIMIT {
                 continue;
             }
             key.truncate(length);
@@ -108,7 +108,7 @@ pub(super) fn shares_array<'p>(paths: impl IntoIterator<Item = &'p Path>, docume
 
 /// Limits the total length of a document's keys before they are truncated.
 pub(super) fn check_bytes(bytes: usize, document: Value<'_>) -> Result<()> {
-    if bytes <= SMALL.max(TIMES * document.len()) {
+    if bytes <= MIN_KEY_BYTES_LIMIT.max(MAX_KEY_BYTES_FACTOR * document.len()) {
         return Ok(());
     }
     Err(Error::bad_request(format!(
@@ -161,7 +161,7 @@ pub(super) fn fits_any_document(parts: &[SortPart], document: Value<'_>) -> bool
             copies += Shape::bound(text).values;
         }
     }
-    (MAX_EXPANSION * bytes).saturating_mul(copies) <= SMALL as u64
+    (MAX_EXPANSION * bytes).saturating_mul(copies) <= MIN_KEY_BYTES_LIMIT as u64
 }
 
 /// Truncates a key of [`CUT`] bytes or more, and appends its hash.

@@ -278,11 +278,11 @@ impl DocumentId {
 
 /// Quotes a value for a message, truncating it after 64 bytes.
 pub fn shown(value: &str) -> String {
-    const LONGEST: usize = 64;
-    if value.len() <= LONGEST {
+    const MAX_QUOTED_BYTES: usize = 64;
+    if value.len() <= MAX_QUOTED_BYTES {
         return unicode::quote(value);
     }
-    let mut end = LONGEST;
+    let mut end = MAX_QUOTED_BYTES;
     while !value.is_char_boundary(end) {
         end -= 1;
     }

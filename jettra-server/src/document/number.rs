@@ -179,13 +179,14 @@ fn without_trailing(digits: &[u8]) -> &[u8] {
 
 /// Parses an exponent, saturating at ±10^30 to prevent overflow. Exponents beyond that are not distinguished.
 fn exponent_of(text: &[u8]) -> i128 {
-    const MOST: i128 = 10i128.pow(30);
+    const MAX_EXPONENT: i128 = 10i128.pow(30);
     let (is_negative, digits) = match text.split_first() {
         Some((b'-', rest)) => (true, rest),
         Some((b'+', rest)) => (false, rest),
         _ => (false, text),
     };
-    let value = digits.iter().fold(0i128, |value, digit| (value * 10 + i128::from(digit.wrapping_sub(b'0'))).min(MOST));
+    let value =
+        digits.iter().fold(0i128, |value, digit| (value * 10 + i128::from(digit.wrapping_sub(b'0'))).min(MAX_EXPONENT));
     if is_negative { -value } else { value }
 }
 

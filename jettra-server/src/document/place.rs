@@ -179,7 +179,7 @@ impl Place {
     }
 
     /// The context for parsing this part again after substituting variables. The totals restart, but `$$NOW` is kept.
-    pub fn anew(&self) -> Place {
+    pub fn after_binding(&self) -> Place {
         let together = Arc::new(Together { now_ms: self.together.now_ms.clone(), ..Together::default() });
         Place { text: self.text.clone(), together, is_bound: true, ..*self }
     }
@@ -189,7 +189,7 @@ impl Place {
     }
 
     /// The position as a suffix for a message, such as ` at total`. It is empty at the top level.
-    pub fn said(&self) -> String {
+    pub fn message_suffix(&self) -> String {
         if self.text.is_empty() { String::new() } else { format!(" at {}", self.text) }
     }
 }
@@ -199,7 +199,7 @@ pub(crate) fn unknown(name: &str, at: &Place, here: &Place, known: &[&'static st
     let near = nearest(name, known.iter().copied());
     let near =
         near.map_or_else(|| format!("; expected one of {}", known.join(" ")), |near| format!("; did you mean {near}?"));
-    here.error(format!("unknown operator {}{}{near}", cut(name), at.said()))
+    here.error(format!("unknown operator {}{}{near}", cut(name), at.message_suffix()))
 }
 
 /// JSON text for an error message, truncated by [`cut`].
@@ -209,10 +209,10 @@ pub(crate) fn quoted(json: impl AsRef<[u8]>) -> String {
 
 /// Truncates text to 64 characters for an error message.
 pub(crate) fn cut(text: &str) -> String {
-    const LONGEST: usize = 64;
-    if text.chars().count() <= LONGEST {
+    const MAX_QUOTED_CHARS: usize = 64;
+    if text.chars().count() <= MAX_QUOTED_CHARS {
         text.to_owned()
     } else {
-        format!("{}…", text.chars().take(LONGEST).collect::<String>())
+        format!("{}…", text.chars().take(MAX_QUOTED_CHARS).collect::<String>())
     }
 }

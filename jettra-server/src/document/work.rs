@@ -8,9 +8,9 @@ use crate::feature;
 /// The budget of one command, in bytes processed times their cost. It amounts to a few seconds at worst.
 const MOST: u64 = 1 << 40;
 /// The bytes of retained memory that use up the entire budget.
-const HELD: u64 = 256 << 20;
+const MAX_RETAINED_BYTES: u64 = 256 << 20;
 /// The maximum number of characters that an error quotes from a document. The error may be stored for idempotent retries.
-const TOLD: usize = 1_000;
+const MAX_QUOTED_CHARS: usize = 1_000;
 
 /// The remaining budget for the rules of one command.
 #[derive(Debug)]
@@ -61,12 +61,12 @@ impl Work {
 
     /// Charges for `bytes` of memory that are retained until the command ends.
     pub fn hold(&mut self, bytes: usize) -> Result<()> {
-        self.take_too(bytes, MOST / HELD)
+        self.take_too(bytes, MOST / MAX_RETAINED_BYTES)
     }
 
     /// Truncates document text for an error message, from [`feature::FAN_OUT`] on.
     pub fn told<'a>(&self, text: &'a str) -> &'a str {
-        let end = text.char_indices().nth(TOLD).filter(|_| self.has(feature::FAN_OUT));
+        let end = text.char_indices().nth(MAX_QUOTED_CHARS).filter(|_| self.has(feature::FAN_OUT));
         end.map_or(text, |(end, _)| &text[..end])
     }
 }

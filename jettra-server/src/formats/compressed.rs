@@ -10,7 +10,7 @@ use crate::document::names::shown;
 use crate::error::{Error, Result};
 
 /// The base-2 logarithm of the largest accepted zstd window, which limits the decoder's buffer to 8 MiB.
-const WINDOW: u32 = 23;
+const MAX_WINDOW_LOG: u32 = 23;
 
 /// Decompresses a body according to its `Content-Encoding`.
 ///
@@ -22,7 +22,7 @@ pub fn reader<'r>(encoding: &str, body: impl Read + 'r) -> Result<Box<dyn Read +
         "gzip" | "x-gzip" => Box::new(MultiGzDecoder::new(body)),
         "zstd" => {
             let mut decoder = zstd::Decoder::new(body).map_err(|e| Error::internal(e.to_string()))?;
-            decoder.window_log_max(WINDOW).map_err(|e| Error::internal(e.to_string()))?;
+            decoder.window_log_max(MAX_WINDOW_LOG).map_err(|e| Error::internal(e.to_string()))?;
             Box::new(BufReader::new(decoder))
         }
         other => {

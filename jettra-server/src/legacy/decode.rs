@@ -9,9 +9,9 @@ use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
 
 /// The maximum nesting depth of a value.
-const DEPTH: usize = 100;
+const MAX_DEPTH: usize = 100;
 /// The maximum size of a decompressed document, in bytes.
-const LONGEST: u64 = 64 << 20;
+const MAX_DOCUMENT_BYTES: u64 = 64 << 20;
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -23,13 +23,16 @@ pub fn json(bytes: &[u8]) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len() * 2);
     match bytes {
         [] => return Err("the file is empty".to_owned()),
-        [0, 0, payload @ ..] => whole(payload, &mut out, |input, out| engine(input, out, DEPTH))?,
+        [0, 0, payload @ ..] => whole(payload, &mut out, |input, out| engine(input, out, MAX_DEPTH))?,
         [0x1f, 0x8b, ..] => {
             let mut payload = Vec::new();
-            GzDecoder::new(bytes).take(LONGEST).read_to_end(&mut payload).map_err(|e| format!("gzip: {e}"))?;
-            whole(&payload, &mut out, |input, out| engine(input, out, DEPTH))?;
+            GzDecoder::new(bytes)
+                .take(MAX_DOCUMENT_BYTES)
+                .read_to_end(&mut payload)
+                .map_err(|e| format!("gzip: {e}"))?;
+            whole(&payload, &mut out, |input, out| engine(input, out, MAX_DEPTH))?;
         }
-        _ => whole(bytes, &mut out, |input, out| cbor(input, out, DEPTH))?,
+        _ => whole(bytes, &mut out, |input, out| cbor(input, out, MAX_DEPTH))?,
     }
     Ok(out)
 }
@@ -67,7 +70,7 @@ fn push_float(out: &mut Vec<u8>, is_finite: bool, shortest: String) -> Result<()
 }
 
 fn cbor(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
-    let depth = depth.checked_sub(1).ok_or_else(|| format!("the value is nested deeper than {DEPTH} levels"))?;
+    let depth = depth.checked_sub(1).ok_or_else(|| format!("the value is nested deeper than {MAX_DEPTH} levels"))?;
     let [first] = array(input)?;
     let (major, short) = (first >> 5, first & 0x1f);
     if major == 7 {
@@ -191,7 +194,7 @@ fn count(input: &mut &[u8]) -> Result<usize> {
 }
 
 fn engine(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
-    let depth = depth.checked_sub(1).ok_or_else(|| format!("the value is nested deeper than {DEPTH} levels"))?;
+    let depth = depth.checked_sub(1).ok_or_else(|| format!("the value is nested deeper than {MAX_DEPTH} levels"))?;
     let [kind] = array(input)?;
     let double = |input: &mut &[u8], out: &mut Vec<u8>| {
         let number = f64::from_be_bytes(array(input)?);

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 /// The maximum number of folders to search. A JettraDB data directory has fewer, and a JettraDBVM directory has a document
 /// in one of the first.
-const FOLDERS: usize = 10_000;
+const MAX_SEARCHED_FOLDERS: usize = 10_000;
 
 /// Finds a JettraDBVM document in `dir`, and returns its relative path, `<database>/<collection>/<id>.jdb`.
 pub fn example_in(dir: &Path) -> Option<PathBuf> {
@@ -18,7 +18,7 @@ pub fn example_in(dir: &Path) -> Option<PathBuf> {
     for database in folders(dir) {
         for collection in folders(&database) {
             looked += 1;
-            if looked > FOLDERS {
+            if looked > MAX_SEARCHED_FOLDERS {
                 return None;
             }
             let mut files = std::fs::read_dir(&collection).into_iter().flatten().flatten().map(|entry| entry.path());

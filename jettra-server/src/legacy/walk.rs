@@ -12,9 +12,9 @@ use super::decode;
 use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 
 /// The maximum number of bytes that are read from a document file.
-const LONGEST: u64 = 64 << 20;
+const MAX_FILE_BYTES: u64 = 64 << 20;
 /// The extension of document files.
-const ENDING: &str = "jdb";
+const EXTENSION: &str = "jdb";
 /// The message for a file that is not recognized, which follows the file's name.
 pub const UNKNOWN: &str = "is not a document file and was skipped";
 
@@ -113,7 +113,7 @@ fn versions(dir: &Path, collection: &mut OldCollection) -> std::io::Result<()> {
             let path = entry?.path();
             match path.is_dir() {
                 true => left.push(path),
-                false if path.extension().is_some_and(|ending| ending == ENDING) => own.push(path),
+                false if path.extension().is_some_and(|ending| ending == EXTENSION) => own.push(path),
                 false => collection.unknown.push(path),
             }
         }
@@ -138,14 +138,14 @@ fn slashed(path: &Path) -> String {
 /// Derives a document's id from the path of its file, relative to the collection's folder.
 fn id_of(dir: &Path, path: &Path) -> Option<String> {
     let inside = slashed(path.strip_prefix(dir).ok()?);
-    inside.strip_suffix(&format!(".{ENDING}")).map(str::to_owned)
+    inside.strip_suffix(&format!(".{EXTENSION}")).map(str::to_owned)
 }
 
 /// Reads a file and decodes it to JSON.
 pub fn read(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let file = File::open(path).map_err(|e| e.to_string())?;
-    file.take(LONGEST).read_to_end(&mut bytes).map_err(|e| e.to_string())?;
+    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).map_err(|e| e.to_string())?;
     decode::json(&bytes)
 }
 
@@ -208,7 +208,7 @@ impl OldBackup {
         let mut files: Vec<_> = names
             .filter_map(|name| {
                 let (col, rest) = name.trim_start_matches('/').split_once('/').unwrap_or_default();
-                let holds = match rest.strip_suffix(&format!(".{ENDING}")) {
+                let holds = match rest.strip_suffix(&format!(".{EXTENSION}")) {
                     _ if name.ends_with('/') || rest.starts_with("_versions/") => return None,
                     Some("_indexes") => Holds::Indexes,
                     Some(id) => Holds::Document(id.to_owned()),
@@ -225,7 +225,7 @@ impl OldBackup {
     pub fn read(&mut self, name: &str) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
         let file = self.0.by_name(name).map_err(|e| e.to_string())?;
-        file.take(LONGEST).read_to_end(&mut bytes).map_err(|e| e.to_string())?;
+        file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).map_err(|e| e.to_string())?;
         decode::json(&bytes)
     }
 }

@@ -16,9 +16,9 @@ use crate::error::{Error, Result};
 use crate::state::InsertPosition;
 
 /// The length of each hash in a token. One binds the token to its filter and sort; another distinguishes it from an `_id`.
-const HASH: usize = 8;
+const HASH_BYTES: usize = 8;
 /// The maximum bytes of sort values in a token, which must fit into an HTTP header. Longer values are hashed.
-const LONGEST: usize = 2 << 10;
+const MAX_VALUE_BYTES: usize = 2 << 10;
 /// Set in the kind of a token whose values follow an [`InsertPosition`].
 const HAS_POSITION: u8 = 0x80;
 
@@ -38,7 +38,7 @@ enum Values {
     /// Its `Sort::values`.
     Whole(Vec<u8>),
     /// The hash of values that are too long for a token. They are recomputed from the stored document.
-    Hashed([u8; HASH]),
+    Hashed([u8; HASH_BYTES]),
     /// Its position in a capped collection, or in the result of a view.
     Position([u8; 8]),
 }
@@ -69,7 +69,8 @@ impl Cursor {
     /// The position after `found` in the order `sort`.
     pub fn of(found: &Found, sort: &Sort) -> Cursor {
         let values = sort.values(&found.body);
-        let values = if values.len() <= LONGEST { Values::Whole(values) } else { Values::Hashed(hash(&[&values])) };
+        let values =
+            if values.len() <= MAX_VALUE_BYTES { Values::Whole(values) } else { Values::Hashed(hash(&[&values])) };
         Cursor { values, id: found.id.clone(), inserted: None }
     }
 
@@ -118,8 +119,8 @@ impl Cursor {
     /// `bad_request` if `text` is not a token, or is the token of another query.
     pub fn parse(text: &str, filter: &Filter, sort: &Sort) -> Result<Cursor> {
         let token = BASE64.decode(text).unwrap_or_default();
-        let (query, rest) = token.split_at_checked(HASH).unwrap_or_default();
-        let (mark, place) = rest.split_at_checked(HASH).unwrap_or_default();
+        let (query, rest) = token.split_at_checked(HASH_BYTES).unwrap_or_default();
+        let (mark, place) = rest.split_at_checked(HASH_BYTES).unwrap_or_default();
         // An `_id` is very unlikely to contain a valid checksum by accident.
         let is_token = mark == hash(&[place]);
         if is_token
@@ -201,13 +202,13 @@ impl Cursor {
     }
 }
 
-fn hash(parts: &[&[u8]]) -> [u8; HASH] {
+fn hash(parts: &[&[u8]]) -> [u8; HASH_BYTES] {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
         hasher.update(&(part.len() as u64).to_be_bytes());
         hasher.update(part);
     }
-    let mut first = [0; HASH];
+    let mut first = [0; HASH_BYTES];
     hasher.finalize_xof().fill(&mut first);
     first
 }

@@ -15,7 +15,7 @@ use crate::document::{ValueModel, date_literal};
 use crate::error::Result;
 
 /// The maximum nesting depth of objects and arrays, which equals that of documents.
-const DEEPEST: usize = 100;
+const MAX_DEPTH: usize = 100;
 /// How a typed date begins. The line feed, which nothing else here writes and compaction removes, distinguishes it from
 /// an object with the name `$date` in the text.
 const CONSTRUCTED_DATE: &[u8] = b"{\n\"$date\":";
@@ -91,8 +91,8 @@ pub(super) fn value(reader: &mut Reader<'_>, dates: Dates) -> Result<Vec<u8>> {
 }
 
 fn check_depth(reader: &Reader<'_>, depth: usize) -> Result<()> {
-    if depth > DEEPEST {
-        return Err(reader.place().error(format!("nested deeper than {DEEPEST} levels")));
+    if depth > MAX_DEPTH {
+        return Err(reader.place().error(format!("nested deeper than {MAX_DEPTH} levels")));
     }
     Ok(())
 }

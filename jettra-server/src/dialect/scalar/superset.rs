@@ -86,7 +86,7 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
             days_around(field(time.first()?)?, *relation, bound.constant(model)?)
         }
         (Test::Compare(relation), [bound, Scalar::Call(Function::Convert(Conversion::Chronological), time)]) => {
-            days_around(field(time.first()?)?, relation.turned(), bound.constant(model)?)
+            days_around(field(time.first()?)?, relation.commuted(), bound.constant(model)?)
         }
         (Test::Between, [Scalar::Call(Function::Convert(Conversion::Chronological), time), low, high]) => {
             let path = field(time.first()?)?;
@@ -95,7 +95,7 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
         }
         (Test::Compare(relation), [a, b]) => match (field(a), b.constant(model)) {
             (Some(path), Some(constant)) => Some(comparison(path, *relation, constant)),
-            _ => Some(comparison(field(b)?, relation.turned(), a.constant(model)?)),
+            _ => Some(comparison(field(b)?, relation.commuted(), a.constant(model)?)),
         },
         (Test::Between, [one, low, high]) => {
             let path = field(one)?;

@@ -105,7 +105,7 @@ pub(super) fn parse(text: &str, way: Way) -> Result<Syntax> {
     let tree = parse_tokens(tokens.clone(), end).map_err(|error| {
         // At its recursion limit the parser retries keywords such as NOT and CASE as names, and then reports a syntax error.
         match parser(&Sql { reserves_keywords: true }, tokens).parse_statement() {
-            Err(limit @ ParserError::RecursionLimitExceeded) => of_parser(limit, end),
+            Err(limit @ ParserError::RecursionLimitExceeded) => convert_parser_error(limit, end),
             _ => error,
         }
     })?;
@@ -119,7 +119,7 @@ fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {
 
 fn parse_tokens(tokens: Vec<TokenWithSpan>, end: Place) -> Result<Statement> {
     let mut parser = parser(&SQL, tokens);
-    let statement = parser.parse_statement().map_err(|error| of_parser(error, end))?;
+    let statement = parser.parse_statement().map_err(|error| convert_parser_error(error, end))?;
     let has_ended = parser.consume_token(&Token::SemiColon);
     let next = parser.peek_token_ref();
     let place = Place::of(next.span.start).unwrap_or(end);
@@ -149,7 +149,7 @@ pub(super) fn follows_as(text: &str, location: Location) -> bool {
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
     let tokenized = Tokenizer::new(&SQL, &without_comments(text)?).tokenize_with_location();
     let tokens = tokenized
-        .map_err(|error| Place::of(error.location).unwrap_or(Place::START).error(in_our_words(&error.message)))?;
+        .map_err(|error| Place::of(error.location).unwrap_or(Place::START).error(restyle_message(&error.message)))?;
     let mut tokens = join_digit_groups(tokens);
 
     let mut parameters = 0;
@@ -165,12 +165,12 @@ fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
         }
         is_after_point = token.token == Token::Period;
     }
-    free_words(&mut tokens);
+    unreserve_keywords(&mut tokens);
     Ok(tokens)
 }
 
 /// Makes `interval`, `top` and `member` usable as names. They stay keywords only if the next token fits the keyword.
-fn free_words(tokens: &mut [TokenWithSpan]) {
+fn unreserve_keywords(tokens: &mut [TokenWithSpan]) {
     let mut has_constant = false;
     let mut precedes_of = false;
     for TokenWithSpan { token, span: _ } in tokens.iter_mut().rev() {
@@ -249,7 +249,7 @@ fn turn_into_select(text: &str, tokens: &mut Vec<TokenWithSpan>) -> Result<()> {
     Ok(())
 }
 
-fn of_parser(error: ParserError, end: Place) -> Error {
+fn convert_parser_error(error: ParserError, end: Place) -> Error {
     let text = match error {
         ParserError::TokenizerError(text) | ParserError::ParserError(text) => text,
         ParserError::RecursionLimitExceeded => {
@@ -258,11 +258,11 @@ fn of_parser(error: ParserError, end: Place) -> Error {
         }
     };
     let (message, place) = text.rsplit_once(" at Line: ").unwrap_or((&text, ""));
-    Place::parse(place).unwrap_or(end).error(in_our_words(message))
+    Place::parse(place).unwrap_or(end).error(restyle_message(message))
 }
 
 /// Restyles a parser message: `Expected: an expression, found: EOF` becomes `expected an expression, found the end`.
-fn in_our_words(message: &str) -> String {
+fn restyle_message(message: &str) -> String {
     let message = message
         .replacen("Expected:", "expected", 1)
         .replacen("found: EOF", "found the end", 1)
@@ -273,6 +273,10 @@ fn in_our_words(message: &str) -> String {
 }
 
 fn cut(text: &str) -> String {
-    const LONGEST: usize = 200;
-    if text.chars().count() <= LONGEST { text.to_owned() } else { text.chars().take(LONGEST).chain(['…']).collect() }
+    const MAX_MESSAGE_CHARS: usize = 200;
+    if text.chars().count() <= MAX_MESSAGE_CHARS {
+        text.to_owned()
+    } else {
+        text.chars().take(MAX_MESSAGE_CHARS).chain(['…']).collect()
+    }
 }

@@ -309,7 +309,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         }
     }
 
-    /// Creates a variable inside the current scope, for [`Arguments::seeing`].
+    /// Creates a variable inside the current scope, for [`Arguments::with_variable`].
     pub fn variable<'b>(&self, value: Option<&'b [u8]>) -> Variable<'b>
     where
         'a: 'b,
@@ -318,7 +318,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
     }
 
     /// The same arguments with one more variable in scope.
-    pub fn seeing<'b>(&self, variable: &'b Variable<'b>) -> Arguments<'b, 'w>
+    pub fn with_variable<'b>(&self, variable: &'b Variable<'b>) -> Arguments<'b, 'w>
     where
         'a: 'b,
     {

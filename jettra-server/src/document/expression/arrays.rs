@@ -257,7 +257,7 @@ fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let mut part = ArrayWriter::new(&mut out);
     let slots = args.slots();
     for element in args.model().value(&array).elements() {
-        if args.seeing(&args.variable(Some(&element)).with_slots(&slots)).is_true(1)? {
+        if args.with_variable(&args.variable(Some(&element)).with_slots(&slots)).is_true(1)? {
             part.push(&element);
             found += 1;
             if found == most {
@@ -277,7 +277,7 @@ fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     for element in args.model().value(&array).elements() {
         let variable = args.variable(Some(&element)).with_slots(&slots);
         let out = results.element();
-        out.extend_from_slice(args.seeing(&variable).value(1)?.as_deref().unwrap_or(b"null"));
+        out.extend_from_slice(args.with_variable(&variable).value(1)?.as_deref().unwrap_or(b"null"));
         compose::check_length(out.len())?;
     }
     results.end();
@@ -291,8 +291,8 @@ fn reduced<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let slots = args.slots();
     for element in args.model().value(&array).elements() {
         let so_far = args.variable(result.as_deref()).with_slots(&slots);
-        let inside = args.seeing(&so_far);
-        let next = inside.seeing(&inside.variable(Some(&element))).value(2)?.map(Cow::into_owned);
+        let inside = args.with_variable(&so_far);
+        let next = inside.with_variable(&inside.variable(Some(&element))).value(2)?.map(Cow::into_owned);
         result = next;
     }
     Ok(result.map(Cow::Owned))

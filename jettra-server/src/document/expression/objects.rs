@@ -39,7 +39,7 @@ fn with_variables<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 /// Binds the values in order and evaluates the last argument. The parser limits the number of variables.
 fn body(args: Arguments<'_, '_>, values: &[Evaluated<'_>]) -> Result<Option<Vec<u8>>> {
     match values.split_first() {
-        Some((value, rest)) => body(args.seeing(&args.variable(value.as_deref())), rest),
+        Some((value, rest)) => body(args.with_variable(&args.variable(value.as_deref())), rest),
         None => Ok(args.value(args.count() - 1)?.map(Cow::into_owned)),
     }
 }

@@ -26,7 +26,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 
 /// The maximum nesting depth of filters and conditions.
-const DEEPEST: usize = 32;
+const MAX_DEPTH: usize = 32;
 /// It is not in [`LOGICAL`], whose names appear in errors that `apply` stores.
 const SCHEMA: &str = "$jsonSchema";
 
@@ -79,7 +79,7 @@ static FIELD: &[FieldOperator] = &[
         pattern(op.operand, op.object.member("$options"), op.here)
     }),
     entry("$options", "The flags of the adjacent `$regex`: `i`, `m`, `s`, `x`", |_, op| {
-        Err(op.here.error(format!("$options{} requires a $regex in the same object", op.at.said())))
+        Err(op.here.error(format!("$options{} requires a $regex in the same object", op.at.message_suffix())))
     }),
     entry(
         "$all",
@@ -187,7 +187,7 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
 
 impl Use<'_> {
     fn invalid(self, name: &str, wanted: &str) -> Error {
-        self.here.error(format!("{name}{} takes {wanted}, not {}", self.at.said(), quoted(self.operand)))
+        self.here.error(format!("{name}{} takes {wanted}, not {}", self.at.message_suffix(), quoted(self.operand)))
     }
 }
 
@@ -240,8 +240,8 @@ impl Parser {
     }
 
     fn check_depth(at: &Place) -> Result<()> {
-        if at.depth > 2 * DEEPEST {
-            return Err(at.error(format!("the filter nests deeper than {DEEPEST} levels")));
+        if at.depth > 2 * MAX_DEPTH {
+            return Err(at.error(format!("the filter nests deeper than {MAX_DEPTH} levels")));
         }
         Ok(())
     }
@@ -249,7 +249,7 @@ impl Parser {
     fn filter(&mut self, json: Value<'_>, at: &Place) -> Result<Test> {
         Self::check_depth(at)?;
         if json.kind() != Kind::Object {
-            return Err(at.error(format!("a filter is a JSON object, not {}{}", quoted(json), at.said())));
+            return Err(at.error(format!("a filter is a JSON object, not {}{}", quoted(json), at.message_suffix())));
         }
         let mut tests = Vec::new();
         for (name, operand) in json.members() {
@@ -317,7 +317,7 @@ impl Parser {
                 return Err(here.error(format!(
                     "{} cannot be combined with operators{}: an object has either names or operators",
                     shown_in(&name, at.model),
-                    at.said()
+                    at.message_suffix()
                 )));
             }
             self.count(&here)?;
@@ -383,7 +383,7 @@ fn literal(json: Value<'_>, at: &Place) -> Result<Operand> {
         return Err(at.error(format!(
             "{} is inside a value{}, where it would be data: use a dotted path before it, or write {{\"$eq\":…}}",
             cut(&name),
-            at.said()
+            at.message_suffix()
         )));
     }
     Ok(Operand::new(json))
@@ -419,7 +419,9 @@ fn equal(json: Value<'_>, at: &Place) -> Result<Condition> {
 
 fn without_regex<'a>(json: Value<'a>, at: &Place) -> Result<Value<'a>> {
     if at.model.is_bson() && json.kind() == Kind::Regex {
-        return Err(at.error(format!("a regular expression cannot be compared{}: use $regex or $not", at.said())));
+        return Err(
+            at.error(format!("a regular expression cannot be compared{}: use $regex or $not", at.message_suffix()))
+        );
     }
     Ok(json)
 }

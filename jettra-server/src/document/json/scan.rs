@@ -17,7 +17,7 @@ use crate::feature;
 pub(crate) const MAX_DEPTH: usize = 100;
 
 /// Beyond this many keys in an object, duplicates are detected with a hash set instead of a linear search.
-const HASHED_FROM: usize = 16;
+const MAX_UNHASHED_KEYS: usize = 16;
 
 /// Validates `input` as a single JSON value and removes the whitespace between its tokens. Compact input is borrowed.
 /// Numbers, strings and the order of fields are preserved as written.
@@ -54,7 +54,7 @@ pub(crate) fn compact_plain(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
 fn scan(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
     let text =
         std::str::from_utf8(input).map_err(|error| JsonError::new("the text is not UTF-8", error.valid_up_to()))?;
-    let (keys, open) = (Vec::with_capacity((input.len() / 8).min(2 * HASHED_FROM)), Vec::new());
+    let (keys, open) = (Vec::with_capacity((input.len() / 8).min(2 * MAX_UNHASHED_KEYS)), Vec::new());
     Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys, open, model }.run()
 }
 
@@ -216,7 +216,7 @@ impl<'a> Scanner<'a> {
             Some(hashed) => !hashed.insert(key.clone()),
             None => {
                 let known = self.keys[*from..].contains(&key);
-                if self.keys.len() - *from >= HASHED_FROM {
+                if self.keys.len() - *from >= MAX_UNHASHED_KEYS {
                     *hashed = Some(self.keys.drain(*from..).chain([key.clone()]).collect());
                 } else {
                     self.keys.push(key.clone());

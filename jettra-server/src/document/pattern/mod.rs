@@ -73,9 +73,9 @@ pub(crate) struct Pattern {
 
 impl Pattern {
     /// A pattern up to this compiled size is matched against text of any length.
-    const SMALL: usize = 32 << 10;
+    const SMALL_PATTERN_BYTES: usize = 32 << 10;
     /// For a larger pattern, the maximum product of its size and the text's length. That takes a few seconds at worst.
-    const WORK: usize = 16 << 30;
+    const MAX_MATCH_WORK: usize = 16 << 30;
 
     /// The estimated memory of the compiled pattern and of the scratch space for ordinary matches.
     pub fn memory_bytes(&self) -> u64 {
@@ -89,7 +89,10 @@ impl Pattern {
     pub fn finds(&self, text: &str) -> Result<bool> {
         let is_bounded = matches!(self.matcher, Matcher::Backtracking(_))
             || self.reduction.as_ref().is_some_and(|reduction| reduction.cost.steps(text.len()) <= MAX_STEPS);
-        if !is_bounded && self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
+        if !is_bounded
+            && self.bytes > Self::SMALL_PATTERN_BYTES
+            && self.bytes.saturating_mul(text.len()) > Self::MAX_MATCH_WORK
+        {
             return Err(Error::too_large(format!(
                 "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
                 text.len(),

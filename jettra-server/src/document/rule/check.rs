@@ -18,9 +18,9 @@ use crate::feature;
 pub const SIMPLE: u64 = 64;
 /// The cost per byte for a regular expression is its compiled size, up to this cap. Most patterns are far cheaper than
 /// their worst case.
-const EXPRESSION: u64 = 128 << 10;
+const MAX_REGEX_BYTE_COST: u64 = 128 << 10;
 /// The cost per byte for each test of a schema.
-const TEST: u64 = 256;
+const SCHEMA_TEST_BYTE_COST: u64 = 256;
 
 impl Rule {
     /// Charges for reading the values that the rule is about.
@@ -103,7 +103,7 @@ impl Rule {
                 for value in values() {
                     work.steps.charge(cost.steps(value.len()))?;
                     let pattern = pattern.get(&work.steps, || regex(text, options, &Place::of_rules()))?;
-                    work.take(value.len(), (pattern.bytes as u64).min(EXPRESSION))?;
+                    work.take(value.len(), (pattern.bytes as u64).min(MAX_REGEX_BYTE_COST))?;
                     if value.kind() != Kind::String || !pattern.finds(&value.text())? {
                         return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
                     }
@@ -117,9 +117,9 @@ impl Rule {
             }
             Test::Schema(json, schema) => {
                 let schema = schema.get(&work.steps, || Schema::parse(json, &Place::of_rules()))?;
-                work.take(document.len(), schema.tests.saturating_mul(TEST))?;
+                work.take(document.len(), schema.tests.saturating_mul(SCHEMA_TEST_BYTE_COST))?;
                 // The cap is lower than for a regex rule: patterns scan only part of a document, and the largest must pass.
-                work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;
+                work.take_too(document.len(), schema.pattern_bytes.min(MAX_REGEX_BYTE_COST / 4))?;
                 return schema.check(document, shape, work);
             }
             Test::Exists(..) | Test::Unique => {}

@@ -24,19 +24,19 @@ use crate::feature;
 /// The maximum length of a schema, in bytes.
 pub const LONGEST: usize = 64 << 10;
 /// The maximum compiled size of one regular expression in a schema, in bytes.
-const PATTERN: usize = 1 << 20;
+const MAX_PATTERN_BYTES: usize = 1 << 20;
 /// A schema with alternatives gives detailed errors only below this many tests per value.
-const MOST_TOLD: u64 = 10_000;
+const MAX_DETAILED_TESTS: u64 = 10_000;
 /// The maximum number of results that the validator may collect: the errors of alternatives for an entire document, or the
 /// annotations for `unevaluatedProperties` and `unevaluatedItems`.
-const MOST_HELD: u64 = 200_000;
+const MAX_COLLECTED_RESULTS: u64 = 200_000;
 /// The estimated memory of those errors.
 const MAX_ERROR_BYTES: u64 = 256 << 20;
 /// The validator's maximum stack use per subschema that it enters for one value. References can form chains of thousands of
 /// subschemas, and a chain can restart at each level of the document.
-const STACK_A_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
+const STACK_PER_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
 /// The maximum stack use per object or array of a schema while it is compiled or dropped.
-const STACK_A_PART: usize = 16 * STACK_A_LINK;
+const STACK_PER_PART: usize = 16 * STACK_PER_LINK;
 /// Steps to parse one value of a document into a tree, and to drop it.
 const PARSE_STEPS: u64 = 80;
 /// Steps for a test that does not read the document, such as that of the schema `true`.
@@ -48,7 +48,7 @@ const LINKS: [&str; 9] =
 
 /// Runs `work` with at least `bytes` of stack. Unused stack pages take no physical memory.
 fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
-    let bytes = bytes + 256 * STACK_A_LINK;
+    let bytes = bytes + 256 * STACK_PER_LINK;
     stacker::maybe_grow(bytes, bytes, work)
 }
 
@@ -101,9 +101,9 @@ impl Schema {
         }
         // With serde_json's private key, a string can hide nested JSON with up to one level for every two bytes.
         let hidden = if check_for_tree(json).is_err() { json.len() / 2 } else { 0 };
-        with_stack(hidden * STACK_A_PART, || {
+        with_stack(hidden * STACK_PER_PART, || {
             let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
-            let stack = brackets(&json) * STACK_A_PART;
+            let stack = brackets(&json) * STACK_PER_PART;
             let schema = with_stack(stack, || Schema::compile(&json, place, stack))?;
             Ok(Schema { is_boundless: schema.is_boundless || hidden > 0, ..schema })
         })
@@ -115,16 +115,18 @@ impl Schema {
         let mut look = Tests::new(json);
         let tests = look.of(json);
         // For these keywords, the library follows a reference every time it reaches it.
-        let is_boundless = tests > MOST_HELD && having(json, &["unevaluatedProperties", "unevaluatedItems"]) > 0;
-        let may_hide_cycle = tests > MOST_HELD && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0;
-        let tells = !look.has_alternatives || (!look.leads_back && tests < MOST_TOLD);
+        let is_boundless =
+            tests > MAX_COLLECTED_RESULTS && having(json, &["unevaluatedProperties", "unevaluatedItems"]) > 0;
+        let may_hide_cycle =
+            tests > MAX_COLLECTED_RESULTS && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0;
+        let tells = !look.has_alternatives || (!look.leads_back && tests < MAX_DETAILED_TESTS);
         let expanded_tests = tests;
         // Without a cycle, the target of a reference is tested once per value, however many references lead to it.
-        let tests = if look.turn_anywhere(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
+        let tests = if look.has_any_cycle(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
         // Use the regex engine with linear-time matching.
         let options = jsonschema::options_for::<MeteredJson>()
             .with_draft(Draft::Draft202012)
-            .with_pattern_options(PatternOptions::regex().size_limit(PATTERN));
+            .with_pattern_options(PatternOptions::regex().size_limit(MAX_PATTERN_BYTES));
         let built = options.build(json);
         let built = built.map(|schema| Arc::new(Compiled(Some(schema), stack)));
         // Allow 8 more links for the meta-schema, which a schema may refer to.
@@ -170,7 +172,7 @@ impl Schema {
         let per_value = self.tests.saturating_mul(TEST_STEPS).saturating_add(PARSE_STEPS);
         work.steps.charge(shape.values.saturating_mul(per_value).saturating_add(2 * document.len() as u64))?;
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
-        with_stack(self.links * depth(&document) * STACK_A_LINK, || {
+        with_stack(self.links * depth(&document) * STACK_PER_LINK, || {
             metered::run(&work.steps, self.prices, || self.validate(&document, work))?
         })
     }
@@ -184,8 +186,9 @@ impl Schema {
                 && self.expanded_tests.saturating_mul(memory::errors_bytes(document, self.error_bytes))
                     > MAX_ERROR_BYTES
         };
-        let are_many =
-            || self.has_alternatives && (self.tests.saturating_mul(parts(document)) > MOST_HELD || are_large());
+        let are_many = || {
+            self.has_alternatives && (self.tests.saturating_mul(parts(document)) > MAX_COLLECTED_RESULTS || are_large())
+        };
         if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
             if validator.is_valid(Metered(document)) {
                 return Ok(());
@@ -274,7 +277,7 @@ impl<'a> Tests<'a> {
         let Value::Object(members) = schema else { return 1 };
         match self.known.get(&std::ptr::from_ref(schema)) {
             Some(Some(known)) => return *known,
-            // A recursive reference is assumed to apply to a nested value. `turns` detects those that apply to the same one.
+            // Assume that a recursive reference applies to a nested value. `has_cycle` detects the other case.
             Some(None) => {
                 self.leads_back = true;
                 return 1;
@@ -301,7 +304,7 @@ impl<'a> Tests<'a> {
     }
 
     /// Whether a subschema may lead back to itself for the same value, which leaves the number of tests unbounded.
-    fn turns(&self, schema: &'a Value, open: &mut Vec<*const Value>, done: &mut HashSet<*const Value>) -> bool {
+    fn has_cycle(&self, schema: &'a Value, open: &mut Vec<*const Value>, done: &mut HashSet<*const Value>) -> bool {
         let Value::Object(members) = schema else { return false };
         let this = std::ptr::from_ref(schema);
         if open.contains(&this) {
@@ -311,30 +314,32 @@ impl<'a> Tests<'a> {
             return false;
         }
         open.push(this);
-        let turns = members.iter().any(|(name, value)| match (name.as_str(), value) {
+        let has_cycle = members.iter().any(|(name, value)| match (name.as_str(), value) {
             ("$ref" | "$dynamicRef", Value::String(reference)) => match self.target(schema, reference) {
-                Some(found) => self.turns(found, open, done),
+                Some(found) => self.has_cycle(found, open, done),
                 None => !reference.starts_with("https://json-schema.org/"),
             },
-            ("allOf" | "anyOf" | "oneOf", Value::Array(parts)) => parts.iter().any(|part| self.turns(part, open, done)),
-            ("not" | "if" | "then" | "else", part) => self.turns(part, open, done),
-            ("dependentSchemas", Value::Object(parts)) => parts.values().any(|part| self.turns(part, open, done)),
+            ("allOf" | "anyOf" | "oneOf", Value::Array(parts)) => {
+                parts.iter().any(|part| self.has_cycle(part, open, done))
+            }
+            ("not" | "if" | "then" | "else", part) => self.has_cycle(part, open, done),
+            ("dependentSchemas", Value::Object(parts)) => parts.values().any(|part| self.has_cycle(part, open, done)),
             _ => false,
         });
         open.pop();
-        turns
+        has_cycle
     }
 
-    /// Whether [`Self::turns`] holds for any subschema, at any depth.
-    fn turn_anywhere(&self, schema: &'a Value, done: &mut HashSet<*const Value>) -> bool {
-        self.turns(schema, &mut Vec::new(), done)
+    /// Whether [`Self::has_cycle`] holds for any subschema, at any depth.
+    fn has_any_cycle(&self, schema: &'a Value, done: &mut HashSet<*const Value>) -> bool {
+        self.has_cycle(schema, &mut Vec::new(), done)
             || match schema {
-                Value::Array(parts) => parts.iter().any(|part| self.turn_anywhere(part, done)),
+                Value::Array(parts) => parts.iter().any(|part| self.has_any_cycle(part, done)),
                 // These keywords contain data, even if it looks like a schema.
                 Value::Object(members) => members
                     .iter()
                     .filter(|(name, _)| !matches!(name.as_str(), "const" | "enum" | "default" | "examples"))
-                    .any(|(_, part)| self.turn_anywhere(part, done)),
+                    .any(|(_, part)| self.has_any_cycle(part, done)),
                 _ => false,
             }
     }

@@ -139,7 +139,7 @@ impl Changes {
                 _ => place(name),
             };
             let Some(index) = index else {
-                change.refuse_new(context, || format!("{name} is not an array index: use a number, $ or $[]"))?;
+                change.reject_creation(context, || format!("{name} is not an array index: use a number, $ or $[]"))?;
                 continue;
             };
             let merged = change.merged_with(changes.remove(&index))?;
@@ -240,7 +240,7 @@ impl Change {
             Some((Kind::Array, old)) => changes.of_array(old, Context { is_in_array: true, ..context })?,
             Some((_, old)) => {
                 for (name, change) in &changes.list {
-                    change.refuse_new(context, || {
+                    change.reject_creation(context, || {
                         format!("{name} cannot be set inside {}, which is not an object", quoted(old))
                     })?;
                 }
@@ -251,7 +251,7 @@ impl Change {
     }
 
     /// Fails if the change would create a value, for a position where none can exist.
-    fn refuse_new(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
+    fn reject_creation(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
         let has_rename_errors = context.is_in_array && context.update.semantics.has(feature::RENAME_ERRORS);
 
         match self.outcome(None, context)? {
@@ -296,9 +296,9 @@ impl Action {
             (Action::Computed(n), _) => context.computed.get(*n).map_or(Ok(Outcome::Kept), |value| set(value)),
             (Action::SetOnInsert(value), _) => set_if(context.is_insert, value),
             (Action::Unset | Action::MovedAway, Some(_)) => Ok(Outcome::Removed),
-            (Action::Increase { by, .. }, Some(old)) => worked_out(old, *by, Numeric::add),
+            (Action::Increase { by, .. }, Some(old)) => apply_arithmetic(old, *by, Numeric::add),
             (Action::Increase { written, .. }, None) => set(written),
-            (Action::Multiply { by }, Some(old)) => worked_out(old, *by, Numeric::multiply),
+            (Action::Multiply { by }, Some(old)) => apply_arithmetic(old, *by, Numeric::multiply),
             (Action::Multiply { by }, None) if context.update.model.is_bson() => {
                 Ok(Outcome::Set(by.multiply(Numeric::of_i64(0, context.update.model))?.to_json().into()))
             }
@@ -338,7 +338,7 @@ fn array(old: Option<Value<'_>>, model: ValueModel) -> Result<Value<'_>> {
 }
 
 /// A number that has the same value and type afterwards stays as it was written.
-fn worked_out<'a>(
+fn apply_arithmetic<'a>(
     old: Value<'_>,
     by: Numeric,
     operation: fn(Numeric, Numeric) -> Result<Numeric>,

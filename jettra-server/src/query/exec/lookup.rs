@@ -119,7 +119,7 @@ impl Foreign {
                 // The bound text and its parsed form each contain the values.
                 let bytes = 2 * bind::estimate_bytes(&template.json, &variables);
                 memory.grow(bytes.min(memory.budget().max_required_bytes() / 4))?;
-                bound_pipeline(template, &variables, &template.at.anew())?
+                bound_pipeline(template, &variables, &template.at.after_binding())?
             }
             _ => lookup.pipeline.clone(),
         };

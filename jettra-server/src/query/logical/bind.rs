@@ -21,11 +21,11 @@ pub type Variable<'a> = (&'a str, Option<&'a [u8]>);
 const MAX_BOUND_BYTES: usize = 32 << 20;
 
 /// The variables that `$map`, `$filter` and `$reduce` bind implicitly.
-const OF_LOOPS: [&str; 2] = ["this", "value"];
+const LOOP_VARIABLES: [&str; 2] = ["this", "value"];
 
 /// Rejects a variable name that is malformed or reserved for loops.
 pub(super) fn check_name(name: &str) -> Result<()> {
-    if is_variable(name, Semantics::Latest) && !OF_LOOPS.contains(&name) {
+    if is_variable(name, Semantics::Latest) && !LOOP_VARIABLES.contains(&name) {
         return Ok(());
     }
     let rule = "a lowercase letter followed by letters, digits or _, other than this and value";

@@ -138,7 +138,7 @@ impl KeyPath<'_> {
             Condition::All(parts) => parts.iter().for_each(|part| self.of_nested(part, rest, scope, found)),
             _ if rest.is_empty() => {
                 // If one element lacks the field and another has it, only that one has a key.
-                let bounds = self.of_simple(condition).filter(|bounds| !bounds.take_missing(self.model));
+                let bounds = self.of_simple(condition).filter(|bounds| !bounds.include_missing(self.model));
                 bounds.into_iter().for_each(|bounds| found(Bounds { are_exact: false, ..bounds }, scope.clone()));
             }
             Condition::Element(test) => {
@@ -362,11 +362,11 @@ impl Bounds {
     pub fn depend_on_missing(&self, model: ValueModel) -> bool {
         let are_unlimited =
             matches!(&self.ranges[..], [Range { from, to: None, .. }] if from[..] <= [Kind::MinKey as u8][..]);
-        self.take_missing(model) && !are_unlimited
+        self.include_missing(model) && !are_unlimited
     }
 
     /// Whether the ranges include the key of a missing field.
-    fn take_missing(&self, model: ValueModel) -> bool {
+    fn include_missing(&self, model: ValueModel) -> bool {
         let missing = if model.is_bson() { Kind::Null as u8 } else { order_key::MISSING };
         self.ranges.iter().any(|range| range.from[..] <= [missing][..])
     }

@@ -63,7 +63,7 @@ impl Constants {
 
 impl Relation {
     /// The equivalent relation with the operands swapped.
-    pub fn turned(self) -> Relation {
+    pub fn commuted(self) -> Relation {
         match self {
             Relation::Equal | Relation::NotEqual => self,
             Relation::Less => Relation::Greater,
@@ -76,7 +76,7 @@ impl Relation {
     /// Whether `a` has this relation to `b`; `None` if that is unknown.
     pub(super) fn holds(self, a: Side<'_>, b: Side<'_>) -> Option<bool> {
         match (a.value.kind(), b.value.kind()) {
-            (Kind::String, Kind::Date | Kind::ObjectId) => self.turned().holds(b, a),
+            (Kind::String, Kind::Date | Kind::ObjectId) => self.commuted().holds(b, a),
             (kind @ (Kind::Date | Kind::ObjectId), Kind::String) if !b.is_field => {
                 let typed = typed_text(b.value);
                 let typed = typed.as_deref().map(|json| b.value.model().value(json));
