@@ -1,4 +1,4 @@
-//! Writes by key, the last one to each: what is applied together, and what waits to be written to disk.
+//! A sorted set of writes, with the last write to each key. It serves as an atomic batch and as the write buffer.
 
 use std::ops::Bound;
 
@@ -7,22 +7,22 @@ use bytes::Bytes;
 use super::inline_key::Key;
 use super::sorted::{LEAF, Sorted};
 
-/// The memory of a key beside its bytes: its place in the map, whose leaves are two thirds full if keys come in no order.
+/// The memory overhead of a key: its slot in the map, whose leaves are two thirds full if keys arrive in random order.
 const ENTRY_BYTES: usize = 144;
 
-/// What is done to a key.
+/// A write to one key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Write {
-    /// It is set.
+    /// Sets the key.
     Put(Bytes),
-    /// It is set, and never was before: where it is deleted before it has come to disk, nothing of it gets there.
+    /// Sets a key that has never existed. If it is deleted before the next checkpoint, neither write reaches the disk.
     Create(Bytes),
-    /// It is removed; nothing happens where it is absent.
+    /// Removes the key, if it exists.
     Delete,
 }
 
 impl Write {
-    /// The value that the key has from then on.
+    /// The new value of the key; `None` for a delete.
     pub fn value(&self) -> Option<&Bytes> {
         match self {
             Write::Put(value) | Write::Create(value) => Some(value),
@@ -46,7 +46,7 @@ impl Write {
     }
 }
 
-/// Puts and deletes that are applied together or not at all. The last write to a key counts.
+/// Puts and deletes that are applied atomically. The last write to a key wins.
 #[derive(Debug, Default, Clone)]
 pub struct Batch {
     writes: Sorted<Write>,
@@ -59,7 +59,7 @@ impl Batch {
         self.add(key.as_ref().into(), Write::Put(value));
     }
 
-    /// Sets `key`, which has never been set before, to `value`.
+    /// Sets `key` to `value`. The key must never have existed: see [`Write::Create`].
     pub fn create(&mut self, key: impl AsRef<[u8]>, value: Bytes) {
         self.add(key.as_ref().into(), Write::Create(value));
     }
@@ -77,7 +77,7 @@ impl Batch {
         self.add_leaf(&mut leaf);
     }
 
-    /// Removes `key`; nothing happens where it is absent.
+    /// Removes `key`, if it exists.
     pub fn delete(&mut self, key: Vec<u8>) {
         self.add(key[..].into(), Write::Delete);
     }
@@ -104,7 +104,7 @@ impl Batch {
         }
     }
 
-    /// Bytes of all keys and values in it.
+    /// The total size of the keys and values, in bytes.
     pub fn size(&self) -> usize {
         self.bytes
     }
@@ -114,17 +114,16 @@ impl Batch {
         self.size() + self.len() * ENTRY_BYTES
     }
 
-    /// How many keys it writes.
+    /// The number of keys that the batch writes.
     pub fn len(&self) -> usize {
         self.writes.len()
     }
 
-    /// Whether it does nothing.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// What it does to `key`, if anything.
+    /// The write to `key`, if the batch has one.
     pub fn get(&self, key: &[u8]) -> Option<&Write> {
         // Converting a long key allocates.
         if self.is_empty() {
@@ -133,7 +132,7 @@ impl Batch {
         self.writes.get(&key.into())
     }
 
-    /// All that it does, in key order.
+    /// All writes, in key order.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], &Write)> {
         self.range(Bound::Unbounded, Bound::Unbounded)
     }
@@ -143,12 +142,12 @@ impl Batch {
         self.iter().filter(|(key, write)| write.value().is_none() && super::keys::is_queried(key)).map(|(key, _)| key)
     }
 
-    /// Its writes to the keys between the bounds, in key order.
+    /// The writes to the keys between the bounds, in key order.
     pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = (&[u8], &Write)> {
         self.writes.range(from.map(Key::from), to.map(Key::from)).map(|(key, write)| (&**key, write))
     }
 
-    /// Adds the writes of `later`, which count over its own.
+    /// Adds the writes of `later`, which override earlier writes to the same keys.
     pub fn append(&mut self, mut later: Batch) {
         self.take_from(&mut later);
     }
@@ -202,7 +201,7 @@ mod tests {
         assert_eq!(batch.get(b"a"), None);
         assert_eq!(batch.get(b"b"), Some(&Write::Delete));
         assert_eq!((batch.len(), batch.size()), (2, 3));
-        // It was deleted below this batch: whoever looks there must not find it.
+        // An older layer may still have the key, so the create becomes a put: a later delete must reach that layer.
         batch.create(b"b", value("5"));
         assert_eq!(batch.get(b"b"), Some(&Write::Put(value("5"))));
     }

@@ -1,4 +1,4 @@
-//! The mark that says what wrote a store.
+//! The format marker: a file that records the engine and the format version of a store.
 
 use std::fmt;
 use std::fs;
@@ -11,17 +11,17 @@ use serde::Serialize;
 use super::{Result, StorageError};
 use crate::sys::fatal::Kind;
 
-/// What stands in the mark of each engine's stores; one made otherwise is refused before it is touched.
+/// The text of each engine's format marker. A store with any other text is rejected without being modified.
 const FORMATS: [(EngineKind, &str); 2] = [
     (EngineKind::Sled, "jettradb documents, format 2, sled 1.0.0-alpha.124, leaf fanout 256\n"),
     (EngineKind::Fjall, "jettradb documents, format 3, lsm-tree 3\n"),
 ];
 
-/// An engine that keeps documents on disk.
+/// An on-disk storage engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EngineKind {
-    /// The tree of fjall.
+    /// The LSM tree of fjall.
     Fjall,
     /// sled 1.0 alpha.
     Sled,
@@ -48,7 +48,7 @@ impl FromStr for EngineKind {
     }
 }
 
-/// The engine with which the store at `path` was made; a new one is marked as made with the one that is `wanted`.
+/// Returns the engine of the store at `path`. A new store first gets the format marker of the engine `wanted`.
 pub(super) fn check(path: &Path, wanted: EngineKind) -> Result<EngineKind> {
     let mark = path.join("format");
     let failed = |error: std::io::Error| StorageError::io(&mark, &error);
@@ -66,6 +66,7 @@ pub(super) fn check(path: &Path, wanted: EngineKind) -> Result<EngineKind> {
             })
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            // The marker is on disk before the tree is created, so no crash leaves a tree without one.
             if path.join("tree").exists() {
                 return Err(StorageError::damage(&mark, "the format marker is missing"));
             }
@@ -92,15 +93,13 @@ pub fn detect_engine(path: &Path) -> Option<EngineKind> {
 }
 
 /// Makes `engine` the engine of the store that will be created at `path`, whatever the configuration says then.
-///
-/// # Errors
-/// I/O errors.
 pub fn record_engine(path: &Path, engine: EngineKind) -> Result<()> {
     check(path, engine)?;
     crate::sys::files::keep_name(path).map_err(|e| StorageError::io(path, &e))
 }
 
-/// Whether a version that writes otherwise wrote this mark: only the numbers differ, or it names another format.
+/// Whether an unknown marker comes from another version rather than from corruption: it differs from a known marker
+/// only in its digits, or it has an unknown format number.
 fn is_another_format(found: &str) -> bool {
     let number = |mark: &str| -> Option<u64> {
         mark.strip_prefix("jettradb documents, format ")?.split_once(',')?.0.parse().ok()

@@ -1,18 +1,18 @@
-//! A key as the write buffer holds it. A search there compares dozens: most are short, so they lie in the map itself and are
-//! compared as two numbers, without a look elsewhere in memory.
+//! The key type of the write buffer. A search compares dozens of keys, and most keys are short. Those are stored inline
+//! and compared as two integers, without following a pointer.
 
 use std::cmp::Ordering;
 use std::ops::Deref;
 
-/// Bytes of a key that lie in place.
+/// The maximum length of an inline key, in bytes.
 const SHORT: usize = 31;
 
-/// Bytes, in their usual order.
+/// A byte string that sorts lexicographically.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Key {
-    /// The first bytes, filled up with zeros; last their number, or one more than there is room for.
+    /// The first [`SHORT`] bytes, padded with zeros, and then the length, which is `SHORT + 1` for any longer key.
     head: [[u8; 16]; 2],
-    /// All bytes, where they are more than those.
+    /// The entire key, if it is too long to be inline.
     long: Option<Box<[u8]>>,
 }
 

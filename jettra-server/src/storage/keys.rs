@@ -1,50 +1,50 @@
-//! How keys are built.
+//! The layout of storage keys.
 //!
-//! The first byte is the key space; numbers are big-endian, so that keys sort as their numbers do.
+//! The first byte selects the key space. Numbers are big-endian, so keys sort in numeric order.
 //!
 //! | space | key | value |
 //! |---|---|---|
-//! | [`META`] | name | what the store is, and up to where it has applied |
-//! | [`CURRENT`] | collection u64, document id | envelope: the newest state, a tombstone too |
+//! | [`META`] | name | the format of the state, or its applied position |
+//! | [`CURRENT`] | collection u64, document id | the envelope of the newest version, which may be a tombstone |
 //! | [`HISTORY`] | collection u64, length of id u16, document id, !rev u64 | a previous version: see `state/model/version.rs`; or a moved [`tombstone`] |
 //! | [`CHANGES`] | rev u64, n u32 | collection u64, operation u8, names, document id: see `state/model/change.rs` |
-//! | [`GARBAGE`] | rev u64, n u32 | what may be deleted once no view is older than rev |
-//! | [`EXPIRY`] | due ms u64, rev u64, n u32 | what may be deleted once cluster time has reached due |
-//! | [`STATS`] | collection or index u64 | count, bytes and digest of the live documents, or of the entries |
-//! | [`ENTRIES`] | index u64, key, document id | when the document had this key: see `state/model/index.rs` |
+//! | [`GARBAGE`] | rev u64, n u32 | the records to delete once no view is older than rev |
+//! | [`EXPIRY`] | due ms u64, rev u64, n u32 | the records to delete once cluster time has reached due |
+//! | [`STATS`] | collection or index u64 | the count, size and digest of the live documents or index entries |
+//! | [`ENTRIES`] | index u64, key, document id | the revisions in which the entry existed: see `state/model/index.rs` |
 //! | [`BACKLOG`] | rev u64, n u32 | a part of a redo record: see `state/model/redo.rs` |
 //!
-//! `!rev` is the bitwise complement: newest first.
+//! `!rev` is the bitwise complement of the revision, so the newest version sorts first.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-/// What the store is, and up to where it has applied.
+/// The format of the state and its applied position.
 pub const META: u8 = 0x01;
-/// The newest state of each document.
+/// The newest version of each document.
 pub const CURRENT: u8 = 0x02;
-/// Superseded states.
+/// The previous versions of documents.
 pub const HISTORY: u8 = 0x03;
-/// What each revision changed.
+/// The change log.
 pub const CHANGES: u8 = 0x04;
-/// What may be deleted once no view is older than a revision.
+/// Garbage notes that become due once no view is older than their revision.
 pub const GARBAGE: u8 = 0x05;
-/// What may be deleted once cluster time has reached a moment.
+/// Garbage notes that become due at a given cluster time.
 pub const EXPIRY: u8 = 0x06;
-/// Count, bytes and digest of each collection.
+/// The count, size and digest of each collection and index.
 pub const STATS: u8 = 0x07;
 
 /// The entries of indexes.
 pub const ENTRIES: u8 = 0x08;
-/// Where the key of an entry begins.
+/// The offset of the index key within an `ENTRIES` key.
 pub const ENTRY_KEY: usize = 9;
 
 /// The redo records that this node holds for the continuous backup.
 pub const BACKLOG: u8 = 0x10;
 
-/// The number of a collection or an index, under which its keys stand. It is given once and never again; a name can change.
+/// The id of a collection or an index, which prefixes its keys. It survives a rename and is never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct CollectionId(pub u64);
@@ -79,12 +79,12 @@ pub fn is_current(key: &[u8], collection: CollectionId, id: &str) -> bool {
     rest == Some(id.as_bytes())
 }
 
-/// What all current states of a collection start with.
+/// The common prefix of a collection's `CURRENT` keys.
 pub fn current_prefix(collection: CollectionId) -> Vec<u8> {
     join(CURRENT, &[&collection.0.to_be_bytes()])
 }
 
-/// The first key after all current states of a collection.
+/// The exclusive upper bound of a collection's `CURRENT` keys.
 pub fn current_end(collection: CollectionId) -> Vec<u8> {
     current_prefix(CollectionId(collection.0 + 1))
 }
@@ -97,7 +97,7 @@ pub fn history(collection: CollectionId, id: &str, rev: u64) -> Vec<u8> {
     )
 }
 
-/// What all superseded states of a collection start with.
+/// The common prefix of a collection's `HISTORY` keys.
 pub fn history_prefix(collection: CollectionId) -> Vec<u8> {
     join(HISTORY, &[&collection.0.to_be_bytes()])
 }
@@ -161,7 +161,7 @@ pub fn entry(index: CollectionId, key: &[u8], id: &str) -> Vec<u8> {
     join(ENTRIES, &[&index.0.to_be_bytes(), key, id.as_bytes()])
 }
 
-/// The document id, of so many bytes, at the end of an `ENTRIES` key.
+/// The document id in the last `length` bytes of an `ENTRIES` key.
 pub fn entry_id(place: &[u8], length: u16) -> Option<&str> {
     let begin = place.len().checked_sub(usize::from(length)).filter(|begin| *begin >= ENTRY_KEY)?;
     std::str::from_utf8(&place[begin..]).ok()
@@ -185,12 +185,12 @@ pub fn collection(key: &[u8]) -> Option<CollectionId> {
     number(key, 1).map(CollectionId)
 }
 
-/// The u64 at `offset` of a key: the revision or the moment that stands there.
+/// The big-endian `u64` at `offset` in a key, such as a revision or a time.
 pub fn number(key: &[u8], offset: usize) -> Option<u64> {
     Some(u64::from_be_bytes(key.get(offset..offset + 8)?.try_into().ok()?))
 }
 
-/// The first key after all that start with `prefix`; `None` where there is none.
+/// The exclusive upper bound of the keys that start with `prefix`; `None` if the prefix has only 0xFF bytes.
 pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let keep = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
     let mut next = prefix[..=keep].to_vec();

@@ -1,4 +1,4 @@
-//! An engine in memory, for tests: what is applied is gone with the process.
+//! An in-memory engine for tests. It persists nothing.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 
 use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, Store, is_empty_range};
 
-/// A `BTreeMap` behind a read-write lock; each call holds it for its own length only.
+/// A `BTreeMap` behind a read-write lock, which is never held between calls.
 #[derive(Debug, Default)]
 pub struct MemoryEngine {
     map: RwLock<BTreeMap<Bytes, Bytes>>,

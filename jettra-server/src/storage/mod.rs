@@ -2,29 +2,29 @@
 //!
 //! # Layout
 //!
-//! - [`keys`]: how keys are built; the first byte is the key space
-//! - [`Batch`]: writes by key; `sorted`, `inline_key`: how it holds them
-//! - [`Engine`]: the narrow face of a store on disk, so that it can be replaced
-//! - `fjall`, `sled`: the engines; nothing of their crates is named outside these folders; `memory`: one for tests
-//! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks;
+//! - [`keys`]: the layout of keys; the first byte selects the key space
+//! - [`Batch`]: a sorted set of writes; `sorted`, `inline_key`: its map and key types
+//! - [`Engine`]: the interface that every storage engine implements
+//! - `fjall`, `sled`: the on-disk engines, and the only modules that use their libraries; `memory`: an engine for tests
+//! - [`Store`]: a write buffer in front of an engine; [`Scan`]: iterators over it, in bounded chunks;
 //!   [`ParallelScan`]: long ones, on idle cores
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - [`Remains`]: the readable records of a corrupt store
 //! - [`Throttle`]: slows writes while compaction is behind
 //! - `direct`: reads that bypass the page cache; `cold`: detects reads that wait for the disk
 //! - `probe`: where unit tests inject faults and bugs
-//! - `open`, `format`: which engine a directory was made with, and its store
+//! - `open`, `format`: open a store with the engine that created it
 //!
-//! # What a store promises
+//! # Guarantees
 //!
-//! - A [`Batch`] is atomic: after a crash, all of it is there or nothing, and a reader that has seen one key of it
-//!   sees the others too.
-//! - After a crash the store holds exactly what it held at a durable point: the last one that returned, or one that was
-//!   under way. What came after it the Raft log gives again.
-//! - Reads and scans run beside a writer and need no lock of the caller's. A scan is *not* a view at one instant:
-//!   revisions in the values decide what a consistent view shows.
-//! - Any error is a [`StorageError`]: the node stops, it never becomes an answer. From the first one on the store
-//!   refuses everything.
+//! - A [`Batch`] is atomic. A crash preserves all of its writes or none, and a reader that has seen one of them also sees
+//!   the others.
+//! - After a crash, the store has exactly the contents of a checkpoint: the last one that completed, or the one that was
+//!   in progress. Replaying the Raft log restores the later writes.
+//! - Reads and scans run concurrently with the writer, and the caller needs no lock. A scan is *not* a snapshot: readers
+//!   get a consistent view by checking the revisions in the values.
+//! - Every error is a [`StorageError`], which stops the node and never becomes the result of a command. After the first
+//!   error, the store rejects all reads and writes.
 
 mod batch;
 mod cold;
@@ -72,7 +72,7 @@ pub use scan::{Scan, as_slice, read_ahead_bytes};
 pub use store::Store;
 pub use throttle::{Backlog, Throttle};
 
-/// A result whose error stops the node.
+/// The result of a storage operation. An error stops the node.
 pub type Result<T, E = StorageError> = std::result::Result<T, E>;
 
 /// A key and its value.
@@ -93,30 +93,30 @@ impl Gathered {
     }
 }
 
-/// The store failed or is damaged: a halt, never an answer.
+/// A failure or corruption of the store. It stops the node and never becomes the result of a command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("storage at {}: {what}", .path.display())]
 pub struct StorageError {
-    /// Where the store is.
+    /// The affected file or directory.
     pub path: PathBuf,
-    /// What failed, with the operating system's or the library's words.
+    /// A description of the failure, including the message of the operating system or the library.
     pub what: String,
-    /// What kind of fault it is: a full disk, a file that may not be opened, and a store of another version are no damage.
+    /// Distinguishes corruption from other failures, such as a full disk, a denied permission or another version's format.
     pub kind: Kind,
 }
 
 impl StorageError {
-    /// `what` failed in the store at `path`.
+    /// An unclassified failure at `path`.
     pub fn new(path: &Path, what: impl Into<String>) -> Self {
         StorageError { path: path.to_owned(), what: what.into(), kind: Kind::Other }
     }
 
-    /// What lies at `path` is not as it was written: `what`.
+    /// Corruption of the data at `path`.
     pub fn damage(path: &Path, what: impl Into<String>) -> Self {
         StorageError { kind: Kind::Damage, ..StorageError::new(path, what) }
     }
 
-    /// `what` failed at `path` in a way of this kind.
+    /// A failure of the given kind at `path`.
     pub fn of_kind(path: &Path, kind: Kind, what: impl Into<String>) -> Self {
         StorageError { kind, ..StorageError::new(path, what) }
     }
@@ -172,23 +172,23 @@ impl Garbage {
     }
 }
 
-/// Where an engine notes, in the directory of a store, up to where a durable point has written: what goes missing of it is
-/// then noticed at the next start.
+/// The path of a store's checkpoint marker. The engine records there how far the last checkpoint has written, so that the
+/// next start detects lost writes.
 pub fn mark_path(store: &Path) -> PathBuf {
     store.join("durable")
 }
 
-/// How much one [`Engine::chunk`] may return. It returns at least one pair where there is one.
+/// Limits the result of one [`Engine::chunk`]. A range that is not empty always yields at least one pair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChunkLimit {
-    /// At most this many pairs.
+    /// The maximum number of pairs.
     pub pairs: usize,
-    /// No further pair once keys and values have this many bytes.
+    /// The chunk ends once its keys and values reach this size, so its last pair may exceed the limit.
     pub bytes: usize,
 }
 
 impl ChunkLimit {
-    /// Whether `chunk` has all that this allows, so that there may be more behind it.
+    /// Whether `chunk` has reached this limit, in which case more pairs may follow it.
     pub fn is_reached_by(self, chunk: &[Pair]) -> bool {
         chunk.len() >= self.pairs
             || chunk.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() >= self.bytes
@@ -216,8 +216,8 @@ pub enum Order {
     Descending,
 }
 
-/// An ordered store of bytes on disk, written in few large steps: one [`Engine::write`] at a time, beside any number of
-/// reads.
+/// An ordered key-value store that receives few, large writes. Only one [`Engine::write`] runs at a time, concurrently
+/// with any number of reads.
 pub trait Engine: Send + Sync + 'static {
     /// The value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>>;
@@ -227,7 +227,7 @@ pub trait Engine: Send + Sync + 'static {
         Ok(Gathered::none(keys.len()))
     }
 
-    /// The first pairs between the bounds, in `order`, as many as `limit` allows: fewer mean that there are no more.
+    /// The first pairs between the bounds, in `order`, up to `limit`. A chunk below the limit is the end of the range.
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>>;
 
     /// An [`Engine::chunk`] that bypasses the engine's cache. sled can do that only in ascending order.
@@ -263,11 +263,11 @@ pub trait Engine: Send + Sync + 'static {
         Ok(FileCheck::default())
     }
 
-    /// Carries out a batch and returns when it is on disk. After a crash all of it is there or nothing. Readers may see a
-    /// part of it meanwhile. No key is empty or starts with the byte 255: engines have use for those.
+    /// Writes a batch and returns when it is on disk. A crash preserves all of it or nothing, but concurrent readers may
+    /// see a part of it. Keys must not be empty or start with the byte 255: those are reserved for the engines.
     fn write(&self, batch: &Batch) -> Result<()>;
 
-    /// Where it is.
+    /// The store's directory.
     fn path(&self) -> &Path;
 
     /// Whether its writes never wait for a device, so that a thread of their own would gain nothing.
@@ -275,12 +275,12 @@ pub trait Engine: Send + Sync + 'static {
         false
     }
 
-    /// Whether a read now would wait for something long, so that it belongs on a thread that may block.
+    /// Whether a read may stall now, and so must run on a blocking thread.
     fn is_busy(&self) -> bool {
         false
     }
 
-    /// Bytes that have to be free on the disk, so that it can put together what was written.
+    /// The free disk space that compaction needs, in bytes.
     fn bytes_to_merge(&self) -> u64 {
         0
     }
@@ -331,13 +331,13 @@ pub trait Engine: Send + Sync + 'static {
         Ok(self.release_space(Urgency::DiskLow)?.then(|| from.to_vec()))
     }
 
-    /// Whether the files that a write needs can be opened at the moment.
+    /// Whether enough file descriptors are available for a write.
     fn can_write(&self) -> bool {
         true
     }
 }
 
-/// Whether no key can lie between the bounds (a `BTreeMap` panics on such a range).
+/// Whether the bounds exclude every key. `BTreeMap::range` panics on some of these ranges.
 pub(crate) fn is_empty_range(from: Bound<&[u8]>, to: Bound<&[u8]>) -> bool {
     match (from, to) {
         (Bound::Included(from), Bound::Included(to)) => from > to,

@@ -1,4 +1,4 @@
-//! Which engine a directory was made with, and its store.
+//! Opens a store with the engine that created it.
 
 use std::path::Path;
 
@@ -9,11 +9,11 @@ use super::{Engine, EngineKind, Remains, Result, StorageError, Store, format};
 /// How stores are opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Options {
-    /// What new ones are made with; an existing one keeps its own.
+    /// The engine of new stores. An existing store keeps its engine.
     pub engine: EngineKind,
-    /// Memory for what was read, in bytes.
+    /// The size limit of the read cache, in bytes.
     pub cache_bytes: usize,
-    /// Memory for what was written and is not on disk yet, in bytes.
+    /// The size of the write buffer, in bytes.
     pub buffer_bytes: usize,
     /// Memory for the quantized vectors that the state derives from this store, in bytes.
     pub vector_cache_bytes: usize,
@@ -26,10 +26,10 @@ impl Default for Options {
 }
 
 impl Store {
-    /// Opens the store in `path`, or makes an empty one. Blocks.
+    /// Opens the store in `path`, or creates an empty one. Blocks.
     ///
     /// # Errors
-    /// I/O errors and damage; a store that another version wrote.
+    /// Fails on an I/O error, on corruption, and if the store has another version's format.
     pub fn open(path: &Path, options: &Options) -> Result<Store> {
         let kind = format::check(path, options.engine)?;
         if kind != options.engine {

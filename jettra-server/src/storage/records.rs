@@ -24,9 +24,6 @@ pub struct RecordWriter {
 
 impl RecordWriter {
     /// Adds a record, and passes each chunk that it completes to `emit`.
-    ///
-    /// # Errors
-    /// The first error of `emit`.
     pub fn push<E>(&mut self, (key, value): &Pair, mut emit: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
         self.count += 1;
         self.chunk.put_u32(key.len() as u32);
@@ -41,9 +38,6 @@ impl RecordWriter {
     }
 
     /// Passes the remaining records, if any, to `emit`.
-    ///
-    /// # Errors
-    /// The error of `emit`.
     pub fn flush<E>(&mut self, mut emit: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
         if !self.chunk.is_empty() {
             emit(&self.chunk)?;

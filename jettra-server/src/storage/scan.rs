@@ -1,4 +1,4 @@
-//! Iterators over a store, in bounded chunks: no lock and no iterator of an engine lives between two steps.
+//! Iterators that read a store in bounded chunks. They hold no lock and no engine iterator between two chunks.
 
 use std::collections::VecDeque;
 use std::ops::{Bound, Deref, RangeBounds};
@@ -19,9 +19,9 @@ const CACHED_CHUNK_BYTES: usize = 256 << 10;
 const OVERSIZE_FACTOR: u64 = 2;
 const CACHE_SHARE_DIVISOR: u64 = 8;
 
-/// The pairs between two keys. `S` is a reference to a store or an `Arc` of one.
+/// An iterator over the pairs in a key range. `S` is `&Store` or `Arc<Store>`.
 ///
-/// It ends after the first error.
+/// The iteration ends after the first error.
 #[derive(Clone)]
 pub struct Scan<S> {
     pub(super) store: S,
@@ -38,7 +38,7 @@ pub struct Scan<S> {
 }
 
 impl<S: Deref<Target = Store>> Scan<S> {
-    /// The pairs of `store` between the bounds, in `order`.
+    /// A scan of `store` between the bounds, in `order`.
     pub fn new(store: S, from: Bound<Vec<u8>>, to: Bound<Vec<u8>>, order: Order) -> Self {
         Scan {
             store,
@@ -72,7 +72,7 @@ impl<S: Deref<Target = Store>> Scan<S> {
         Scan { cache_allowance, fits_cache, ..self }
     }
 
-    /// The pairs behind those that were fetched; only the last chunk may be empty.
+    /// Fetches the next chunk. Only the last chunk may be empty.
     pub(crate) fn next_chunk(&mut self) -> Option<Result<Vec<Pair>>> {
         (!self.ended).then(|| self.fetch().inspect_err(|_| self.ended = true))
     }
@@ -174,7 +174,7 @@ pub fn read_ahead_bytes(pairs: usize, bytes: usize) -> usize {
     (chunk * (bytes / pairs.max(1) + size_of::<Pair>())).min(CHUNK_BYTES)
 }
 
-/// A bound on owned bytes as one on borrowed bytes.
+/// Borrows the key of a bound.
 pub fn as_slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {
     match bound {
         Bound::Included(key) => Bound::Included(key),

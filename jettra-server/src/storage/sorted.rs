@@ -1,22 +1,22 @@
-//! The sorted map of the write buffer. Many of its keys come in order (changes, files that are imported, fresh ids), and those leave each
-//! node of a `BTreeMap` half empty. Here they fill their leaves.
+//! The sorted map of the write buffer. Many keys arrive in ascending order (change records, imports, generated ids), which
+//! would leave each node of a `BTreeMap` half empty. This map fills its leaves in that case.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use super::inline_key::Key;
 
-/// Pairs in a leaf, at most.
+/// The maximum number of pairs in a leaf.
 pub(super) const LEAF: usize = 32;
 /// The leaves of a map with more pairs are unlikely to be in the CPU's cache.
 const MAX_CACHED_PAIRS: usize = 16_384;
 
-/// Values by their keys.
+/// A sorted map whose pairs are stored in leaves of up to [`LEAF`].
 #[derive(Debug, Clone)]
 pub(super) struct Sorted<V> {
-    /// What stands before all other leaves: a short map needs no more.
+    /// The leaf with the smallest keys. A small map needs no other.
     first: Leaf<V>,
-    /// By the least key that each may hold. None is empty.
+    /// The remaining leaves, by the lower bound of their keys. None of them is empty.
     others: BTreeMap<Key, Leaf<V>>,
     len: usize,
 }
@@ -24,7 +24,7 @@ pub(super) struct Sorted<V> {
 #[derive(Debug, Clone)]
 struct Leaf<V> {
     pairs: Vec<(Key, V)>,
-    /// Where the next key would stand if they came in order.
+    /// The position after the last insert. Another insert at this position indicates ascending keys.
     next: usize,
 }
 
@@ -49,7 +49,7 @@ impl<V> Leaf<V> {
         self.pairs.binary_search_by(|(own, _)| own.cmp(key))
     }
 
-    /// Puts a pair in its place. Where there is no room, gives the leaf that follows this one from now on.
+    /// Inserts a pair at position `at`. If the leaf is full, splits it and returns the new right part.
     fn insert(&mut self, at: usize, pair: (Key, V)) -> Option<Leaf<V>> {
         if self.pairs.len() < LEAF {
             self.pairs.insert(at, pair);
@@ -58,7 +58,7 @@ impl<V> Leaf<V> {
         }
         let cut = if at == self.next { at.max(LEAF / 2) } else { LEAF / 2 };
         let mut behind = Leaf { pairs: self.pairs.split_off(cut), next: 0 };
-        // It doubles as it grows, and is to end at the size of a leaf.
+        // A vector doubles as it grows, so a capacity that is a power of two ends at exactly `LEAF`.
         behind.pairs.reserve_exact(behind.pairs.len().next_power_of_two() - behind.pairs.len());
         if at <= cut && cut < LEAF {
             self.insert(at, pair)
@@ -108,7 +108,7 @@ impl<V> Sorted<V> {
         leaf.find(key).ok().map(|at| &leaf.pairs[at].1)
     }
 
-    /// Gives `key` the value that `make` makes of the one that it has; none takes it away.
+    /// Replaces the value of `key` with the result of `make`, which receives the current value. `None` removes the key.
     pub fn change(&mut self, key: Key, make: impl FnOnce(Option<&V>) -> Option<V>) {
         let (least, leaf) = match self.others.range_mut(..=&key).next_back() {
             Some((least, leaf)) => (Some(least), leaf),
@@ -131,7 +131,7 @@ impl<V> Sorted<V> {
             (Ok(at), None) => {
                 self.len -= 1;
                 leaf.pairs.remove(at);
-                // Leaves are never put together: one that has lost most of its pairs gives their room back.
+                // Leaves are never merged, so a leaf that has lost most of its pairs releases their memory.
                 leaf.pairs.shrink_to((2 * leaf.pairs.len()).next_power_of_two());
                 if let Some(least) = least.filter(|_| leaf.pairs.is_empty()).cloned() {
                     self.others.remove(&least);
@@ -171,7 +171,7 @@ impl<V> Sorted<V> {
         self.others.insert(pairs[0].0.clone(), Leaf::of(std::mem::take(pairs)));
     }
 
-    /// The pairs between the bounds, in order. `from` is not behind `to`.
+    /// The pairs between the bounds, in key order. `from` must not be greater than `to`.
     pub fn range(&self, from: Bound<Key>, to: Bound<Key>) -> impl DoubleEndedIterator<Item = &(Key, V)> {
         let key = |bound| match bound {
             Bound::Included(key) | Bound::Excluded(key) => Some(key),

@@ -1,4 +1,4 @@
-//! One suite that a store passes with every engine.
+//! The conformance suite that a store must pass with every engine.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::memory::MemoryEngine;
 use super::*;
 
-/// How long merges may take.
+/// The timeout for compactions.
 const LIMIT: Duration = Duration::from_secs(60);
 
 fn put(store: &Store, pairs: &[(&str, &str)]) {
@@ -100,7 +100,7 @@ fn a_scan_goes_on_while_its_keys_are_written_and_deleted(store: &Store) {
         let n = u32::from_be_bytes(pair.unwrap().0.as_ref().try_into().unwrap());
         seen.push(n);
         if step % 100 == 0 {
-            // Deletes behind and far ahead of the scan: what stays must be seen once, in order.
+            // Delete keys behind and far ahead of the scan. It must return each remaining key once, in order.
             let mut batch = Batch::default();
             batch.delete(n.to_be_bytes().to_vec());
             batch.delete((n / 2 + 1500).to_be_bytes().to_vec());
@@ -113,7 +113,7 @@ fn a_scan_goes_on_while_its_keys_are_written_and_deleted(store: &Store) {
 }
 
 fn a_reader_sees_a_batch_whole(store: &Store) {
-    // The reader reads the key that sorts last first: it must never find an older value in the first one.
+    // The reader reads the last key before the first, so an older value in the first key reveals a partial batch.
     let write = |n: u64| {
         let mut batch = Batch::default();
         for key in [&b"a"[..], b"m", b"z"] {
@@ -152,7 +152,7 @@ fn large_values_come_back_whole(store: &Store) {
 }
 
 fn large_values_are_replaced_and_deleted_under_a_reader(store: &Store) {
-    // Of one byte over and over, so that a torn one shows; small and large ones by turns.
+    // Each value repeats one byte, so a torn value is detectable. Small and large values alternate.
     let value = |n: usize| Bytes::from(vec![n as u8; [100, 3000, 20_000, 4096, 1024, 1025][n % 6]]);
     let check = |read: &Bytes| assert!(read.iter().all(|byte| *byte == read[0]), "a torn value");
     let write = |n: usize| {
@@ -190,7 +190,7 @@ fn large_values_are_replaced_and_deleted_under_a_reader(store: &Store) {
     assert_eq!(keys(store.scan(Unbounded, Unbounded)), ["a", "b"]);
 }
 
-/// Whatever lies where, a store reads as a plain map does.
+/// A store reads like a plain map, however its data is divided between the buffer and the engine.
 fn buffer_and_engine_are_one(store: &Store) {
     let mut map = BTreeMap::new();
     let mut random = {
@@ -259,7 +259,7 @@ macro_rules! suite {
     };
 }
 
-/// So small a buffer that it is often written out in the middle of a story.
+/// A buffer so small that checkpoints often happen in the middle of a test.
 const BUFFER: usize = 20_000;
 
 mod memory {
@@ -306,7 +306,7 @@ fn a_store_of_another_format_is_refused(engine: EngineKind) {
 
 fn bytes_in(path: &Path) -> u64 {
     let entries = std::fs::read_dir(path).into_iter().flatten().map(|entry| entry.unwrap());
-    // What a merge takes away meanwhile has none.
+    // A file that a concurrent compaction deletes counts as empty.
     let bytes = entries.map(|entry| match entry.metadata() {
         Ok(data) if data.is_dir() => bytes_in(&entry.path()),
         data => data.map_or(0, |data| data.len()),
@@ -327,7 +327,7 @@ fn what_is_deleted_leaves_the_disk(engine: EngineKind) {
         store.apply(batch).unwrap();
         store.durable_point().unwrap();
     }
-    // Merges take their time while others write, and leave the last few runs, and for each deleted key that it is.
+    // Compaction is throttled after recent writes. It leaves the last few runs, and tombstones for the deleted keys.
     let began = Instant::now();
     while bytes_in(keep.path()) > 10_000_000 {
         let bytes = bytes_in(keep.path());

@@ -48,6 +48,7 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
         for stretch in &stretches {
             copy(batch.range(from, Excluded(stretch.first)), &mut others)?;
             let writes = batch.range(Included(stretch.first), Included(stretch.last));
+            // The store has no key in this stretch, so its deletes have nothing to hide.
             copy(writes.filter(|(_, write)| write.value().is_some()), &mut appended)?;
             appended.end_table()?;
             from = Excluded(stretch.last);
@@ -57,6 +58,7 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
     })?;
 
     tree.reach(Point::InstallCheckpoint)?;
+    // The tables are synced, but no manifest lists them yet. After a crash here, the next start deletes them.
     tree.edit(|levels, reserved| {
         debug_assert!(
             levels.iter().flatten().flatten().all(|table| table.get_highest_seqno() < seqno),
@@ -72,6 +74,7 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
             }
         }
         levels[0].splice(..0, [others, unplaced]);
+    // Reads search level 0 from the front, so the new runs hide all older versions.
     })
 }
 

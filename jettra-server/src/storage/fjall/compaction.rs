@@ -40,7 +40,7 @@ const FILES_PER_STEP: usize = 8;
 /// At 5, a busy processor gives a merge a third of the time that it gives a client's thread.
 const NICENESS: i32 = 5;
 
-/// The thread that merges. It ends when this is dropped.
+/// The background compaction thread. Dropping this handle stops it.
 pub(super) struct MergeThread {
     compactor: Arc<Compactor>,
     wake: Option<SyncSender<()>>,
@@ -288,6 +288,7 @@ impl Compactor {
         match result {
             Ok(done) => Ok(Some(done)),
             Err(error) if self.tree.pace.has_stopped() => Err(error),
+            // A retry is safe, because each edit is atomic. An edit whose outcome is in doubt blocks all later ones.
             Err(error) if error.is_shortage() => {
                 tracing::warn!(why = %error.what, "compaction was aborted and will be retried");
                 Ok(None)

@@ -1,4 +1,4 @@
-//! What the library's errors and panics mean: damage, or something that the operating system refused.
+//! Classifies the errors and panics of `lsm-tree` as corruption or as failures of the operating system.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -32,7 +32,7 @@ pub(super) fn guarded<T>(path: &Path, doing: &str, call: impl FnOnce() -> lsm_tr
     }
 }
 
-/// What failed while `doing` something in the store at `path`.
+/// Converts a library error. `doing` names the operation that failed in the store at `path`.
 fn of(path: &Path, doing: &str, error: &Error) -> StorageError {
     let what = match error {
         Error::Io(e) => return StorageError::of_kind(path, Kind::of(e), format!("{doing} failed: {e}")),
@@ -51,7 +51,7 @@ fn of(path: &Path, doing: &str, error: &Error) -> StorageError {
     StorageError::damage(path, format!("{doing} failed: {what}"))
 }
 
-/// The library panics where it reads what it never wrote.
+/// Converts a panic. The library panics on invalid data, so it counts as corruption unless it quotes a system error.
 fn panicked(path: &Path, doing: &str, panic: &(dyn std::any::Any + Send)) -> StorageError {
     let text = panic_text(panic);
     StorageError::of_kind(path, Kind::of_words(text).unwrap_or(Kind::Damage), format!("{doing} failed: {text}"))

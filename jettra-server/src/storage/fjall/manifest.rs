@@ -1,9 +1,9 @@
-//! Which files make up the tree, and whether that can be believed.
+//! The manifest, which lists the files of the tree, and the checks of its integrity.
 //!
 //! ```text
-//! durable        the number of a manifest that a durable point wrote, or an older one
-//! tree/current   the number of the manifest in use, and its checksum
-//! tree/v7        the manifest: the tables of each level
+//! durable        the checkpoint marker: the manifest in use must have at least this number
+//! tree/current   the number and the checksum of the manifest in use
+//! tree/v7        manifest 7, which lists the tables of each level
 //! tree/tables/   the tables
 //! ```
 //!
@@ -36,7 +36,7 @@ pub(super) const MAX_RUNS: usize = 200;
 /// The version of the library's file format.
 const FORMAT_VERSION: u8 = 3;
 
-/// What `current` says.
+/// The contents of the file `current`.
 struct Current {
     manifest: u64,
     checksum: u128,
@@ -54,7 +54,7 @@ impl Current {
     }
 }
 
-/// The number of the manifest in use: it changes with each write and each merge.
+/// The number of the manifest in use. Each checkpoint and each compaction increments it.
 fn number(tree: &Path) -> io::Result<u64> {
     Ok(Current::read(tree)?.manifest)
 }
@@ -91,9 +91,11 @@ impl Manifest {
         }
         let bytes = archive.into_inner().map_err(|e| io::Error::other(format!("{e:?}")))?.into_inner();
 
+        // The manifest is synced under a new name first. After a crash here, `current` still refers to the previous one.
         let next = self.number + 1;
         probe.reach(Point::WriteManifest)?;
         crate::sys::files::write(&self.dir.join(format!("v{next}")), &bytes)?;
+        // Replacing `current` by a synced rename is the commit point. Only then may the previous manifest be deleted.
         let pointer = [&next.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]].concat();
         probe.reach(Point::SwitchManifest)?;
         crate::sys::files::write(&self.dir.join("current"), &pointer)?;
@@ -141,7 +143,8 @@ pub(super) fn open(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> Resu
     if marked.is_some() {
         return Err(StorageError::damage(&tree, "the tree is missing, although a checkpoint wrote to it"));
     }
-    // Whatever a first start that was cut off has left.
+    // The tree is built under a temporary name and renamed once it is synced, so `tree` is never incomplete. An
+    // interrupted first start may have left the temporary directory.
     let failed = |e: io::Error| StorageError::io(&fresh, &e);
     if fresh.exists() {
         fs::remove_dir_all(&fresh).map_err(failed)?;
@@ -164,10 +167,11 @@ fn marked(mark: &Path) -> io::Result<Option<u64>> {
     number.ok_or_else(|| checksummed::damaged(mark)).map(Some)
 }
 
-/// Fails where the manifest in use is not as it was written, or older than `marked`.
+/// Reads the manifest in use. Fails if it is corrupt, or older than the checkpoint marker `marked`.
 fn load(tree: &Path, marked: Option<u64>) -> Result<(Manifest, Entries)> {
     let pointer = tree.join("current");
     let current = Current::read(tree).map_err(|e| StorageError::io(&pointer, &e))?;
+    // A newer manifest is normal: compactions do not update the marker, and a crash can precede a checkpoint's update.
     if marked.is_some_and(|marked| current.manifest < marked) {
         return Err(StorageError::damage(&pointer, "it refers to an older manifest than the last checkpoint wrote"));
     }

@@ -213,6 +213,7 @@ impl<'a> Plan<'a> {
             let key = &item.key.user_key[..];
             let bytes = key.len() + item.value.len();
             rests.add(bytes)?;
+            // A tombstone is needed only while a deeper level may have an older version of its key.
             if item.is_tombstone() && older.iter().all(|run| tables::covering(run, key).is_none()) {
                 continue;
             }
@@ -246,6 +247,8 @@ impl<'a> Plan<'a> {
         );
 
         let inputs: HashSet<u64> = self.inputs().map(|table| table.id()).collect();
+        // Checkpoints may have added tables since the plan was made, so the inputs are removed by id. The reservation
+        // has kept those tables out of the output's key range in the target level.
         tree.edit(|levels, _| {
             levels.iter_mut().flatten().for_each(|run| run.retain(|table| !inputs.contains(&table.id())));
             tables::insert(&mut levels[self.target_level], output.merged);
@@ -260,6 +263,7 @@ impl<'a> Plan<'a> {
 fn oldest_runs(tables: &Tables, max_bytes: u64) -> Vec<Run> {
     let mut runs = Vec::new();
     let mut bytes = 0;
+    // A newer run must not move down before an older one, or the older versions would hide its keys.
     for run in tables.level_zero().iter().rev().take(STOP_RUNS) {
         bytes += tables::bytes(run);
         if bytes > max_bytes && !runs.is_empty() {

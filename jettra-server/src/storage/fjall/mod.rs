@@ -89,11 +89,12 @@ use super::{
 };
 use crate::sys::fd_limit;
 
-/// Bytes of the longest key that the library takes. None that is stored comes near, but any value of a document may be looked for as one.
+/// The library's limit on the length of a key, in bytes. Stored keys are far shorter, but the key of a lookup can contain
+/// any value of a document.
 const LONGEST_KEY: usize = u16::MAX as usize;
-/// Pairs that a chunk has room for at first, at most.
+/// The maximum initial capacity of a chunk, in pairs.
 const ROOM: usize = 1_024;
-/// Files that one write opens at once.
+/// The number of file descriptors that a checkpoint needs.
 const FILES_A_WRITE: usize = 8;
 
 /// The store on disk.
@@ -188,7 +189,7 @@ fn lies_under(table: &Table, prefixes: &[Vec<u8>]) -> bool {
     prefixes.iter().any(|prefix| table.first_key().starts_with(prefix) && table.last_key().starts_with(prefix))
 }
 
-/// Of a bound that is longer than any key, the last key that can stand before it.
+/// If the key of `bound` is longer than any stored key can be, returns the greatest possible key before it.
 fn cut(bound: Bound<&[u8]>) -> Option<&[u8]> {
     match bound {
         Bound::Included(key) | Bound::Excluded(key) if key.len() > LONGEST_KEY => Some(&key[..LONGEST_KEY]),
@@ -302,6 +303,8 @@ impl Engine for FjallEngine {
         self.compactor.limit_runs()?;
         checkpoint::write(&self.tree, batch, self.compresses_writes.load(Ordering::Relaxed))?;
 
+        // The marker is written after the manifest, so it never refers to one that a crash could lose. The version may
+        // be that of a later compaction, whose manifest is on disk too.
         self.tree.reach(Point::MarkCheckpoint)?;
         let version = self.tree.tables().version;
         let marking = Instant::now();

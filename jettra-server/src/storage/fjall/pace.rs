@@ -20,7 +20,7 @@ const SYNC_PER_PART: Duration = Duration::from_millis(20);
 const SPACE_CHECK_BYTES: usize = 256 << 10;
 /// A merge leaves a tenth of the disk space that was free when it started, up to this many bytes.
 const MAX_SPACE_LEFT: u64 = 64 << 20;
-/// How long a merge works before it rests.
+/// A merge works for this long between two pauses.
 const WORK: Duration = Duration::from_millis(4);
 /// Bytes that a merge reads between two looks at the clock.
 const CLOCK_BYTES: usize = 32 << 10;

@@ -98,7 +98,7 @@ fn a_write_waits_for_a_merge_where_there_are_too_many_runs() {
 fn a_merge_that_finds_the_disk_full_leaves_nothing_and_is_made_later() {
     let dir = tempfile::tempdir().unwrap();
     let engine = with_runs(dir.path(), 3);
-    // There is room for its table, and none for the manifest.
+    // The merge can write its table, but writing the manifest fails with a full disk.
     let manifests = ["", ".new"].map(|end| dir.path().join(format!("tree/v{}{end}", engine.tree.tables().version + 1)));
     manifests.iter().for_each(|manifest| std::os::unix::fs::symlink("/dev/full", manifest).unwrap());
     assert!(!engine.compactor.merge(0, u64::MAX).unwrap());

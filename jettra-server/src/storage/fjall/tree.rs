@@ -69,6 +69,8 @@ impl Tree {
 
         let folder = TableFolder::new(manifest.dir(), FIRST_CACHE_BYTES.min(max_cache_bytes));
         let tables = Tables::new(manifest.number(), open_tables(&folder, &entries)?, sizes, None);
+        // Unlisted files are the output of interrupted work, or tables that were replaced. They are deleted only after
+        // every listed table has opened, so a corrupt store keeps them.
         manifest.remove_unlisted_files(&entries).map_err(|e| StorageError::io(manifest.dir(), &e))?;
 
         let next = |number: fn(&Table) -> u64| tables.runs().flatten().map(number).max().unwrap_or(0) + 1;
@@ -144,6 +146,7 @@ impl Tree {
             return Err(error);
         }
 
+        // The new manifest is on disk, so no restart needs the replaced tables. Current readers keep their files alive.
         files(&before.levels).for_each(|file| file.set_listed(false));
         files(&levels).for_each(|file| file.set_listed(true));
         edits.replaced.extend(files(&before.levels).filter(|file| !file.is_listed()).cloned());

@@ -1,4 +1,4 @@
-//! What the library's errors and panics mean: damage, or something that the operating system refused.
+//! Classifies the errors and panics of sled as corruption or as failures of the operating system.
 
 use std::io;
 use std::path::Path;
@@ -7,18 +7,18 @@ use crate::storage::StorageError;
 use crate::sys::fatal::Kind;
 use crate::sys::supervise::panic_text;
 
-/// The library wraps what the operating system said, and keeps only its kind and its words.
+/// Classifies an error by its text first, because sled wraps system errors and keeps only their kind and message.
 pub(super) fn kind_of(error: &io::Error) -> Kind {
     Kind::of_words(&error.to_string()).unwrap_or_else(|| Kind::of(error))
 }
 
-/// The library writes before each error where in its source it was passed on.
+/// The message of an error, without the source locations that sled prepends to it.
 pub(super) fn without_places(error: &io::Error) -> String {
     let text = error.to_string();
     text.rsplit(" -> ").next().unwrap_or_default().to_owned()
 }
 
-/// The library panics where it reads what it never wrote; and where it unwraps what the operating system refused.
+/// Converts a panic. sled panics on invalid data, which is corruption, and also when it unwraps a system error.
 pub(super) fn panicked(path: &Path, when: &str, panic: &(dyn std::any::Any + Send)) -> StorageError {
     let text = panic_text(panic);
     StorageError::of_kind(path, Kind::of_words(text).unwrap_or(Kind::Damage), format!("{when}: {text}"))

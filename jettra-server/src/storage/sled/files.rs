@@ -1,14 +1,14 @@
-//! Whether sled's own files are whole, looked at before sled opens them.
+//! Verifies sled's metadata files before sled opens them.
 //!
-//! sled checks each leaf when it is read. Its metadata, which say where the leaves are, it reads like this: a snapshot
-//! is one checksummed frame; the logs after it are frames in a row, and **the first frame that cannot be read ends a
-//! log without a word**. What such a frame said would be lost, leaves would be looked for where others may have been
-//! written since, and the files that could tell would be replaced. So here:
+//! sled verifies each leaf when it reads it, but not the metadata that locates the leaves. The metadata consists of a
+//! snapshot, which is one checksummed frame, and of logs, which are sequences of frames. **sled silently ends a log at
+//! the first unreadable frame.** It would then lose the updates from that frame on, read leaves from slots that may have
+//! been reused, and replace the files that show the corruption. This module therefore requires that:
 //!
-//! - the snapshot is exactly one whole frame, and every log but the last one consists of whole frames;
-//! - the last log may end in an unfinished frame only behind the *durable mark*: a file of ours that says which log
-//!   was the last one, and how long, when the last durable point returned. No slot that an unfinished frame would have
-//!   freed was written to again, since the next flush begins after the mark is on disk.
+//! - the snapshot is exactly one intact frame, and every log except the last consists of intact frames;
+//! - the last log has a torn frame only after the *checkpoint marker*, a file that records the number and length of the
+//!   last log at the end of the last checkpoint. Such a frame is safe to drop: the slots that it would have freed were
+//!   not reused, because the next flush starts only after the marker is on disk.
 
 use std::fs;
 use std::io;
@@ -18,29 +18,29 @@ use crate::storage::{StorageError, mark_path};
 use crate::sys::checksummed;
 use crate::sys::fd_limit::patiently;
 
-/// Which metadata log was the last one, and how many bytes it had.
+/// The checkpoint marker: the number of the last metadata log, and its length in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Mark {
     log: u64,
     bytes: u64,
 }
 
-/// What lies in sled's metadata directory.
+/// The files in sled's metadata directory, with their numbers.
 pub(super) struct Files {
     pub snapshot: Option<(u64, PathBuf)>,
-    /// Those after the snapshot, oldest first.
+    /// The logs that follow the snapshot, oldest first.
     pub logs: Vec<(u64, PathBuf)>,
 }
 
 impl Mark {
-    /// The mark of the sled files in `tree` as they are now, after a flush. `None` before the first one.
+    /// The marker for the current files in `tree`, which must have been flushed. `None` if there is no log.
     pub fn of(tree: &Path) -> io::Result<Option<Mark>> {
         let files = patiently(|| Files::of(tree))?;
         let Some((log, path)) = files.logs.last() else { return Ok(None) };
         Ok(Some(Mark { log: *log, bytes: fs::metadata(path)?.len() }))
     }
 
-    /// The mark kept for the store at `store`.
+    /// Reads the marker of the store at `store`, if it has one.
     pub fn load(store: &Path) -> io::Result<Option<Mark>> {
         let path = mark_path(store);
         let Some(bytes) = checksummed::bytes_of(&path)? else { return Ok(None) };
@@ -49,9 +49,9 @@ impl Mark {
         mark.ok_or_else(|| checksummed::damaged(&path)).map(Some)
     }
 
-    /// Keeps the mark for the store at `store`, whose sled files are in `tree`. Returns when it is on disk.
+    /// Writes the marker of the store at `store`, whose sled files are in `tree`. Returns when it is on disk.
     pub fn store(self, store: &Path, tree: &Path) -> io::Result<()> {
-        // sled makes a new log's name durable only with the first frame in it.
+        // sled syncs the directory entry of a new log only with its first frame. The marker must not outlive that entry.
         patiently(|| fs::File::open(tree.join("metadata")))?.sync_all()?;
         let line = checksummed::line(&format!("{} {}", self.log, self.bytes));
         crate::sys::files::write(&mark_path(store), line.as_bytes())
@@ -85,7 +85,7 @@ impl Files {
     }
 }
 
-/// Fails where the metadata of the store at `store`, whose sled files are in `tree`, are not whole.
+/// Fails if the metadata of the store at `store`, whose sled files are in `tree`, is corrupt or incomplete.
 pub(super) fn check(store: &Path, tree: &Path) -> Result<(), StorageError> {
     let failed = |path: &Path| {
         let path = path.to_owned();
@@ -127,7 +127,7 @@ pub(super) fn check(store: &Path, tree: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// How many bytes from the start are whole frames.
+/// The length of the longest prefix of `bytes` that consists of intact frames.
 fn readable(bytes: &[u8]) -> u64 {
     let mut at = 0;
     while let Some(length) = bytes.get(at..).and_then(frame) {
@@ -136,8 +136,8 @@ fn readable(bytes: &[u8]) -> u64 {
     at as u64
 }
 
-/// The length of the frame that `bytes` begin with, if it is whole: 6 bytes of length, 2 of its checksum, the content,
-/// 4 bytes of checksum over all before.
+/// The length of the frame at the start of `bytes`, if it is intact. A frame consists of a length (6 bytes), a checksum of
+/// that length (2 bytes), the payload, and a checksum of all preceding bytes (4 bytes).
 pub(super) fn frame(bytes: &[u8]) -> Option<usize> {
     let head: [u8; 8] = bytes.get(..8)?.try_into().ok()?;
     if (crc_fast::crc32_iso_hdlc(&head[..6]) as u16).to_le_bytes() != head[6..] {
@@ -158,7 +158,7 @@ mod tests {
     use super::super::{Batch, Engine, SledConfig, SledEngine};
     use super::*;
 
-    /// A store with three durable points in its metadata log, not closed: as after a crash.
+    /// Creates a store with three checkpoints in its metadata log. Returns the paths of a crash image and of its log.
     fn store(dir: &Path) -> (PathBuf, PathBuf) {
         let engine = SledEngine::open(&SledConfig::new(dir)).unwrap();
         for n in 0..3u8 {
@@ -166,7 +166,7 @@ mod tests {
             batch.put(vec![n + 1], Bytes::from(vec![n; 3000]));
             engine.write(&batch).unwrap();
         }
-        // The copy is what a crash leaves.
+        // A copy of the open store has the same files as a crash would leave.
         let copy = dir.with_extension("copy");
         copy_all(dir, &copy);
         let log = Files::of(&copy.join("tree")).unwrap().logs.pop().unwrap().1;

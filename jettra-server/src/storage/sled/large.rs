@@ -1,46 +1,46 @@
-//! Large values, cut into pieces under keys of their own.
+//! Splits large values into chunks that have their own keys.
 //!
-//! An engine that rewrites whole leaves rewrites a leaf's large values with each small change beside them. So a value
-//! beyond [`INLINE`] bytes is stored as a head, and its pieces under ascending numbers that are never used again: they
-//! are written once, side by side, and nothing small lives among them.
+//! sled rewrites a whole leaf for each change, including any large values in it. A value of more than [`INLINE`] bytes is
+//! therefore stored as a small header that refers to its chunks. Each large value gets a new, higher number, so its chunks
+//! are adjacent and are written once, with no small values between them.
 //!
-//! - a value: `0, bytes` or, where it is large, `1, number u64, length u64`
-//! - its pieces: key `255, number u64, n u32`; each has [`PIECE`] bytes but the last
+//! - A value is stored as `0, bytes`, or if it is large as `1, number u64, length u64`.
+//! - A chunk has the key `255, number u64, n u32`. Every chunk except the last has [`PIECE`] bytes.
 
 use bytes::Bytes;
 
-/// Longer values are cut.
+/// The maximum size of a value that is stored inline, in bytes.
 pub(super) const INLINE: usize = 1024;
-/// Bytes of a piece.
+/// The size of a chunk, in bytes.
 pub(super) const PIECE: usize = 4096;
-/// The first byte of the keys of pieces; no other key may start with it.
+/// The first byte of every chunk key. No other key may start with it.
 pub(super) const SPACE: u8 = 0xFF;
 
 /// A stored value.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Stored {
-    /// All of it.
+    /// The entire value.
     Inline(Bytes),
-    /// Where its pieces are.
+    /// A reference to the chunks of the value.
     Large(Head),
 }
 
-/// Where the pieces of a value are.
+/// The header of a large value, which locates its chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Head {
-    /// The number under which its pieces are.
+    /// The number in the keys of the chunks.
     pub number: u64,
-    /// Bytes of the value.
+    /// The size of the value, in bytes.
     pub length: u64,
 }
 
 impl Head {
-    /// How many pieces there are.
+    /// The number of chunks.
     pub fn pieces(&self) -> u32 {
         self.length.div_ceil(PIECE as u64) as u32
     }
 
-    /// The stored form of the value.
+    /// Encodes the header, which is stored in place of the value.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = vec![1];
         out.extend_from_slice(&self.number.to_be_bytes());
@@ -48,13 +48,13 @@ impl Head {
         out
     }
 
-    /// The keys of its pieces, in order.
+    /// The keys of the chunks, in order.
     pub fn keys(self) -> impl Iterator<Item = Vec<u8>> {
         (0..self.pieces()).map(move |n| piece_key(self.number, n))
     }
 }
 
-/// The key of a piece.
+/// The key of chunk `n` of the large value `number`.
 pub(super) fn piece_key(number: u64, n: u32) -> Vec<u8> {
     let mut key = vec![SPACE];
     key.extend_from_slice(&number.to_be_bytes());
@@ -62,12 +62,12 @@ pub(super) fn piece_key(number: u64, n: u32) -> Vec<u8> {
     key
 }
 
-/// The number in the key of a piece.
+/// The number of the large value that a chunk key belongs to; `None` for any other key.
 pub(super) fn piece_number(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(key.strip_prefix(&[SPACE])?.get(..8)?.try_into().ok()?))
 }
 
-/// The stored form of a value that is not cut.
+/// Encodes a value that is stored inline.
 pub(super) fn inline(value: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(value.len() + 1);
     out.push(0);
@@ -75,7 +75,7 @@ pub(super) fn inline(value: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Reads a stored value; `None` where it is broken.
+/// Decodes a stored value; `None` if it is corrupt.
 pub(super) fn decode(stored: &[u8]) -> Option<Stored> {
     match stored.split_first()? {
         (0, value) => Some(Stored::Inline(Bytes::copy_from_slice(value))),

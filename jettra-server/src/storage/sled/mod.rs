@@ -1,35 +1,35 @@
-//! The store on disk: sled 1.0 alpha, one tree. Nothing of sled is named outside this folder.
+//! The engine on sled 1.0 alpha, with a single tree. No other module uses the library.
 //!
-//! - `mod`: the engine, and its handles on the library
-//! - `values`, `large`: values read and put together; how large ones are kept apart
-//! - `files`: whether sled's own files are whole
+//! - `mod`: the engine and its pool of sled handles
+//! - `values`, `large`: read values, and store large ones in separate chunks
+//! - `files`: verifies sled's metadata files
 //! - `leaves`, `uncached`: reads of those files that bypass the library and its cache
 //! - `failure`: what the library's errors and panics mean; `salvage`: reads a corrupt store
 //!
-//! What its source says (1.0.0-alpha.124), and what follows from it here:
+//! The design follows from these properties of sled's source code (1.0.0-alpha.124):
 //!
-//! - `apply_batch` locks every leaf it touches, joins one flush epoch and leaves all of them dirty in that epoch; a
-//!   flush writes whole epochs, to fresh slots, syncs them, and then appends one checksummed frame that makes all of
-//!   them current. So what comes between two flushes is there after a crash as a whole or not at all, though it is
-//!   applied in pieces, which keep readers waiting for a short time only.
-//! - With the periodic flusher off, *every* drop of a handle is a flush, that of an iterator too. So the flusher is on
-//!   with an interval that never comes; it flushes once, when the last handle goes.
-//! - Handles are `Send` and not `Sync`: a small pool of clones, one taken for each call.
-//! - A range that has reached its upper bound walks on to the end of the tree before it says so. So scans are left
-//!   open at the top and the bound is checked here.
-//! - `apply_batch` leaves emptied leaves in place. A compare-and-swap of nothing for nothing merges the leaf it falls
-//!   into if that is empty; deletes are followed by one each. Merging locks leaves from right to left and batches
-//!   from left to right, so there is one writer at a time.
-//! - A flush that failed leaves its epoch open for ever: the next one would hang. So after any failure no handle is
-//!   used again, and none is dropped.
-//! - A leaf that was written is never taken out of memory again in the life of the store (its `max_unflushed_epoch` is
-//!   never cleared), whatever the size of the cache. So after a durable point that follows many bytes the store is
-//!   closed and opened again, which takes about a second, nearly all of it closing.
-//! - A flush rewrites whole leaves, so large values are kept apart: see `large`.
+//! - `apply_batch` locks every leaf that it touches and marks all of them dirty in one flush epoch. A flush writes whole
+//!   epochs to unused slots, syncs them, and then commits them by appending one checksummed frame. All writes between
+//!   two flushes are thus atomic across a crash. A checkpoint can therefore apply its batch in small parts, each of
+//!   which blocks readers only briefly.
+//! - If the periodic flusher is disabled, *every* drop of a handle or an iterator flushes. It is therefore enabled, with
+//!   an interval that never elapses, and flushes only when the last handle is dropped.
+//! - Handles are `Send` but not `Sync`, so each call takes a clone from a small pool.
+//! - A range iterator that has reached its upper bound walks to the end of the tree before it returns `None`. Ascending
+//!   scans therefore pass no upper bound to sled, and check it themselves.
+//! - `apply_batch` does not remove empty leaves. A compare-and-swap from `None` to `None` merges the leaf of its key if
+//!   that leaf is empty, so one follows each delete. Merges lock leaves from right to left and batches from left to
+//!   right, so only one writer may run at a time.
+//! - A failed flush never closes its epoch, and the next flush would hang. After any failure, no handle is therefore
+//!   used or dropped.
+//! - A leaf that was written is never evicted, whatever the size of the cache, because its `max_unflushed_epoch` is never
+//!   cleared. Once many bytes have been written, a checkpoint therefore closes and reopens the store. That takes about a
+//!   second, nearly all of it for closing.
+//! - A flush rewrites whole leaves, so large values are stored separately: see `large`.
 //! - Each flush moves some leaves into free slots, frees the slots that earlier flushes left, and truncates files with a free end.
 //!   A flush with nothing to write does none of this, so the space of deleted data returns only after several more writes.
 //! - The thread that compacts its metadata may acknowledge a close before it releases the lock of the directory.
-//! - A frame of its metadata that cannot be read ends them without a word: see `files`.
+//! - An unreadable frame silently ends a metadata log: see `files`.
 
 mod failure;
 mod files;
@@ -63,15 +63,15 @@ use super::{
 use crate::sys::fatal::Kind;
 use crate::sys::fd_limit;
 
-/// Entries in a leaf. A flush rewrites whole leaves, so small ones suit scattered writes; it is fixed for a store.
+/// The entries per leaf, which is part of the file format. A flush rewrites whole leaves, so small ones suit random writes.
 const LEAF_FANOUT: usize = 256;
-/// Longer than any process lives, and short enough for every clock arithmetic.
+/// A flush interval that no process reaches, but that cannot overflow in clock arithmetic.
 const NEVER_MS: usize = 1 << 40;
-/// Handles kept for later calls; more are made when more threads call at once.
+/// The maximum number of idle handles. Further concurrent calls create temporary ones.
 const POOLED_HANDLES: usize = 16;
-/// Bytes that are applied at once: readers of the leaves that they fall into wait meanwhile.
+/// A batch is applied in parts of about this many bytes, because each part blocks the readers of its leaves.
 const PIECE_BYTES: usize = 256 << 10;
-/// Before the store is closed to be opened again, it is flushed until a flush takes so little, at most so often.
+/// Before a reopen, the store is flushed until a flush takes less than this time, up to the following number of times.
 const CALM: Duration = Duration::from_millis(50);
 const CALMING_FLUSHES: usize = 4;
 /// Flushes after a delete by which its space has returned to the file system.
@@ -82,32 +82,32 @@ const LOCK_RETRY: Duration = Duration::from_millis(20);
 type Db = ::sled::Db<LEAF_FANOUT>;
 type Tree = ::sled::Tree<LEAF_FANOUT>;
 
-/// How to open a store.
+/// The options for opening a sled store.
 #[derive(Debug, Clone)]
 pub struct SledConfig {
-    /// The store's directory; made where it is absent.
+    /// The store's directory, which is created if it is missing.
     pub path: PathBuf,
-    /// Memory for leaves that were read, in bytes.
+    /// The size of the read cache, in bytes.
     pub cache_bytes: usize,
-    /// Leaves that were written stay in memory beside the cache, until a durable point after so many bytes.
+    /// The store is reopened after this many written bytes, because written leaves stay in memory in addition to the cache.
     pub written_bytes: u64,
 }
 
 impl SledConfig {
-    /// A store at `path` with a cache of 256 MiB, and 256 MiB for what is written.
+    /// The options for a store at `path`, with a cache of 256 MiB and a reopen after every 256 MiB of writes.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         SledConfig { path: path.into(), cache_bytes: 256 << 20, written_bytes: 256 << 20 }
     }
 }
 
-/// The store on disk.
+/// The [`Engine`] on sled.
 pub struct SledEngine {
     config: SledConfig,
-    /// Shared while a call is in the library, exclusive while the store is opened again. `None` after that failed.
+    /// Locked for reading during each call to sled, and for writing during a reopen. `None` after a failed reopen.
     handles: RwLock<Option<Handles>>,
-    /// Held by `write`: one writer.
+    /// Serializes writes and flushes.
     writer: Mutex<()>,
-    /// Whether a part of a batch is applied and the rest is not: then the last handle, whose drop flushes, is kept.
+    /// Whether a batch may be partly applied. If so, the handles must be leaked, because dropping the last one flushes.
     is_torn: AtomicBool,
     /// Bytes written since the store was opened.
     written_bytes: AtomicU64,
@@ -115,10 +115,10 @@ pub struct SledEngine {
     flushes_due: AtomicU64,
     /// The number for the next large value.
     next_number: AtomicU64,
-    /// Whether there may be a large value; while there is none, a write need not look at what it replaces.
+    /// Whether the store may contain a large value. If not, a write need not read the old value to delete its chunks.
     has_large: AtomicBool,
     failure: RwLock<Option<StorageError>>,
-    /// The durable mark on disk.
+    /// The checkpoint marker that this process last wrote.
     mark: Mutex<Option<Mark>>,
     /// Filled by the first uncached read; locked after `writer`.
     leaves: Mutex<LeafMap>,
@@ -126,12 +126,12 @@ pub struct SledEngine {
 
 struct Handles {
     pool: Mutex<Vec<Tree>>,
-    /// Makes further handles; in the mutex as it is not `Sync`.
+    /// The source of new handles. It needs the mutex because it is not `Sync`.
     db: Mutex<Db>,
 }
 
 impl SledEngine {
-    /// Opens the store, or makes an empty one.
+    /// Opens the store, or creates an empty one.
     pub fn open(config: &SledConfig) -> Result<Self> {
         make_tree(config)?;
         files::check(&config.path, &config.path.join("tree"))?;
@@ -149,7 +149,7 @@ impl SledEngine {
             mark: Mutex::new(None),
             leaves: Mutex::default(),
         };
-        // The pieces of large values sort last.
+        // Chunk keys sort last, so the last key has the highest number in use.
         let last = engine.with("last", |tree| tree.last())?;
         if let Some(number) = last.and_then(|(key, _)| large::piece_number(&key)) {
             engine.next_number.store(number + 1, Ordering::Relaxed);
@@ -158,7 +158,7 @@ impl SledEngine {
         Ok(engine)
     }
 
-    /// Runs `call` with a handle of its own. After a failure or a panic the engine refuses everything.
+    /// Runs `call` with a handle from the pool. After an error or a panic, every later call fails.
     fn with<T>(&self, doing: &str, call: impl FnOnce(&Tree) -> io::Result<T>) -> Result<T> {
         if let Some(failure) = &*self.failure.read() {
             return Err(failure.clone());
@@ -191,19 +191,19 @@ impl SledEngine {
     }
 
     fn flush(&self) -> Result<()> {
-        // It may begin a new file of its metadata, and does not try again.
+        // A flush may create a metadata file, and sled does not retry if it gets no file descriptor.
         fd_limit::wait_for_one();
         self.with("flush", |tree| tree.flush().map(drop))
     }
 
-    /// From now on every call fails with the first error.
+    /// Records the first failure, which every later call returns.
     fn fail(&self, error: StorageError) -> StorageError {
         self.failure.write().get_or_insert(error).clone()
     }
 
-    /// Closes the store and opens it again, which lets go of the leaves that were written. Everything waits meanwhile.
+    /// Closes and reopens the store to free the memory of written leaves. All reads and writes wait meanwhile.
     fn reopen(&self) -> Result<()> {
-        // Closing flushes what came since the last flush. So there should be little of it.
+        // Closing flushes while readers are blocked, so do as much of that work as possible beforehand.
         for _ in 0..CALMING_FLUSHES {
             let began = Instant::now();
             self.flush()?;
@@ -226,7 +226,7 @@ impl SledEngine {
         Ok(())
     }
 
-    /// Writes down what sled's files hold after a flush, so that what goes missing of it is noticed at the next start.
+    /// Updates the checkpoint marker after a flush, so that the next start detects lost metadata.
     fn write_mark(&self) -> Result<()> {
         let mut kept = self.mark.lock();
         let write = || -> io::Result<Option<Mark>> {
@@ -243,7 +243,7 @@ impl SledEngine {
         Ok(())
     }
 
-    /// Applies some writes atomically, for readers at once and on disk with the next flush.
+    /// Applies a part of a batch atomically. It is visible immediately, and durable after the next flush.
     fn apply<'a>(&self, tree: &Tree, piece: impl Iterator<Item = (&'a [u8], &'a Write)>) -> io::Result<()> {
         let replaces_large = self.has_large.load(Ordering::Relaxed);
         let mut deleted = Vec::new();
@@ -271,7 +271,7 @@ impl SledEngine {
         }
         tree.apply_batch(writes)?;
         for key in deleted {
-            // Merges the leaf if it is empty now; changes nothing else.
+            // This changes no data, but makes sled merge the leaf if it is empty.
             if tree.compare_and_swap(key, None::<&[u8]>, None::<&[u8]>)?.is_err() {
                 return Err(io::Error::other("a deleted key is still present"));
             }
@@ -279,7 +279,7 @@ impl SledEngine {
         Ok(())
     }
 
-    /// Puts a value into a batch, cut where it is large.
+    /// Adds a value to `writes`, in chunks if it is large.
     fn put(&self, writes: &mut ::sled::Batch, key: InlineArray, value: &[u8]) {
         if value.len() <= large::INLINE {
             writes.insert(key, InlineArray::from(large::inline(value)));
@@ -298,8 +298,8 @@ impl SledEngine {
 impl Drop for SledEngine {
     fn drop(&mut self) {
         if self.failure.get_mut().is_some() || *self.is_torn.get_mut() {
-            // The last handle's drop flushes, and after a failure that may hang or abort: leave them to the
-            // process's end, which is near.
+            // Dropping the last handle flushes, which would persist a partial batch, or hang or abort after a failure.
+            // The process is about to exit, so leak the handles.
             std::mem::forget(self.handles.get_mut().take());
         }
     }
@@ -307,7 +307,7 @@ impl Drop for SledEngine {
 
 impl Engine for SledEngine {
     fn is_busy(&self) -> bool {
-        // Being opened again.
+        // The lock is exclusive only during a reopen.
         self.handles.try_read().is_none()
     }
 
@@ -324,6 +324,7 @@ impl Engine for SledEngine {
         if batch.iter().any(|(_, write)| write.value().is_none()) {
             self.flushes_due.store(RELEASING_FLUSHES, Ordering::Relaxed);
         }
+        // Nothing flushes between the parts, so they reach the disk together or not at all.
         self.is_torn.store(true, Ordering::Relaxed);
         let mut writes = batch.iter().peekable();
         while writes.peek().is_some() {
@@ -337,6 +338,7 @@ impl Engine for SledEngine {
         }
         self.flush()?;
         self.is_torn.store(false, Ordering::Relaxed);
+        // The marker follows the flush, so it never covers a frame that a crash could tear.
         self.write_mark()?;
         if self.written_bytes.load(Ordering::Relaxed) > self.config.written_bytes {
             self.reopen()?;
@@ -390,7 +392,7 @@ impl Engine for SledEngine {
         self.with("scan", |tree| {
             let mut chunk: Vec<Pair> = Vec::new();
             let mut bytes = 0;
-            // Takes a pair and says whether the chunk has room for another.
+            // Adds a pair, and returns whether the chunk is still below its limit.
             let mut take = |(key, stored): (InlineArray, InlineArray)| -> io::Result<bool> {
                 if let Some(value) = whole(tree, &key, &stored)? {
                     bytes += key.len() + value.len();
@@ -430,12 +432,12 @@ fn open_handles(config: &SledConfig) -> Result<Handles> {
     Ok(Handles { pool: Mutex::new(Vec::new()), db: Mutex::new(db) })
 }
 
-/// Makes an empty store's files, where there are none. sled syncs only some of what it makes at first: after a power cut
-/// its settings may be an empty file, and its directory of metadata missing together with what it said later. So they are
-/// made under another name, and get theirs when they are on disk.
+/// Creates the files of an empty store, unless they exist. sled syncs only some of its initial files: a power failure could
+/// leave its settings file empty, or lose the metadata directory with all later commits. The files are therefore created
+/// in a temporary directory, which is renamed once they are synced.
 fn make_tree(config: &SledConfig) -> Result<()> {
     let (fresh, tree) = (config.path.join("tree.new"), config.path.join("tree"));
-    // With a mark of a durable point there was a tree, and that is gone.
+    // A checkpoint marker without a tree means that the tree was lost. `files::check` reports that as corruption.
     if tree.exists() || mark_path(&config.path).exists() {
         return Ok(());
     }

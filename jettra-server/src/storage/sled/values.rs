@@ -1,4 +1,4 @@
-//! Stored values, read whole.
+//! Reads stored values, and reassembles large ones from their chunks.
 
 use std::io;
 
@@ -8,13 +8,13 @@ use bytes::Bytes;
 use super::Tree;
 use super::large::{self, Head, Stored};
 
-/// How often a read starts again because the large value it reads was replaced under it.
+/// The maximum number of attempts to read a large value that is being replaced concurrently.
 const READ_ATTEMPTS: usize = 10_000;
-/// So few pieces are read one by one: a range copies the references to a whole leaf first.
+/// Up to this many chunks are read by point lookups, because a range scan first copies the references of a whole leaf.
 const FEW_PIECES: u32 = 16;
 
-/// The value that `stored` stands for, put together where it is large. Where its pieces have gone because it was
-/// replaced meanwhile, the newer one; `None` where it was deleted.
+/// Decodes `stored`, and reassembles the value if it is large. If a concurrent write has removed its chunks, returns the
+/// newer value of `key`, or `None` if the key was deleted.
 pub(super) fn whole(tree: &Tree, key: &[u8], stored: &InlineArray) -> io::Result<Option<Bytes>> {
     let broken = || io::Error::new(io::ErrorKind::InvalidData, format!("the value of {key:?} is corrupt"));
     let mut stored = stored.clone();
@@ -26,6 +26,7 @@ pub(super) fn whole(tree: &Tree, key: &[u8], stored: &InlineArray) -> io::Result
         if let Some(value) = pieces(tree, head)? {
             return Ok(Some(value));
         }
+        // A header and its chunks change in one atomic batch, so a missing chunk under the same header is corruption.
         match tree.get(key)? {
             None => return Ok(None),
             Some(newer) if newer == stored => return Err(broken()),
@@ -35,7 +36,7 @@ pub(super) fn whole(tree: &Tree, key: &[u8], stored: &InlineArray) -> io::Result
     Err(io::Error::other(format!("the value of {key:?} was replaced {READ_ATTEMPTS} times while it was read")))
 }
 
-/// The pieces of a value, put together; `None` where one is missing.
+/// Concatenates the chunks of a value; `None` if one is missing.
 fn pieces(tree: &Tree, head: Head) -> io::Result<Option<Bytes>> {
     let mut value = Vec::with_capacity(head.length as usize);
     if head.pieces() <= FEW_PIECES {

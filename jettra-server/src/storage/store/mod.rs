@@ -1,14 +1,14 @@
-//! The store that the state works on: a write buffer before an engine.
+//! The store of the state machine: a write buffer in front of an engine.
 //!
 //! ```text
-//!   apply ──► fresh ──(durable point)──► frozen ──► engine     one sorted batch, on disk as a whole
-//!   get, scan: fresh, else frozen, else engine
+//!   apply ──► fresh ──(checkpoint)──► frozen ──► engine     one sorted batch, written atomically
+//!   get, scan: search fresh, then frozen, then the engine
 //! ```
 //!
-//! A write changes a sorted map in memory and waits for nothing. At a durable point the map is frozen and a new one takes
-//! what comes; the frozen one is written to the engine at once, and goes when it is on disk. So what is overwritten or
-//! deleted soon never reaches the disk, the engine does its work in large sorted pieces, and a crash costs what came since
-//! the last durable point, which the Raft log gives again.
+//! A write only changes a sorted map in memory, unless that map is full or compaction is behind. A checkpoint
+//! ([`Store::durable_point`]) freezes the map and starts a new one. It writes the frozen map to the engine as one batch,
+//! and drops it once it is on disk. Data that is soon overwritten or deleted thus never reaches the disk, and the engine
+//! receives large sorted batches. A crash loses the writes since the last checkpoint; replaying the Raft log restores them.
 
 mod ranges;
 
@@ -49,10 +49,10 @@ const MAX_APPLY_DELAY: Duration = Duration::from_millis(500);
 /// A wait for room in the buffer is logged from this length on.
 const LONG_BUFFER_WAIT: Duration = Duration::from_secs(2);
 
-/// Waits until what the state may hold already is safe elsewhere, too.
+/// A hook that each checkpoint runs before it writes: see [`Store::write_after`].
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
 
-/// An ordered store of bytes: one writer, any number of readers.
+/// An ordered key-value store for one writer and any number of readers.
 pub struct Store {
     /// The cores that queries and parallel scans share.
     pub cores: Cores,
@@ -62,14 +62,14 @@ pub struct Store {
     engine: Box<dyn Engine>,
     cold_reads: ColdReads,
     buffer: RwLock<Buffer>,
-    /// Bytes that the fresh map may have; then a write makes room first.
+    /// The memory limit of the fresh map, in bytes. A write that finds the map full runs a checkpoint first.
     most: usize,
     throttle: Throttle,
-    /// Held by whoever makes a durable point.
+    /// Serializes checkpoints.
     point: Mutex<()>,
-    /// What a durable point waits for before it writes.
+    /// Set by [`Store::write_after`].
     before: OnceLock<Before>,
-    /// The first failure of the engine. From then on everything is refused.
+    /// The first failure of the engine, after which every read and write fails.
     failure: OnceLock<StorageError>,
     /// Bytes of deleted data whose deletes are still in the buffer.
     deleted_in_buffer: AtomicU64,
@@ -83,14 +83,14 @@ pub struct Store {
 struct Buffer {
     fresh: Batch,
     frozen: Option<Arc<Batch>>,
-    /// How often writes have left it for the engine.
+    /// The number of checkpoints that have moved writes to the engine. A range read uses it to detect a concurrent one.
     points: u64,
     applied_bytes: u64,
 }
 
 impl Store {
-    /// A store on `engine` whose buffer takes about `buffer_bytes` of memory: one half for what comes, one for what is
-    /// being written.
+    /// A store on `engine` whose buffer uses about `buffer_bytes` of memory: half for new writes, and half for the
+    /// checkpoint in progress.
     pub fn new(engine: Box<dyn Engine>, buffer_bytes: usize) -> Self {
         let churn = WORTH_RELEASING_IF_QUIET + engine.backlog().stored_bytes;
         Store {
@@ -112,7 +112,8 @@ impl Store {
         }
     }
 
-    /// From now on a durable point first runs `before`, after it has frozen what it will write. Only the first call counts.
+    /// Makes each checkpoint run `before` after it has frozen the buffer and before it writes. The Raft store waits there
+    /// for its log to be synced, so that the state on disk is never ahead of the log. Only the first call has an effect.
     pub fn write_after(&self, before: impl Fn() -> std::io::Result<()> + Send + Sync + 'static) {
         self.before.get_or_init(|| Box::new(before));
     }
@@ -120,6 +121,7 @@ impl Store {
     /// The value of `key`.
     pub fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         self.works()?;
+        // A write leaves the buffer only after the engine has it, so a read in this order cannot miss it.
         {
             let buffer = self.buffer.read();
             let frozen = || buffer.frozen.as_ref().and_then(|frozen| frozen.get(key));
@@ -162,8 +164,8 @@ impl Store {
         &self.cold_reads
     }
 
-    /// Applies a batch atomically: a reader that has seen one key of it sees the others too. It is readable when this
-    /// returns and durable after the next durable point. Blocks if the buffer is full or compaction is behind.
+    /// Applies a batch atomically: a reader that has seen one of its writes also sees the others. The batch is readable
+    /// when this returns, and durable after the next checkpoint. Blocks if the buffer is full or compaction is behind.
     pub fn apply(&self, batch: Batch) -> Result<()> {
         self.works()?;
         let delay = self.backlog().delay_per_mib / APPLY_RATE_FACTOR;
@@ -172,8 +174,8 @@ impl Store {
             std::thread::sleep(self.throttle.admit(Instant::now(), batch.size(), delay, MAX_APPLY_DELAY));
         }
 
-        // While no file can be opened the buffer takes more. It stays bounded: the log takes no more than its present file
-        // holds then.
+        // Without file descriptors a checkpoint would fail, so the buffer grows past its limit instead. The growth is
+        // bounded, because the Raft log cannot start a new segment either.
         if self.buffer.read().fresh.memory_bytes() >= self.most && self.can_write() {
             self.empty_full_buffer()?;
         }
@@ -207,18 +209,18 @@ impl Store {
         Ok(())
     }
 
-    /// Whether the buffer will be full soon: it is time for a durable point.
+    /// Whether the buffer is nearly full, so that a checkpoint should start.
     pub fn is_filling(&self) -> bool {
         self.buffer.read().fresh.memory_bytes() >= self.most / 4 * 3
     }
 
-    /// Whether writes pile up behind those that the engine is given: who brings many, and can wait, leaves the room to others.
+    /// Whether writes are piling up behind a running checkpoint. Bulk writers should then wait, so that others need not.
     pub fn is_crowded(&self) -> bool {
         let buffer = self.buffer.read();
         buffer.frozen.is_some() && buffer.fresh.memory_bytes() >= self.most / 16
     }
 
-    /// Whether a call now would wait for something long, so that it belongs on a thread that may block.
+    /// Whether a read or write may stall now, and so must run on a blocking thread.
     pub fn is_busy(&self) -> bool {
         self.engine.is_busy()
             || !self.backlog().delay_per_mib.is_zero()
@@ -345,16 +347,18 @@ impl Store {
         self.keep(self.engine.erase_deleted(from, to))
     }
 
-    /// Whether a durable point can be made at the moment: not while too few files can be opened.
+    /// Whether enough file descriptors are available for a checkpoint.
     pub fn can_write(&self) -> bool {
         self.engine.can_write()
     }
 
-    /// Returns after everything applied before the call is on disk. Beside it, others read and write.
+    /// Runs a checkpoint: returns once all batches applied before the call are on disk. Reads and writes continue meanwhile.
     pub fn durable_point(&self) -> Result<()> {
+        // Checkpoints run one at a time, so the engine receives the batches in the order in which they were frozen.
         let _one = self.point.lock();
         self.works()?;
         let deleted = self.deleted_in_buffer.swap(0, Ordering::Relaxed);
+        // `apply` holds the same lock while it appends, so a checkpoint never contains a part of a batch.
         let frozen = {
             let mut buffer = self.buffer.write();
             debug_assert!(buffer.frozen.is_none(), "no checkpoint follows one that has failed");
@@ -364,11 +368,12 @@ impl Store {
         };
         if !frozen.is_empty() {
             let began = Instant::now();
-            // Where this dies, what was frozen is nowhere: nothing may be written behind it.
+            // A panic must fail the store, or a later checkpoint would skip the frozen writes.
             let dies = DropGuard::new(|| {
                 let died = || StorageError::new(self.engine.path(), "a write panicked, which is a bug in this program");
                 self.failure.get_or_init(died);
             });
+            // The hook runs after the freeze, so the log that it waits for includes every entry in this batch.
             let before = self.before.get().map_or(Ok(()), |before| before());
             self.keep(before.map_err(|e| StorageError::io(self.engine.path(), &e)))?;
             self.keep(self.engine.write(&frozen))?;
@@ -378,6 +383,7 @@ impl Store {
         }
         self.deleted_in_engine.fetch_add(deleted, Ordering::Relaxed);
         self.churn.fetch_add(deleted + frozen.size() as u64, Ordering::Relaxed);
+        // Until here, the frozen map has hidden the engine's partial write from readers.
         let mut buffer = self.buffer.write();
         debug_assert!(buffer.frozen.as_ref().is_some_and(|batch| Arc::ptr_eq(batch, &frozen)));
         buffer.frozen = None;
@@ -408,18 +414,18 @@ impl Store {
         self.keep(self.engine.check_files(position, max_bytes))
     }
 
-    /// The pairs between the bounds, smallest key first.
+    /// An ascending scan between the bounds.
     pub fn scan(&self, from: Bound<Vec<u8>>, to: Bound<Vec<u8>>) -> Scan<&Store> {
         Scan::new(self, from, to, Order::Ascending)
     }
 
-    /// The pairs whose keys start with `prefix`, smallest key first.
+    /// An ascending scan of the keys that start with `prefix`.
     pub fn scan_prefix(&self, prefix: &[u8]) -> Scan<&Store> {
         let to = keys::after_prefix(prefix).map_or(Bound::Unbounded, Bound::Excluded);
         self.scan(Bound::Included(prefix.to_vec()), to)
     }
 
-    /// The pairs between the bounds, largest key first.
+    /// A descending scan between the bounds.
     #[cfg(test)]
     pub fn scan_rev(&self, from: Bound<Vec<u8>>, to: Bound<Vec<u8>>) -> Scan<&Store> {
         Scan::new(self, from, to, Order::Descending)
@@ -434,7 +440,7 @@ impl Store {
         self.failure.get().map_or(Ok(()), |failure| Err(failure.clone()))
     }
 
-    /// Keeps the first failure.
+    /// Records the first failure, and returns it in place of any later one.
     fn keep<T>(&self, done: Result<T>) -> Result<T> {
         done.map_err(|failure| self.failure.get_or_init(|| failure).clone())
     }

@@ -9,15 +9,15 @@ use crate::storage::batch::{Batch, Write};
 use crate::storage::cold::MAX_OBSERVED_PAIRS;
 use crate::storage::{ChunkLimit, Order, Pair, Result, is_empty_range};
 
-/// Writes of the buffer that one step over it looks at, at most, where fewer pairs are wanted.
+/// The maximum number of buffered writes that one merge step copies, unless the caller requests more pairs.
 const LONGEST_STEP: usize = 4096;
 
 /// Reads a chunk of the engine.
 type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Result<Vec<Pair>>;
 
 impl Store {
-    /// The first pairs between the bounds, in `order`; fewer than `limit` allows mean that there are no more. A scan in
-    /// several such steps is *not* a view at one instant: revisions in the values decide what a consistent view shows.
+    /// The first pairs between the bounds, in `order`, up to `limit`. A chunk below the limit is the end of the range.
+    /// Chunks are *not* read from a snapshot: readers get a consistent view by checking the revisions in the values.
     pub fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
         let is_short = limit.pairs <= MAX_OBSERVED_PAIRS;
         let read: ReadChunk<'_> = &|from, to, limit| {
@@ -55,7 +55,7 @@ impl Store {
         let mut passed = None::<Vec<u8>>;
         let mut chunk = Vec::new();
         let mut left = limit;
-        // Where much was deleted, the way to the next pair is long.
+        // The number of buffered writes to copy per step. Many deletes may precede the next live pair.
         let mut step = limit.pairs;
         loop {
             let bounds = match (passed.as_deref(), order) {
@@ -67,7 +67,7 @@ impl Store {
                 return Ok(chunk);
             }
             let (reached, is_buffered) = self.merge(read, bounds, order, step, &mut left, &mut chunk)?;
-            // Longer steps only where nothing else ends them.
+            // The step grows only while it is the buffer, and not the engine's chunk, that ends each merge.
             step = if is_buffered { step.saturating_mul(8).min(LONGEST_STEP).max(limit.pairs) } else { limit.pairs };
             let is_full = left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty());
             if is_full || reached.is_none() {
@@ -104,8 +104,8 @@ impl Store {
         }
     }
 
-    /// Adds what buffer and engine hold between the bounds to `chunk`, as much as is `left`; of the buffer it looks at `step` writes. Returns how far it has looked,
-    /// where there may be more, and whether it was the buffer that had so much.
+    /// Merges the buffer and the engine between the bounds into `chunk`, within the limit `left`. Copies at most `step`
+    /// fresh writes. Returns the key that it has reached if more pairs may follow, and whether `step` ended the merge.
     fn merge(
         &self,
         read: ReadChunk<'_>,
@@ -119,14 +119,14 @@ impl Store {
             let points = self.buffer.read().points;
             let stored = self.keep(read(from, to, *left))?;
             let end = stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec());
-            // The engine first: so of the buffer only what lies among these few keys is copied.
+            // The engine is read first, so that only the buffered writes within the range of its chunk are copied.
             let (from, to) = match (end.as_deref(), order) {
                 (None, _) => (from, to),
                 (Some(end), Order::Ascending) => (from, Bound::Included(end)),
                 (Some(end), Order::Descending) => (Bound::Included(end), to),
             };
             let buffer = self.buffer.read();
-            // Else something has left the buffer that the engine may not have had yet.
+            // If a checkpoint has completed since the engine was read, its writes may be in neither source: read again.
             if buffer.points == points {
                 let fresh = copy_writes(ordered(buffer.fresh.range(from, to), order).take(step));
                 if fresh.is_empty() && buffer.frozen.is_none() && chunk.is_empty() {
@@ -136,7 +136,7 @@ impl Store {
                 break (stored, end, fresh, buffer.frozen.clone());
             }
         };
-        // Behind these, a source may have more than it gave.
+        // Each source is complete only up to its last key, so the merge must stop at the nearer of the two.
         let ends = [fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.to_vec()), stored_end];
         let of_buffer = ends[0].clone();
         let ends = ends.into_iter().flatten();
@@ -150,7 +150,7 @@ impl Store {
 
         let frozen = frozen.as_deref().into_iter().flat_map(|frozen| ordered(frozen.range(from, to), order));
         let mut frozen = frozen.peekable();
-        // Most of a long scan: the buffer has nothing to say here, and what the engine gave is all.
+        // The common case in a long scan: the buffer has no write in this range, so the engine's chunk is the result.
         let first_keys = [fresh.first().map(|(key, _)| &key[..]), frozen.peek().map(|(key, _)| *key)];
         if chunk.is_empty() && !first_keys.into_iter().flatten().any(is_within) {
             *chunk = stored;
