@@ -85,7 +85,7 @@ struct Inner {
 }
 
 impl State {
-    /// Opens the state that `store` holds, or starts an empty one in an empty store.
+    /// Opens the state in `store`, or initializes a new state if the store is empty.
     pub fn open(store: Arc<Store>) -> Result<State, Halt> {
         check_format(&store)?;
         let view = View::load(&store)?;
@@ -134,7 +134,7 @@ impl State {
         }
     }
 
-    /// The index in the log of the entry with this revision.
+    /// Converts a revision to its log index.
     pub fn index_of(&self, rev: u64) -> u64 {
         rev.saturating_sub(self.view().meta.base)
     }
@@ -144,7 +144,7 @@ impl State {
         self.index_of(self.view().meta.window.as_ref().map_or(0, |window| window.purged.rev))
     }
 
-    /// The revision of the entry with this index in the log.
+    /// Converts a log index to its revision.
     pub fn rev_of(&self, index: u64) -> u64 {
         self.view().meta.base + index
     }
@@ -186,7 +186,8 @@ impl State {
     /// batch. It stops before the entry that would exceed `allowance` steps in total, or after 32 MiB of outcomes; the
     /// caller must pass the rest again. With `u64::MAX`, at least one entry is applied.
     ///
-    /// All entries are held in memory until the end: the caller bounds a call to about 1 MiB. After an error the node stops.
+    /// The writes of all entries stay in memory until the call ends, so the caller must limit `entries` to about 1 MiB.
+    /// After an error, the node must stop.
     pub fn apply_within(&self, entries: &[LogEntry<'_>], allowance: u64) -> Result<Vec<Outcome>, Halt> {
         self.apply_runs(entries, allowance, RunKind::Exclusive, &mut || true)
     }
@@ -264,7 +265,7 @@ impl State {
         apply::preflight::check(&mut Stage::new(&self.0.store, &self.view(), Vec::new()), op)
     }
 
-    /// Writes what `write` stages as one atomic batch, and nothing after an error.
+    /// Runs `write`, and applies its staged writes as one atomic batch. If `write` fails, nothing is applied.
     pub(super) fn staged<T>(&self, write: impl FnOnce(&mut Stage<'_>) -> Result<T, Halt>) -> Result<T, Halt> {
         self.staged_as(RunKind::Exclusive, write)
     }
@@ -353,7 +354,7 @@ impl State {
         Ok(index)
     }
 
-    /// Pins the state as it is after the last apply.
+    /// Pins the newest revision, which stays readable until the pin is dropped.
     pub fn pin(&self) -> Pin {
         self.0.pins.pin(&self.0.view, PinScope::All)
     }

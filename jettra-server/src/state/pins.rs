@@ -139,7 +139,7 @@ impl Drop for RunGuard<'_> {
     }
 }
 
-/// The state at one revision, kept readable while this lives. Clones share it.
+/// A snapshot of the state at one revision. It stays readable until the last clone is dropped.
 #[derive(Debug, Clone)]
 pub struct Pin(Arc<Registration>);
 

@@ -44,7 +44,7 @@ pub(super) struct Core {
 }
 
 impl View {
-    /// The view of a store: empty, or as the last apply left it.
+    /// Loads the view as of the last applied entry. An empty store gives an empty view.
     pub fn load(store: &Store) -> Result<View, Halt> {
         let meta = match store.get(&keys::meta(META_APPLIED))? {
             Some(bytes) => Meta::decode(&bytes).ok_or_else(|| Halt::damage("the applied position cannot be read"))?,
@@ -176,7 +176,7 @@ impl Core {
     }
 }
 
-/// Id, rev and body of each live document of a collection.
+/// The id, revision and body of each live document in a collection.
 fn live_docs(
     store: &Store,
     collection: CollectionId,

@@ -24,9 +24,6 @@ impl Session {
     }
 
     /// Records that the result of a statement depends on `paths` of an existing document.
-    ///
-    /// # Errors
-    /// If the store fails.
     pub fn depend_on(&self, place: &Place, id: &str, paths: &PathSet) -> Result<()> {
         let Some(body) = self.peek(place, id)? else { return self.document(place, id).map(drop) };
         let model = self.model(&place.0);

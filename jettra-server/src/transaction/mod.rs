@@ -1,18 +1,18 @@
 //! Optimistic serializable transactions: snapshot reads and buffered writes, validated at commit.
 //!
-//! The node that began one holds it, and its id says which. It reads at the revision of its beginning, with its own writes over
-//! that, and notes what it has read. Committing is one command in the log: `apply` carries it out where the same would be read
-//! then, so transactions are serializable, in the order of their revisions. One that has only read needs no command: it stands
-//! at the revision of its beginning.
+//! A transaction lives on the node that began it, and its id names that node. It reads a snapshot, overlaid with its own
+//! writes, and records a read set. The commit is one command in the log. `apply` performs the writes only if the reads
+//! would still return the same results, so transactions are serializable in the order of their revisions. A read-only
+//! transaction needs no command: it is serialized at the revision of its snapshot.
 //!
-//! - [`Transactions`]: those of this node, and their end
-//! - `work`: what one has read and written
+//! - [`Transactions`]: the open and the recently ended transactions of this node
+//! - `work`: the state of one transaction
 //! - `writes`, `own_document`: its uncommitted documents; `entries`: their index entries
 //! - `memory`: the limit that all transactions share
 //! - `reads`: its read set; `observer`, `recorded_scan`: the records of scans; `deferred`: updates that commit as operators
-//! - `id`: what an id says
-//! - `source`: a collection as one sees it
-//! - `session`: one request within one; `unique`: its check of unique and geospatial indexes
+//! - `id`: the format of transaction ids
+//! - `source`: a collection as a transaction's queries see it
+//! - `session`: one request in a transaction; `unique`: its check of unique and geospatial indexes
 
 mod deferred;
 mod entries;
@@ -55,24 +55,24 @@ use crate::state::{By, Command, Models, Pin, State};
 use crate::sys::environment::Environment;
 use crate::sys::memory::Memory;
 
-/// One that nobody uses ends after so long.
+/// A transaction is rolled back after this long without a request.
 pub const IDLE: Duration = Duration::from_secs(5 * 60);
-/// How long one may take in all.
+/// The maximum lifetime of a transaction.
 pub const LONGEST: Duration = Duration::from_secs(15 * 60);
-/// How long one may take while the disk of its node is full. Its snapshot keeps dropped data from being freed.
+/// The maximum lifetime while the node's disk is full, because a snapshot keeps dropped data from being freed.
 const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
-/// Transactions of one node at once.
+/// The maximum number of open transactions on a node.
 pub const MOST: usize = 1_000;
-/// What one user may have of those: others come in beside him.
+/// The quota of open transactions per user, which leaves some capacity for other users.
 const OF_ONE: usize = MOST / 4 * 3;
-/// How long it is told why one has ended.
+/// How long a node remembers why a transaction has ended.
 pub const REMEMBERED: Duration = Duration::from_secs(10 * 60);
-/// How many ended ones are told of: the last ones.
+/// The maximum number of ended transactions that a node remembers.
 const MOST_REMEMBERED: usize = 50_000;
 /// How far the leader's clock may be behind this node's, in milliseconds.
 const MAX_CLOCK_SKEW_MS: u64 = 10_000;
 
-/// The transactions that this node holds.
+/// The open and the recently ended transactions of this node.
 pub struct Transactions {
     held: Mutex<Held>,
     environment: Arc<Environment>,
@@ -89,13 +89,13 @@ impl Default for Transactions {
 struct Held {
     open: BTreeMap<String, Arc<Transaction>>,
     ended: HashMap<String, Ended>,
-    /// Their ids, the oldest first.
+    /// The keys of `ended`, oldest first.
     order: VecDeque<String>,
     memory: Charge,
 }
 
 impl Held {
-    /// Forgets why the oldest ones ended, while there are more than `most`, or it was long ago.
+    /// Evicts the ended transactions that are older than [`REMEMBERED`], and the oldest ones beyond a count of `most`.
     fn forget(&mut self, most: usize) {
         while let Some(oldest) = self.order.front() {
             let is_old = self.ended.get(oldest).is_none_or(|ended| ended.at.elapsed() >= REMEMBERED);
@@ -108,7 +108,7 @@ impl Held {
     }
 }
 
-/// One that is over.
+/// The record of an ended transaction.
 struct Ended {
     at: Instant,
     why: String,
@@ -116,20 +116,19 @@ struct Ended {
     user: Option<String>,
 }
 
-/// What an ended transaction has left.
+/// The effect of an ended transaction, as far as this node knows it.
 enum Left {
-    /// Only its outcome in the state tells, where there is one.
+    /// Only the stored outcome of the commit, if there is one, shows whether the writes were applied.
     Unknown,
-    /// It was committed, and has only read, at this revision.
+    /// The transaction was read-only and committed at this revision.
     Read(u64),
     /// Its writes were applied at this revision.
     Written(u64),
     Nothing,
 }
 
-/// One of them.
+/// An open transaction.
 pub struct Transaction {
-    /// Its id.
     pub id: String,
     by: Option<By>,
     begun: Instant,
@@ -137,17 +136,17 @@ pub struct Transaction {
     state: State,
     environment: Arc<Environment>,
     pin: Pin,
-    /// Taken by one request after the other.
+    /// Serializes the requests of the transaction.
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Shared with its open cursors, which record their reads.
     work: Arc<Mutex<Work>>,
 }
 
-/// What becomes of a transaction that is committed.
+/// The action that commits a transaction.
 pub enum Commit {
-    /// It has written nothing: it stands at this revision.
+    /// No action is needed: the transaction is read-only and is serialized at this revision.
     Read(u64),
-    /// This has to be carried out. Asked again, it is the same.
+    /// The caller must propose this command.
     Write(Box<Command>),
     /// The same command as for an earlier attempt, whose outcome is unknown.
     Retry(Box<Command>),
@@ -159,10 +158,10 @@ impl Transactions {
         Transactions { held: Mutex::new(held), environment: Arc::new(environment.clone()) }
     }
 
-    /// Begins one at the newest revision, on the node with this Raft id, whose time is `now_ms`.
+    /// Begins a transaction at the newest revision, on the node with this Raft id, whose time is `now_ms`.
     ///
     /// # Errors
-    /// `busy` where there are too many.
+    /// `busy` if the node or the user has too many open transactions.
     pub fn begin(&self, state: State, by: Option<By>, raft_id: u64, now_ms: u64) -> Result<Arc<Transaction>> {
         let mut held = self.held.lock();
         if held.open.len() >= MOST {
@@ -197,13 +196,13 @@ impl Transactions {
         Ok(transaction)
     }
 
-    /// One that is under way, for who began it.
+    /// Returns the open transaction `id` if the caller `by` began it, and resets its idle timer.
     ///
     /// # Errors
-    /// `not_found`, with the reason where one is known.
+    /// `not_found`, with the reason if it is known.
     pub fn find(&self, id: &str, by: Option<&By>) -> Result<Arc<Transaction>> {
         let held = self.held.lock();
-        // Whether somebody else's is there is nobody's business.
+        // Another user's open transaction gets the same error as an unknown id, so its existence is not revealed.
         if let Some(transaction) = held.open.get(id).filter(|transaction| transaction.is_of(by)) {
             *transaction.used.lock() = Instant::now();
             return Ok(transaction.clone());
@@ -215,30 +214,27 @@ impl Transactions {
         Err(not_found(id, &why))
     }
 
-    /// Refuses to read and write more in transactions while they hold too much.
-    ///
-    /// # Errors
-    /// `busy`.
+    /// Rejects a statement with `busy` while the open transactions together use too much memory.
     pub fn check_room(&self) -> Result<()> {
         self.held.lock().memory.check_admission()
     }
 
-    /// Ends one.
+    /// Ends a transaction without recording whether its writes were applied.
     pub fn end(&self, id: &str, why: impl Into<String>) {
         self.note_end(id, why.into(), Left::Unknown);
     }
 
-    /// Ends one of which nothing was carried out, nor will be.
+    /// Ends a transaction whose writes were not applied and never will be.
     pub fn end_undone(&self, id: &str, why: impl Into<String>) {
         self.note_end(id, why.into(), Left::Nothing);
     }
 
-    /// Ends one that was committed and has only read, at `rev`.
+    /// Ends a read-only transaction that committed at `rev`.
     pub fn end_read(&self, id: &str, rev: u64) {
         self.note_end(id, "it was committed".to_owned(), Left::Read(rev));
     }
 
-    /// Ends one whose writes were applied at `rev`.
+    /// Ends a transaction whose writes were applied at `rev`.
     pub fn end_written(&self, id: &str, rev: u64) {
         self.note_end(id, "it was committed".to_owned(), Left::Written(rev));
     }
@@ -253,7 +249,7 @@ impl Transactions {
         }
     }
 
-    /// The revision of one that was committed and had only read.
+    /// The revision of a committed read-only transaction, if this node remembers it.
     pub fn read_at(&self, id: &str) -> Option<u64> {
         if let Left::Read(rev) = self.held.lock().ended.get(id)?.left { Some(rev) } else { None }
     }
@@ -265,12 +261,12 @@ impl Transactions {
         if let Left::Written(rev) = ended.left { Some(rev) } else { None }
     }
 
-    /// Whether one has ended and is known to have written nothing.
+    /// Whether the transaction has ended and this node knows that it wrote nothing.
     pub fn has_written_nothing(&self, id: &str) -> bool {
         self.held.lock().ended.get(id).is_some_and(|ended| matches!(ended.left, Left::Read(_) | Left::Nothing))
     }
 
-    /// Ends those that have taken too long, or whose user was changed; and forgets why others ended long ago.
+    /// Ends the transactions that have timed out or whose credentials `may` rejects, and evicts old records of ended ones.
     pub fn tidy(&self, is_disk_full: bool, may: impl Fn(&By) -> bool) {
         let open: Vec<_> = self.held.lock().open.values().cloned().collect();
         for transaction in open {
@@ -291,7 +287,8 @@ impl Transactions {
             } else {
                 continue;
             };
-            // What becomes of a commit that is under way is not known yet.
+            // A commit in progress may still be applied, so it cannot count as rolled back. Such a transaction, like one
+            // with a running statement, is ended only if it blocks disk space or is long overdue, with an unknown outcome.
             if transaction.turn.try_lock().is_ok_and(|_turn| transaction.work.lock().roll_back()) {
                 self.end_undone(&transaction.id, why);
             } else if blocks_space || transaction.begun.elapsed() > 2 * LONGEST {
@@ -311,7 +308,7 @@ impl Transactions {
         self.held.lock().open.get(id).is_some_and(|open| open.turn.try_lock().is_ok())
     }
 
-    /// How many there are.
+    /// The number of open transactions.
     pub fn count(&self) -> usize {
         self.held.lock().open.len()
     }
@@ -328,7 +325,7 @@ impl Transaction {
         self.work.lock().options.tag.clone()
     }
 
-    /// The revision that it reads at.
+    /// The revision of the transaction's snapshot.
     pub fn rev(&self) -> u64 {
         self.pin.rev()
     }
@@ -359,7 +356,7 @@ impl Transaction {
         who(self.by.as_ref()) == who(by)
     }
 
-    /// Waits until no other request is within it.
+    /// Waits for the transaction's other requests to finish, and returns exclusive access to it.
     pub async fn enter(self: &Arc<Self>) -> Entered {
         Entered {
             bypasses_validation: false,
@@ -376,18 +373,21 @@ impl Transaction {
         self.work.lock().has_bypassed_validation
     }
 
-    /// Lets go of what was written in it; `false` where somebody has asked to commit it: then it may be carried out.
+    /// Rolls the transaction back. Returns `false` if a commit was already requested, because that may still be applied.
     pub async fn roll_back(&self) -> bool {
         let _turn = self.turn.lock().await;
         self.work.lock().roll_back()
     }
 
-    /// What committing it takes. After that nothing more is written in it.
+    /// Prepares the commit. Once there is a command, the transaction accepts no more writes.
     ///
     /// # Errors
-    /// `too_large` where it has read too much; `not_found` once it was rolled back.
+    /// `too_large` if the read set exceeds its limit; `not_found` after a rollback.
     pub async fn commit(&self) -> Result<Commit> {
+        // With this lock no statement is running, so the command contains only complete statements.
         let _turn = self.turn.lock().await;
+        // The client has already seen results of open cursors, so their ranges must be validated too. Recording a range
+        // locks `work`, so that lock is not held here.
         let open_scans = self.work.lock().take_open_scans();
         open_scans.iter().filter_map(std::sync::Weak::upgrade).for_each(|record| record());
         let mut work = self.work.lock();
@@ -400,7 +400,7 @@ impl Transaction {
     }
 }
 
-/// A request that has a transaction for itself.
+/// A request's exclusive access to a transaction.
 pub struct Entered {
     /// Whether validators do not apply to the writes of this request.
     pub bypasses_validation: bool,
@@ -408,7 +408,7 @@ pub struct Entered {
     work: Arc<Mutex<Work>>,
     state: State,
     environment: Arc<Environment>,
-    /// What it reads.
+    /// The transaction's snapshot.
     pub pin: Pin,
 }
 
@@ -422,9 +422,9 @@ impl Entered {
     }
 }
 
-/// The error for a transaction that is not there.
+/// The error for an unknown or ended transaction.
 pub fn not_found(id: &str, why: &str) -> Error {
     let message = format!("there is no transaction {}: {why}; nothing was done: begin a new transaction", shown(id));
-    // What tells it from a document that is not there.
+    // The cause distinguishes this error from that for a missing document.
     Error::not_found(message).because(Cause::UnknownTransaction, id)
 }

@@ -36,7 +36,7 @@ pub(super) enum Read {
     Document(String, u64),
     /// A range of ids.
     Ids(Range<String>),
-    /// A range of an index, by its number. The keys are hexadecimal.
+    /// A key range of the index with this id. The keys are hexadecimal.
     Keys(u64, Range<String>),
     /// The assumption that no further path of an index becomes multikey.
     SingleKey(u64),

@@ -1,4 +1,4 @@
-//! One request within a transaction.
+//! The reads and writes of one request in a transaction.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::state::{
 };
 use crate::sys::environment::Environment;
 
-/// What a request reads and writes in a transaction, on one thread.
+/// Reads and writes in a transaction on behalf of one request, which has exclusive access to it.
 pub struct Session {
     pub(super) state: State,
     pub pin: Pin,
@@ -43,11 +43,11 @@ pub struct Operators<'a> {
     pub logged: DeferredUpdate,
 }
 
-/// A document as a transaction sees it, and its revision: 0 where it has written it itself.
+/// The revision and body of a document as a transaction sees it. The revision is 0 for the transaction's own writes.
 pub type Seen = Option<(u64, Bytes)>;
 
 impl Entered {
-    /// Begins to read and write, on this thread.
+    /// Starts the request's session, which keeps the exclusive access until it is dropped.
     pub fn session(self) -> Session {
         Session {
             state: self.state,
@@ -89,10 +89,10 @@ impl Session {
             && writes.iter().all(is_plain)
     }
 
-    /// A document.
+    /// Reads a document, and adds it to the read set.
     ///
     /// # Errors
-    /// `too_large` where the transaction has read too much.
+    /// `too_large` if the read set exceeds its limit.
     pub fn document(&self, place: &Place, id: &str) -> Result<Seen> {
         let own = self.work.lock().writes.document(place, id);
         if let Some(own) = own {
@@ -104,6 +104,7 @@ impl Session {
         let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
         let found = view.document_with_rev(id).map_err(failed)?;
         if !place.0.is_system() {
+            // Absence is recorded as revision 0, so a concurrent insert is a conflict too.
             let rev = found.as_ref().map_or(0, |(rev, _)| *rev);
             self.work.lock().record(place, || view.mark(), |reads| reads.read(Read::Document(id.to_owned(), rev)))?;
             self.use_definition(place, &view, Definition::Reading);
@@ -118,10 +119,8 @@ impl Session {
         }
     }
 
-    /// Does what is asked for with `key` once: asked again, the same is answered. It says how many documents it was about.
-    ///
-    /// # Errors
-    /// What `work` says.
+    /// Runs `work` once per request key: a retry receives the stored result, which is the number of matched documents and
+    /// the result of each write. An error is not stored, so a retry of a failed request runs again.
     pub fn once(
         &self,
         key: Option<&RequestKey>,
@@ -131,7 +130,7 @@ impl Session {
         let has_hashes = self.state.feature_level() >= feature::SESSION_HASHES;
         let (key, hash) = match key {
             None => return work(),
-            // What else was answered meanwhile changes with each try.
+            // The key omits `acked`, which can differ between the attempts of one request.
             Some(RequestKey::Session { session, sequence, hash, .. }) => {
                 (format!("{sequence} {session}"), if has_hashes { &hash[..] } else { "" })
             }
@@ -151,7 +150,7 @@ impl Session {
         Ok(answer)
     }
 
-    /// Carries writes out for the transaction alone: all of them, or none.
+    /// Buffers `writes` in the transaction, all or none. Other clients do not see them before the commit.
     ///
     /// # Errors
     /// As outside a transaction. Rules, and by default unique indexes, are checked at the commit.
@@ -160,9 +159,6 @@ impl Session {
     }
 
     /// Like [`Self::write`]. `operators_of` returns the operators that computed the document of an unconditional write.
-    ///
-    /// # Errors
-    /// As [`Self::write`].
     pub fn write_updates<'a>(
         &self,
         writes: &[Write],

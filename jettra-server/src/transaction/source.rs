@@ -1,5 +1,5 @@
-//! A collection as a transaction sees it: as it was at its revision, with its own documents over that. What is read is noted,
-//! and of a range no more than was looked at.
+//! A collection as a transaction sees it: the snapshot, overlaid with the transaction's own writes. Reads are added to the
+//! read set. A scan adds only the part of its range that it has read.
 
 use std::collections::HashMap;
 use std::iter::Peekable;
@@ -66,7 +66,7 @@ impl Session {
     }
 }
 
-/// A collection within a transaction.
+/// The query source for one collection in a transaction.
 #[derive(Clone)]
 pub(super) struct Within {
     pub noting: Arc<Noting>,
@@ -216,7 +216,7 @@ impl Source for Within {
         (self.is_recorded && self.feature_level >= feature::OBSERVED_READS).then_some(self)
     }
 
-    /// Where there is no room left to record it, committing fails.
+    /// If the read set cannot hold the assumption, the commit fails.
     fn assume_single_key(&self, index: u64, otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {
         if !self.is_recorded {
             return;
@@ -236,7 +236,7 @@ impl Source for Within {
     }
 
     fn count(&self) -> u64 {
-        // Where there is no room left for it, committing fails.
+        // The error can be ignored here: if the read set is full, the commit fails.
         let is_observed = self.feature_level >= feature::OBSERVED_READS;
         self.noting.note(if is_observed { Read::Count(self.stored.count()) } else { Read::COLLECTION }).ok();
 
@@ -245,7 +245,7 @@ impl Source for Within {
         self.stored.count().saturating_add_signed(change)
     }
 
-    /// Nothing is noted: how many there are decides no answer.
+    /// The estimate is not added to the read set, because it affects only the plan and not the result.
     fn about(&self) -> u64 {
         self.stored.count()
     }
@@ -310,7 +310,7 @@ impl Source for Within {
         };
         let stored = self.recorded(self.stored.entries(index, from, to, order), read);
         let hidden = Arc::clone(&self.own);
-        // Who leaves the range has changed: that is seen by its revision.
+        // The range detects documents that enter it. A document that leaves it is detected by its revision, recorded here.
         let (noting, view) = (Arc::clone(&self.noting), Arc::clone(self.stored.view()));
         let is_recorded = self.is_recorded;
         let stored = stored.filter_map(move |entry| {
@@ -361,7 +361,7 @@ fn first<T>(mut items: impl DoubleEndedIterator<Item = T>, order: Order) -> Opti
     if order == Order::Ascending { items.next() } else { items.next_back() }
 }
 
-/// The first id of a range.
+/// Converts a lower bound on ids to an inclusive one.
 fn lower(bound: Bound<&str>) -> String {
     match bound {
         Bound::Included(id) => id.to_owned(),
@@ -370,7 +370,7 @@ fn lower(bound: Bound<&str>) -> String {
     }
 }
 
-/// The first id behind a range.
+/// Converts an upper bound on ids to an exclusive one; `None` is unbounded.
 fn upper(bound: Bound<&str>) -> Option<String> {
     match bound {
         Bound::Included(id) => Some(format!("{id}\0")),
@@ -379,7 +379,7 @@ fn upper(bound: Bound<&str>) -> Option<String> {
     }
 }
 
-/// Stored items and own ones in one order.
+/// Merges the snapshot's items with the transaction's own. Both must be sorted in `order`.
 fn merged<T: Send + 'static>(
     stored: impl Iterator<Item = Result<T>> + Send + 'static,
     own: impl Iterator<Item = T> + Send + 'static,

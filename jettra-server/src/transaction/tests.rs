@@ -1,5 +1,4 @@
-//! Transactions beside each other: whatever they do, it is as if they had been carried out one after the other, in the order of
-//! their revisions.
+//! Tests that concurrent transactions are serializable in the order of their revisions.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::query::{Budget, count, find};
 use crate::state::{Action, LogEntry, Op, Outcome, Payload, Write};
 use crate::storage::Store;
 
-/// A state whose log goes up by itself.
+/// A state that applies each command at the next log index.
 struct Log {
     state: State,
     index: u64,
@@ -60,14 +59,14 @@ impl Log {
 #[derive(Debug, Clone)]
 enum Step {
     Get(u8),
-    /// All of a group, by the index.
+    /// Finds the documents of one group through the index.
     Group(u64),
-    /// The first of all, by id.
+    /// Finds this many documents in id order.
     First(usize),
     Count,
-    /// Groups above this one, by the index.
+    /// Finds the documents of all greater groups through the index.
     Above(u64),
-    /// Ids that lie above one and below another one.
+    /// Finds the documents whose ids are strictly between two ids.
     Between(u8, u8),
     Save(u8, u64, u64),
     Delete(u8),
@@ -90,7 +89,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Carries a step out, and tells what it has read.
+/// Runs a step, and returns the result of its read as text.
 fn run(session: &Session, step: &Step) -> String {
     let place = place();
     let budget = Budget::standalone(|| Ok(()));
@@ -161,7 +160,7 @@ proptest! {
                 step_of(n, &mut done);
             }
             let Commit::Write(command) = runtime.block_on(open[n].commit()).unwrap() else { continue };
-            // The same steps, begun and carried out now, with nobody beside them.
+            // Run the same steps serially at the commit point. If the commit succeeds, they must have the same results.
             let alone = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
             let now: Vec<String> = plans[n]
                 .iter()
@@ -197,7 +196,7 @@ fn what_a_refused_batch_has_read_counts() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
     let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
     let session = runtime.block_on(transaction.enter()).session();
-    // `a` is there: so nothing of this is written, and who asked knows it.
+    // The batch fails because `a` exists. It writes nothing, but the client has learned that fact.
     let absent = Write { condition: Some(crate::state::Condition::Absent), ..save("a", 1, 1) };
     assert!(session.write(&[save("e", 1, 1), absent]).is_err());
     session.write(&[save("f", 1, 1)]).unwrap();

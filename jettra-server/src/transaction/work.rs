@@ -1,4 +1,4 @@
-//! What a transaction has read and written.
+//! The state of one transaction: its read set, its buffered writes and its commit command.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Weak};
@@ -16,17 +16,17 @@ use crate::error::{Error, Result};
 use crate::state::{By, Command, Op, RequestKey, WriteResult};
 use crate::{feature, limits};
 
-/// Documents that one may write.
+/// The maximum number of writes in a transaction.
 pub const WRITES: usize = 10_000;
-/// Bytes that it may write.
+/// The maximum total size of the ids and documents that a transaction writes, in bytes.
 pub const WRITE_BYTES: usize = 16 << 20;
-/// Bytes that it may write to `bson` databases from [`feature::BSON_SIZES`] on: enough for the largest document and its id.
+/// The same limit in `bson` databases from [`feature::BSON_SIZES`] on: enough for the largest document and its id.
 pub const BSON_WRITE_BYTES: usize = limits::DOCUMENT_TEXT + (1 << 20);
 
-/// What it takes to know a document, beside its bytes.
+/// The estimated memory overhead of a buffered write or a stored result, in bytes.
 const ENTRY: usize = 200;
 
-/// How many documents a write was about, and what became of those that were written.
+/// The result of a write request: the number of matched documents, and the result of each write.
 type Answered = (u64, Vec<WriteResult>);
 
 /// The behaviour of a transaction that depends on its client's protocol.
@@ -40,7 +40,7 @@ pub struct Options {
     pub tag: Option<Arc<str>>,
 }
 
-/// What a transaction has done so far.
+/// The mutable state of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub options: Options,
@@ -57,13 +57,13 @@ pub(super) struct Work {
     pub key_changes: HashMap<u64, Option<String>>,
     /// Its estimated memory, without index entries.
     pub memory: Charge,
-    /// What it is committed with.
+    /// The commit command, once a commit was requested.
     command: Option<Command>,
-    /// Whether it was rolled back.
+    /// Whether the transaction was rolled back.
     is_over: bool,
-    /// What was answered to writes with a key, and how many documents they were about.
+    /// The request hash and the result of each idempotent write request, by its key.
     answers: HashMap<String, (String, Answered)>,
-    /// Bytes that these take, about.
+    /// The estimated size of `answers`, in bytes.
     answered: usize,
     /// Functions that record how far the scans of open cursors have read.
     open_scans: Vec<Weak<RecordRange>>,
@@ -82,12 +82,12 @@ impl Work {
         self.memory.set(bytes + entries * ENTRY);
     }
 
-    /// Whether somebody has asked to commit it.
+    /// Whether a commit command was built, and so may have been proposed.
     pub fn is_being_committed(&self) -> bool {
         self.command.is_some()
     }
 
-    /// Ends it without a trace; `false` where it is being committed.
+    /// Marks the transaction as rolled back. Returns `false`, and does nothing, if it is being committed.
     pub fn roll_back(&mut self) -> bool {
         self.is_over |= self.command.is_none();
         self.is_over
@@ -109,12 +109,12 @@ impl Work {
         Ok(())
     }
 
-    /// What was answered to a write with this key, and the hash of that request.
+    /// The hash and the result of the earlier request with this key.
     pub fn answer(&self, key: &str) -> Option<(String, Answered)> {
         self.answers.get(key).cloned()
     }
 
-    /// Keeps what is answered to one.
+    /// Stores the hash and the result of a request for its retries.
     pub fn keep_answer(&mut self, key: String, answer: (String, Answered)) {
         let written = &answer.1.1;
         self.answered += key.len() + written.iter().map(|result| result.id.len() + ENTRY / 2).sum::<usize>();
@@ -127,7 +127,7 @@ impl Work {
         self.writes.entries(place, order, &self.memory)
     }
 
-    /// Writes a document, or deletes it.
+    /// Buffers a write of the document `id`. `None` deletes it.
     pub fn write(
         &mut self,
         place: &Place,
@@ -149,7 +149,7 @@ impl Work {
         }
         self.memory.check_growth(bytes - self.writes.bytes())?;
 
-        // Not a part of a request's body: that would keep all of it.
+        // The body is copied, because a slice would keep the entire request in memory.
         let document =
             document.map(|document| OwnDocument { body: Bytes::copy_from_slice(&document.body), ..document });
         self.writes.push(place, id, document, kind, &self.memory);
@@ -178,18 +178,20 @@ impl Work {
         result
     }
 
-    /// The command that commits it; none where it has written nothing.
+    /// The commit command; `None` if the transaction is read-only.
     ///
     /// # Errors
-    /// `too_large` where it has read too much; `not_found` once it was rolled back.
+    /// `too_large` if the read set exceeds its limit; `not_found` after a rollback.
     pub fn commit(&mut self, id: &str, by: Option<&By>, since: u64, level: u64) -> Result<Option<Command>> {
         if self.command.is_none() {
             self.check_open()?;
         }
+        // The command is built only once. Every retry sends the same request key, so it is applied at most once.
         if self.command.is_none() && self.writes.count() > 0 {
             // `apply` needs the same memory again.
             self.writes.clear_entries();
             self.finish_reads();
+            // A read that could not be recorded cannot be validated, so it must fail the commit.
             self.reads.check()?;
             let key = self.options.commit_key.clone().unwrap_or_else(|| key(id, by));
             let command = Command { request: Some(key), op: self.op(since, level) };
@@ -222,14 +224,14 @@ impl Work {
     }
 }
 
-/// By which a commit is carried out once, however often it is asked for.
+/// The idempotency key of a transaction's commit, which ensures that retries are applied at most once.
 pub fn key(id: &str, by: Option<&By>) -> RequestKey {
     let principal = by.map_or_else(String::new, |by| by.user.to_string());
-    // No Idempotency-Key of a client has a control character.
+    // A client's `Idempotency-Key` cannot contain a control character, so it never collides with this key.
     RequestKey::Key { principal, key: format!("tx\u{1f}{id}"), hash: String::new() }
 }
 
-/// The same key for another request: whichever of the two comes first, the other one is refused.
+/// The commit's key with a different request hash. Of a commit and a request with this key, `apply` rejects the later one.
 pub fn end_key(id: &str, by: Option<&By>) -> RequestKey {
     match key(id, by) {
         RequestKey::Key { principal, key, .. } => RequestKey::Key { principal, key, hash: "end".to_owned() },

@@ -253,7 +253,7 @@ impl Writes {
 /// One write with the effect of consecutive writes of a document.
 fn combined(parts: &[&Logged], is_deferred: bool) -> Option<Write> {
     let last = parts.last()?;
-    // It was an id when it was written.
+    // This cannot fail: the id came from a `DocumentId` when the write was buffered.
     let id = DocumentId::parse(&last.id).ok()?;
 
     let action = match last.document.as_ref().map(|document| document.body.clone()) {

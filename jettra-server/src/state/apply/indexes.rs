@@ -481,7 +481,7 @@ impl UniqueClaims {
     }
 }
 
-/// Whether the document still has the key: a later write of the same command may have changed it.
+/// Whether the document still has this index key. A later write of the same command may have changed it.
 fn has_live_entry(stage: &Stage<'_>, index: &Index, key: &[u8], owner: Owner<'_>) -> Result<bool> {
     let entry = keys::entry(index.id, &stored_key(key, owner.position), owner.id);
     let lives = stage.get(&entry)?.map(|bytes| Lives::decode(&bytes)).transpose()?;

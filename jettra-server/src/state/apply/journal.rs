@@ -88,7 +88,7 @@ pub(super) fn trim(stage: &mut Stage<'_>, collection: CollectionId, bounds: &Bou
     Ok(())
 }
 
-/// Id and time of the oldest event.
+/// The id and time of the oldest event.
 fn oldest(stage: &mut Stage<'_>, collection: CollectionId) -> Result<Option<(String, u64)>, Halt> {
     let end = keys::current_end(collection);
     loop {
@@ -99,7 +99,7 @@ fn oldest(stage: &mut Stage<'_>, collection: CollectionId) -> Result<Option<(Str
         if envelope.body().is_some() {
             return Ok(Some((id, envelope.time_ms)));
         }
-        // A tombstone that a pinned view still needs.
+        // Skip a tombstone that is retained for a pinned view.
         stage.advance_front(collection, id);
     }
 }

@@ -38,7 +38,7 @@ struct SessionDoc {
     #[serde(rename = "_id")]
     id: String,
     acked: u64,
-    /// By sequence, all above `acked`.
+    /// The outcomes of the requests above `acked`, in sequence order.
     outcomes: Vec<Numbered>,
     /// Whether the session is not in the eviction queue yet.
     #[serde(skip)]

@@ -24,7 +24,7 @@ pub(in crate::state) fn check_caller(
 ) -> Result<Result<(), Error>, Halt> {
     let is_same = match users.get(by.user.as_str()) {
         Some(user) => user.rev == by.rev,
-        // Protected mode ends with the first administrator, whoever that is.
+        // Revision 0 stands for protected mode, which ends as soon as any administrator exists.
         None => by.rev == 0 && users.values().all(|user| !user.roles.is_admin()),
     };
     let changed = |what: String| Ok(Err(Error::unauthorized(what).because(Cause::UserChanged, true)));
@@ -144,7 +144,7 @@ pub(super) fn drop_unwanted_verifiers(stage: &mut Stage<'_>) -> Result<(), Halt>
     Ok(())
 }
 
-/// Sets the users of a backup.
+/// Creates or replaces the users that a backup contains.
 pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<BackupUser>) -> Result<(), Halt> {
     for saved in users {
         match take_user(stage, saved) {
@@ -176,7 +176,7 @@ fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), AnswerOrHal
     Ok(())
 }
 
-/// Refuses to leave a cluster without an administrator.
+/// Fails if `name` is the last administrator.
 fn keep_one_admin(stage: &Stage<'_>, name: &str) -> Result<(), AnswerOrHalt> {
     let mut admins = stage.core.users.iter().filter(|(_, user)| user.roles.is_admin());
     match (admins.next(), admins.next()) {

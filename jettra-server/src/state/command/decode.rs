@@ -367,7 +367,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
     })
 }
 
-/// The fields of an object inside an entry.
+/// The fields of a JSON object in a log entry.
 struct Record<'a> {
     entry: &'a Bytes,
     /// Names and values. No name in a command needs an escape.
@@ -421,7 +421,7 @@ impl<'a> Record<'a> {
             .map_err(|error| CommandError(format!("its field {name:?} cannot be read: {error}")))
     }
 
-    /// A value as a slice of the entry's memory.
+    /// The JSON text of a field, which shares the entry's memory.
     fn slice(&self, name: &str) -> Result<Bytes> {
         Ok(self.entry.slice_ref(self.get(name)?))
     }

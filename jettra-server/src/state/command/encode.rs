@@ -40,7 +40,7 @@ pub(super) fn command(command: &Command, head: &Head) -> Bytes {
     let Head { time_ms, by, models, bypasses_validation, audit, transaction_tag, memory } = head;
     let mut out = Vec::with_capacity(512 + documents_bytes(&command.op));
     push_head(&mut out, *time_ms);
-    // The head has opened the object and put its first fields.
+    // `push_head` has opened the object and ended with a comma, so the next field needs none.
     let mut object = Object { out: &mut out, empty: true };
     object.text("op", op_name(&command.op));
     if let Some(by) = by {
@@ -271,7 +271,7 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             object.text("cluster_id", cluster_id);
             object.text("token_key", &BASE64.encode(token_key));
             object.value("settings", settings);
-            // The first version knew one level only.
+            // Level 1 is omitted, because a missing field means level 1.
             if *feature_level > 1 {
                 object.number("feature_level", *feature_level);
             }

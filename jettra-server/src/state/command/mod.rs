@@ -1,6 +1,6 @@
 //! Commands: the contents of log entries, and their encoding.
 //!
-//! In the log a command is a JSON object that a person can read:
+//! The log stores a command as a human-readable JSON object:
 //!
 //! ```json
 //! {"v":1,"time":1700000000000,"op":"save","db":"shop","col":"users","id":"u1","doc":{"_id":"u1","name":"Ann"}}
@@ -86,7 +86,7 @@ pub struct Head {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct By {
     pub user: SmolStr,
-    /// The revision of the user's last change; 0 in protected mode, as there is no user then.
+    /// The user's revision at the authentication; 0 in protected mode, which has no users.
     pub rev: u64,
     /// The token's id, if the caller used one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -127,11 +127,11 @@ pub enum RequestKey {
     Session {
         /// The caller. Each principal has separate sessions.
         principal: String,
-        /// The client's id for the session.
+        /// The session id that the client chose.
         session: String,
         /// The number of the request within the session.
         sequence: u64,
-        /// The client has the answers of all requests up to this number.
+        /// The client has received the responses to all requests up to this number.
         acked: u64,
         /// A hash of the request, or empty if it has none. `apply` ignores it below
         /// [`crate::feature::SESSION_HASHES`], as older releases do.
@@ -142,7 +142,7 @@ pub enum RequestKey {
     Step {
         /// The user of the session.
         principal: String,
-        /// The client's id for the session.
+        /// The session id that the client chose.
         session: String,
         /// The number of the request.
         sequence: u64,
@@ -249,7 +249,7 @@ impl Command {
             .map_err(|e| Error::bad_request(format!("the request cannot be stored in the log: {e}")))
     }
 
-    /// The form in the log, with the leader's time.
+    /// Encodes the command as the log stores it, with `time_ms` as the leader's time.
     #[cfg(test)]
     pub fn encode(&self, time_ms: u64) -> Bytes {
         self.encode_with(&Head { time_ms: Some(time_ms), ..Head::default() })

@@ -164,7 +164,7 @@ pub enum Op {
     },
     /// `history`: controls the retention of history.
     History(HistoryOp),
-    /// `cluster_init`: gives the cluster its identity, once.
+    /// `cluster_init`: sets the cluster's identity, unless it already has one.
     ClusterInit {
         cluster_id: String,
         /// The key that signs tokens.
@@ -172,7 +172,7 @@ pub enum Op {
         settings: Box<Settings>,
         feature_level: u64,
     },
-    /// `cluster_register`: gives a node its id in Raft.
+    /// `cluster_register`: registers a node and assigns its Raft id.
     ClusterRegister {
         /// Its `NodeID`.
         id: NodeName,
@@ -225,7 +225,7 @@ pub enum Op {
         user: String,
         /// The user's revision at the login.
         user_rev: u64,
-        /// When it was issued, in milliseconds since 1970.
+        /// The time of the login, in milliseconds since 1970.
         issued_ms: u64,
         /// The expiry unless the token is renewed, in milliseconds since 1970.
         expires_ms: u64,
@@ -254,7 +254,7 @@ pub enum Op {
     AuditEvents(Vec<AuditEvent>),
     /// `cluster_event`: an entry of the cluster event log.
     ClusterEvent(NewEvent),
-    /// `digest_check`: each node keeps the digests of its collections as they are at this entry.
+    /// `digest_check`: each node records the digests of its collections as of this entry, for a later comparison.
     DigestCheck,
     /// `set_settings`: changes some of the replicated settings, by name.
     SetSettings(serde_json::Map<String, serde_json::Value>),
@@ -313,7 +313,7 @@ pub struct NodeChange {
     pub url: Option<String>,
     /// An empty description removes the existing one.
     pub description: Option<String>,
-    /// Whether it is to be a read replica.
+    /// Whether the member should be a read replica.
     pub replica: Option<bool>,
     pub placement: Option<PlacementUpdate>,
     /// Replaces the collections that the member must not serve.
@@ -321,7 +321,7 @@ pub struct NodeChange {
 }
 
 impl NodeChange {
-    /// No change of the member `id`.
+    /// An empty change for the member `id`.
     pub fn of(id: NodeName) -> Self {
         NodeChange {
             id,
@@ -337,7 +337,7 @@ impl NodeChange {
     }
 }
 
-/// A user to be stored.
+/// The user that `set_user` creates or replaces.
 #[derive(Clone, PartialEq, Eq)]
 pub struct NewUser {
     pub name: String,

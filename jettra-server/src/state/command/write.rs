@@ -75,9 +75,9 @@ impl Action {
 /// The precondition of a write. A failure is a `conflict` with the actual `rev`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Condition {
-    /// The document is there and has this revision (`If-Match`).
+    /// The document must exist and have this revision (`If-Match`).
     Rev(u64),
-    /// The document is not there (`If-None-Match: *`).
+    /// The document must not exist (`If-None-Match: *`).
     Absent,
 }
 

@@ -21,7 +21,7 @@ const MIN_SINGLE_DOCUMENT_STEP_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy)]
 pub struct ReplacedVersion {
     pub collection: CollectionId,
-    /// The revision that wrote it.
+    /// The revision that wrote the replaced version.
     pub rev: u64,
     /// Its logical size.
     pub bytes: u64,

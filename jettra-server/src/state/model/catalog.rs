@@ -28,7 +28,7 @@ use crate::storage::keys::CollectionId;
 
 /// The default engine name of a database. It is only stored and reported, and does not select a storage engine.
 pub const DEFAULT_ENGINE: &str = "JettraBasicStore";
-/// The other engine that a database may name; `_system` reports it.
+/// The only other valid engine name, which `_system` reports.
 pub const OTHER_ENGINE: &str = "JettraEngineStore";
 
 /// The revision that created the object with this id.
@@ -50,7 +50,7 @@ pub struct Catalog {
     databases: SharedMap<DatabaseName, Arc<Database>>,
     /// The number of collections outside `_system`.
     collections: usize,
-    /// The indexes of each collection that has some, oldest first.
+    /// The indexes of each indexed collection, oldest first.
     indexes: SharedMap<CollectionId, Arc<[Arc<Index>]>>,
     /// The options of each collection that has some.
     options: SharedMap<CollectionId, StoredOptions>,
@@ -106,7 +106,7 @@ pub enum CatalogDoc {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         named_at: Option<u64>,
     },
-    /// A collection of the database with the id `database`, in hexadecimal digits.
+    /// A collection. `database` is the hexadecimal id of its database.
     Collection { database: String, name: String },
     /// The options of the collection with the id `collection`, as JSON text.
     Options {
@@ -117,7 +117,7 @@ pub enum CatalogDoc {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         validator_level: Option<u64>,
     },
-    /// An index of the collection with the id `collection`, in hexadecimal digits.
+    /// An index. `collection` is the hexadecimal id of its collection.
     Index {
         collection: String,
         definition: String,
@@ -402,12 +402,12 @@ impl Catalog {
     }
 }
 
-/// A numeric id as the document id in `_catalog`: 16 hexadecimal digits.
+/// Formats a numeric id as a document id of `_catalog`: 16 hexadecimal digits.
 pub fn id_text(id: u64) -> String {
     format!("{id:016x}")
 }
 
-/// The numeric id that a document id in `_catalog` stands for.
+/// Parses the result of [`id_text`].
 pub fn parse_id(text: &str) -> Option<u64> {
     u64::from_str_radix(text, 16).ok()
 }

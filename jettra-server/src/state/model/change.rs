@@ -4,8 +4,8 @@
 //! bytes on `255 | length u16 | bytes`. The rest is the document id, the two new names of a rename, or empty for a
 //! drop. Operations 1 and 2 are legacy records without names, which count as compacted.
 //!
-//! From feature level 7 on, saves of one revision that follow each other in one collection share a record (operation 8): its rest is
-//! their ids, each written as a name, and its key is the position of the last of them.
+//! From feature level 7 on, consecutive saves of one revision in one collection share a record (operation 8). The rest is
+//! their ids, each encoded like a name. The record's key is the position of the last save.
 //!
 //! In a `bson` database, 8 is added to the operations of a saved, deleted or expired document (11, 12, 15). The rest is its id,
 //! written as a name, and then the JSON of [`Changed::detail`].
@@ -78,7 +78,7 @@ const LONG: u8 = u8::MAX;
 
 const RENAMED: u8 = 6;
 const DEFINED: u8 = 9;
-/// The operation of a record that saves share.
+/// The operation code of a record that contains several saves.
 const SAVES: u8 = 8;
 /// Added to the operation of a record that has a detail.
 const DETAILED: u8 = 8;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::halt::Halt;
 use super::settings::Settings;
 
-/// Names of the documents of `_settings`.
+/// The ids of the documents in `_settings`.
 pub const CLUSTER_DOC: &str = "cluster";
 pub const SETTINGS_DOC: &str = "settings";
 pub const FEATURE_DOC: &str = "feature";
@@ -24,7 +24,7 @@ impl std::fmt::Debug for ClusterIdentity {
     }
 }
 
-/// The document `cluster` of `_settings`.
+/// The document `cluster` in `_settings`, which stores the [`ClusterIdentity`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterDoc {
@@ -45,7 +45,7 @@ impl ClusterDoc {
     }
 }
 
-/// The document `settings` of `_settings`.
+/// The document `settings` in `_settings`, which stores the replicated settings.
 #[derive(Serialize, Deserialize)]
 pub struct SettingsDoc {
     #[serde(rename = "_id")]
@@ -53,7 +53,7 @@ pub struct SettingsDoc {
     pub settings: Settings,
 }
 
-/// The document `feature` of `_settings`.
+/// The document `feature` in `_settings`, which stores the cluster's feature level.
 #[derive(Serialize, Deserialize)]
 pub struct FeatureDoc {
     #[serde(rename = "_id")]

@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use super::stats::{Stats, StatsMap};
 use crate::storage::keys::CollectionId;
 
-/// The digests of all collections as they were at one log index. A clone is cheap.
+/// The digests of all collections as of one log index. Cloning is cheap.
 #[derive(Debug, Clone)]
 pub struct DigestCheck {
-    /// The index of the entry `digest_check`.
+    /// The log index of the `digest_check` command.
     pub index: u64,
     stats: StatsMap,
 }
@@ -47,6 +47,6 @@ pub struct CheckedCollection {
     pub count: u64,
     /// The total size of the bodies.
     pub bytes: u64,
-    /// Its digest, in hexadecimal digits.
+    /// The collection's digest, in hexadecimal.
     pub digest: String,
 }

@@ -21,11 +21,11 @@ pub enum Payload<'a> {
     Blank,
     /// Takes the place of a blank entry from [`crate::feature::LEADERSHIP_IDS`] on.
     Leadership(Leadership),
-    /// A command, as [`Command::encode`](crate::state::Command::encode) writes it.
+    /// An encoded [`Command`](crate::state::Command).
     Command(&'a Bytes),
     /// A Raft membership.
     Membership {
-        /// Its members, by Raft id.
+        /// The voters and learners, ordered by Raft id.
         members: Vec<MemberInfo>,
         /// The encoded Raft membership, which is opaque to this module.
         raw: &'a [u8],

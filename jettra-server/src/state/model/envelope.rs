@@ -21,9 +21,9 @@ const HEAD: usize = 46;
 /// One version of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Envelope {
-    /// The revision that wrote it.
+    /// The revision that wrote this version.
     pub rev: u64,
-    /// Cluster time of that write.
+    /// The cluster time of the write, in milliseconds since 1970.
     pub time_ms: u64,
     /// The revision that created the document.
     pub created: u64,
@@ -91,7 +91,7 @@ impl Envelope {
         self.kept.oldest > 0 && (self.kept.oldest..self.rev).contains(&rev)
     }
 
-    /// Whether it is a tombstone that has expired by `now_ms` of cluster time.
+    /// Whether this version is a tombstone that has expired at the cluster time `now_ms`.
     pub fn is_expired(&self, now_ms: u64) -> bool {
         matches!(self.content, Content::Tombstone { expires_ms } if expires_ms <= now_ms)
     }
@@ -139,7 +139,7 @@ impl Envelope {
             Ok(u64::from_be_bytes(*field))
         };
         let (rev, time_ms, created) = (long(2)?, long(10)?, long(18)?);
-        // The count's four bytes are the upper half of the eight that start there.
+        // The count is a `u32`, so it is the upper half of the big-endian `u64` at its offset.
         let kept = Kept { count: (long(26)? >> 32) as u32, bytes: long(30)?, oldest: long(38)? };
         let mut ordinal = 0;
         let content = match bytes[1] {

@@ -4,7 +4,7 @@ use jettra_client::wire::EventKind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// An event before `apply` gives it its revision and time.
+/// A cluster event to which `apply` has not yet assigned a revision and a time.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NewEvent {
     pub kind: EventKind,
@@ -16,7 +16,7 @@ pub struct NewEvent {
     pub by: Option<String>,
     /// A description for operators.
     pub message: String,
-    /// Further fields; `rev`, `time`, `kind`, `node`, `by` and `message` are not among them.
+    /// Additional fields. They must not be named `rev`, `time`, `kind`, `node`, `by` or `message`.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub details: Map<String, Value>,
 }

@@ -18,7 +18,7 @@ pub enum Halt {
     /// The state needs a newer version: see [`crate::feature`].
     #[error("{what}")]
     Level { what: String },
-    /// The caller broke a rule of the state, such as applying an entry twice.
+    /// The caller violated a precondition, for example by applying an entry twice.
     #[error("internal error in the state machine: {what}")]
     Misuse { what: String },
 }

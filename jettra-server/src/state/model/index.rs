@@ -57,7 +57,7 @@ impl Index {
         made_at(self.id.0)
     }
 
-    /// Whether writes keep it up to date.
+    /// Whether writes maintain the index, which they do unless its build has failed.
     pub fn is_kept(&self) -> bool {
         !matches!(self.state, IndexState::Failed { .. })
     }
@@ -73,12 +73,12 @@ impl Index {
         }
     }
 
-    /// Whether queries may use it.
+    /// Whether the index is completely built, so that queries may use it.
     pub fn is_ready(&self) -> bool {
         self.state == IndexState::Ready
     }
 
-    /// Its document in the catalog.
+    /// The catalog document that describes the index.
     pub(in crate::state) fn to_doc(&self) -> CatalogDoc {
         CatalogDoc::Index {
             collection: id_text(self.collection.0),
@@ -93,7 +93,7 @@ impl Index {
         }
     }
 
-    /// Reads the catalog's document of the index `id`.
+    /// Builds the index `id` from the fields of its catalog document.
     pub(in crate::state) fn of_doc(
         id: CollectionId,
         collection: &str,
@@ -123,7 +123,7 @@ impl Index {
 /// The value of an index entry: the revisions in which it existed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lives {
-    /// Bytes of the document's id at the end of the entry's key.
+    /// The length in bytes of the document id, which ends the entry's key.
     pub id_length: u16,
     /// Half-open ranges of revisions, newest first. The first ends with 0 if the entry is live.
     pub spans: Vec<(u64, u64)>,

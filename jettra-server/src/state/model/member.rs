@@ -23,7 +23,7 @@ pub struct MemberDoc {
     pub status: Status,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// Whether it votes; absent while it is registered and not yet in the Raft membership.
+    /// Whether the member is a voter; `None` if it is registered but not yet in the Raft membership.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voter: Option<bool>,
     /// Whether the member is barred from becoming the leader.

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::chain::Chain;
 use super::window::Window;
 
-/// The names of the records under `META`.
+/// The names of the records in the `META` key space.
 pub const META_FORMAT: &str = "format";
 pub const META_APPLIED: &str = "applied";
 /// The format that this version reads and writes.
@@ -195,7 +195,7 @@ mod tests {
             changes.add(rev, 100, 16_000);
             floor = floor.max(changes.floor(16_000));
         }
-        // 160 revisions have 16 000 bytes; the marks are 10 revisions apart.
+        // The limit of 16,000 bytes covers 160 revisions, and the marks are 10 revisions apart.
         assert!((831..=841).contains(&floor), "{floor}");
         assert!(changes.marks.len() <= 17);
         // Raising the limit restores nothing, and lowering it compacts more.

@@ -9,7 +9,7 @@ use crate::error::{Error, Result};
 pub struct Outcome {
     /// The revision that decided the result; for a retry, that of the first attempt.
     pub rev: u64,
-    /// Whether it was decided by an earlier entry with the same request key.
+    /// Whether this is the stored outcome of an earlier entry with the same request key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replayed: bool,
     /// A command that fails has written nothing.
@@ -22,7 +22,7 @@ pub struct Outcome {
 pub enum Answer {
     /// The entry was not a command.
     None,
-    /// A save, update, delete, restore or a batch of these: one result for each, in order.
+    /// The result of each write of a save, update, delete, restore or batch, in order.
     Written(Vec<WriteResult>),
     /// An `insert_slice` whose writes have all succeeded.
     Inserted {
@@ -32,11 +32,11 @@ pub enum Answer {
         /// Empty unless the command asked for them.
         ids: Vec<String>,
     },
-    /// An update or a delete of many documents.
+    /// The result of a multi-document update or delete.
     Amended {
         /// The number of documents that matched.
         matched: u64,
-        /// One result for each that was written.
+        /// The result for each document that was written.
         written: Vec<WriteResult>,
         /// The JSON of the document that the request asked to get back.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,7 +58,7 @@ pub enum Answer {
     /// A member is registered.
     Member {
         raft_id: u64,
-        /// Whether it was registered already.
+        /// Whether the member was already registered.
         existed: bool,
     },
 }
@@ -70,7 +70,7 @@ pub struct WriteResult {
     pub id: String,
     /// This entry's revision if it wrote the document. Otherwise that of the checked document or the tombstone, or 0.
     pub rev: u64,
-    /// Whether the document was there before.
+    /// Whether the document existed before the write.
     pub existed: bool,
 }
 

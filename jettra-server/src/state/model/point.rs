@@ -11,7 +11,7 @@ pub struct RestorePoint {
     pub time_ms: u64,
 }
 
-/// A moment of the past.
+/// A point in the past, given as a revision or as a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum When {
     /// After this revision.

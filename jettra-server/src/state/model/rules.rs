@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::document::rule::Rules;
 use crate::storage::keys::CollectionId;
 
-/// The collection of each database that has its rules.
+/// The name of the collection that holds a database's validation rules.
 pub const RULES: &str = "_rules";
 
 /// The rules of all databases, by the id of their `_rules` collection and by document id.

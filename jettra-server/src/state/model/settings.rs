@@ -33,7 +33,7 @@ pub struct Settings {
     pub max_version_bytes: u64,
     /// How long a deleted document can be restored, in milliseconds of cluster time.
     pub tombstone_ms: u64,
-    /// For how many revisions the changes are kept.
+    /// The number of revisions that the change log retains.
     pub max_change_revisions: u64,
     /// The length of the recovery window, if it was set.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,17 +44,17 @@ pub struct Settings {
     /// 1 if only an administrator can shorten the recovery window.
     #[serde(skip_serializing_if = "is_zero")]
     pub recovery_window_locked: u64,
-    /// How long the outcome of a request with a key is kept, in milliseconds of cluster time.
+    /// How long the outcome of an idempotent request is retained, in milliseconds of cluster time.
     pub request_ms: u64,
     /// The maximum number of stored outcomes of idempotent requests.
     pub max_requests: u64,
     /// Bytes of those outcomes.
     pub max_request_bytes: u64,
-    /// How long an unused session is kept, in milliseconds of cluster time.
+    /// How long an idle session is retained, in milliseconds of cluster time.
     pub session_ms: u64,
     /// The maximum number of sessions, and also of token records.
     pub max_sessions: u64,
-    /// Outcomes that one session may leave unacknowledged.
+    /// The maximum number of unacknowledged outcomes per session.
     pub max_session_outcomes: u32,
     /// The maximum number of databases, excluding `_system`.
     pub max_databases: u32,
@@ -175,7 +175,7 @@ impl Default for Settings {
     }
 }
 
-/// The least and the greatest value of each setting.
+/// The name, minimum and maximum of each numeric setting.
 const BOUNDS: &[(&str, u64, u64)] = &[
     ("maxDocumentBytes", 1 << 10, 16 * MIB),
     ("maxVersions", 0, 100_000),
@@ -216,7 +216,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
 
 /// The setting that came with [`crate::feature::SCRAM`].
 pub const SCRAM_VERIFIERS: &str = "scramVerifiers";
-/// The setting that came with [`crate::feature::SCHEDULE`].
+/// The name of the backup interval setting, which needs [`crate::feature::SCHEDULE`].
 pub const BACKUP_EVERY: &str = "backupEveryMs";
 /// The name of [`Settings::backup_keep`].
 pub const BACKUP_KEEP: &str = "backupKeep";
@@ -274,7 +274,7 @@ impl Settings {
         Ok(())
     }
 
-    /// These settings with some of them changed, by name.
+    /// Returns a copy of the settings with `changes` applied by name.
     ///
     /// # Errors
     /// `bad_request` for a value of the wrong type.

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use super::shared_map::SharedMap;
 use crate::storage::keys::CollectionId;
 
-/// Keys the hash of a document for its collection's digest; never change it: replicas compare digests.
+/// The key of the document hash in digests. It must never change, because replicas compare their digests.
 const DIGEST_KEY: &[u8; 32] = b"jettradb collection digest, v. 1";
 /// Input up to this size, such as an index entry, is hashed without the large state of an incremental hasher.
 const SHORT_INPUT_BYTES: usize = 128;
 
-/// Count, bytes and digest of the live documents of a collection: logical content only, so it is the same on every
-/// replica, whatever has been reclaimed.
+/// The count, size and digest of a collection's live documents. They cover only logical content, so they are equal on all
+/// replicas, however much garbage each has reclaimed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
     pub count: u64,
@@ -110,7 +110,7 @@ impl StatsMap {
         self.by_id.get(&collection).copied().unwrap_or_default()
     }
 
-    /// Sets the stats of a collection; those of an empty one are left out.
+    /// Sets the statistics of a collection. An empty collection has no entry.
     pub fn set(&mut self, collection: CollectionId, stats: Stats) {
         let is_empty = stats == Stats::default();
         let previous = if is_empty { self.by_id.remove(&collection) } else { self.by_id.insert(collection, stats) };

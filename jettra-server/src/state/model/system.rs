@@ -19,7 +19,7 @@ pub const SETTINGS: CollectionId = CollectionId(4);
 pub const TOKENS: CollectionId = CollectionId(5);
 /// The eviction queue of tokens.
 pub const TOKEN_ORDER: CollectionId = CollectionId(6);
-/// The outcome of each request with a key.
+/// The outcomes of idempotent requests, by request key.
 pub const REQUESTS: CollectionId = CollectionId(7);
 /// The eviction queue of requests.
 pub const REQUEST_ORDER: CollectionId = CollectionId(8);
@@ -50,7 +50,7 @@ pub const AUDIT_INTENTS: CollectionId = CollectionId(19);
 /// The recent leaderships, oldest first.
 pub const LEADERSHIPS: CollectionId = CollectionId(20);
 
-/// Every collection of the system.
+/// All system collections.
 pub const ALL: [CollectionId; 20] = [
     CLUSTERNODES,
     CATALOG,
@@ -118,7 +118,7 @@ pub fn name_of(collection: CollectionId) -> &'static str {
     }
 }
 
-/// Reads one of the system's own documents.
+/// Parses a document of a system collection. An invalid one is corruption; `what` names it in the error.
 pub fn parse<T: serde::de::DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Halt> {
     serde_json::from_slice(body).map_err(|error| Halt::damage(format!("{what} cannot be read: {error}")))
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::grants::{RoleGrant, Roles};
 use super::role::UserRole;
 
-/// A user, without the name.
+/// A user's roles and credentials. The name is the key under which the user is stored.
 #[derive(Clone, PartialEq, Eq)]
 pub struct User {
     pub roles: Arc<Roles>,
@@ -139,7 +139,7 @@ pub struct Issued {
     /// Milliseconds since 1970.
     #[serde(rename = "issued")]
     pub at_ms: u64,
-    /// The user's revision at that time.
+    /// The user's revision at the login.
     #[serde(rename = "userRev")]
     pub user_rev: u64,
 }

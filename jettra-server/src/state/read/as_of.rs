@@ -68,9 +68,6 @@ impl State {
 impl AsOf {
     /// The databases, collections and indexes of that moment, under their names of then, in the order of their creation.
     /// Retention has no history, so each collection has its latest.
-    ///
-    /// # Errors
-    /// `internal` if the store cannot be read.
     pub fn catalog(&self) -> Result<Vec<Saved>> {
         let mut entries = self.documents(system::CATALOG)?.collect::<Result<Vec<_>>>()?;
         entries.sort_by(|a, b| a.id.as_str().cmp(b.id.as_str()));

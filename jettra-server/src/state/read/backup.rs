@@ -86,7 +86,7 @@ pub struct Held {
 }
 
 impl State {
-    /// The records of a backup of the database `db`, or of all databases, as they were when `pin` was taken.
+    /// The records of a backup of the database `db`, or of all databases, at the revision of `pin`.
     ///
     /// # Errors
     /// The store failed or is corrupt.
@@ -156,9 +156,6 @@ impl State {
 impl Saved {
     /// Checks that a user document in a record is a compact JSON object. Checksums do not prove that, and invalid JSON
     /// in a log entry would halt every node.
-    ///
-    /// # Errors
-    /// The record is invalid.
     pub fn check(key: &Bytes, value: &Bytes) -> Result<(), Halt> {
         let is_document = matches!(key.first(), Some(&(keys::CURRENT | keys::HISTORY)));
         if !is_document || keys::collection(key).is_some_and(system::is_system) {
@@ -172,9 +169,6 @@ impl Saved {
     }
 
     /// The cluster's settings, if this record has them.
-    ///
-    /// # Errors
-    /// The record is invalid.
     pub fn settings(key: &Bytes, value: &Bytes) -> Result<Option<Settings>, Halt> {
         if key[..] != keys::current(system::SETTINGS, SETTINGS_DOC)[..] {
             return Ok(None);
@@ -194,9 +188,6 @@ impl Saved {
     }
 
     /// Reads a record.
-    ///
-    /// # Errors
-    /// The record is invalid.
     pub fn of(key: &Bytes, value: &Bytes) -> Result<Saved, Halt> {
         if key.first() != Some(&keys::CURRENT) {
             return Ok(Saved::Other);

@@ -33,12 +33,12 @@ pub enum Changes {
     },
 }
 
-/// How much one call of [`State::changes`] may read.
+/// The limits of one read of the change log.
 #[derive(Debug, Clone, Copy)]
 pub struct ChangesLimit {
     /// The number of records to examine, and of changes in those with a wanted name.
     pub records: usize,
-    /// Bytes of changes and documents after which no further one is taken.
+    /// The read ends once its changes and documents reach this size in bytes.
     pub bytes: usize,
 }
 

@@ -1,4 +1,4 @@
-//! A collection as it was at a pinned revision: its documents by id, and the entries of its indexes.
+//! Reads the documents and index entries of a collection at a pinned revision.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub struct CollectionView {
 }
 
 impl State {
-    /// A collection as it was when `at` was pinned.
+    /// A view of a collection at the revision of `at`.
     pub fn collection_at(&self, db: &DatabaseName, col: &str, at: &Pin) -> CollectionView {
         let catalog = &at.view().core.catalog;
         let collection = catalog.collection(db.as_str(), col);
@@ -58,7 +58,7 @@ impl State {
         }
     }
 
-    /// The indexes of a collection, with how many entries each has.
+    /// The indexes of a collection, each with its number of entries.
     pub fn indexes(&self, db: &DatabaseName, col: &CollectionName) -> Vec<(Arc<Index>, u64)> {
         let view = self.view();
         let collection = view.core.catalog.collection(db.as_str(), col.as_str());
@@ -301,7 +301,7 @@ impl CollectionView {
         DocScan::new(Arc::clone(self.state.store()), self.collection, (from, to), order, self.pin.clone())
     }
 
-    /// The entries of an index from the key `from` on and before `to`, with the ids of their documents.
+    /// The keys and document ids of an index, from `from` (inclusive) to `to` (exclusive).
     pub fn entries(
         &self,
         index: CollectionId,

@@ -24,9 +24,9 @@ const RECORD_OVERHEAD: u64 = 48;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Doc<Id = DocumentId> {
     pub id: Id,
-    /// The revision that wrote it.
+    /// The revision that wrote this version.
     pub rev: u64,
-    /// Cluster time of that write, in milliseconds since 1970.
+    /// The cluster time of the write, in milliseconds since 1970.
     pub time_ms: u64,
     /// Orders the documents of a collection that is capped or keeps insertion order.
     pub position: InsertPosition,
@@ -101,7 +101,7 @@ impl State {
         all.into_iter().map(|(collection, stats)| CollectionStats { collection, stats }).collect()
     }
 
-    /// The documents of a collection in id order, after `after`, as they were when `at` was pinned.
+    /// Scans a collection at the revision of `at` in id order, starting after the id `after`.
     pub fn scan(&self, db: &DatabaseName, col: &CollectionName, after: Option<&DocumentId>, at: &Pin) -> DocScan {
         let collection = at.view().core.catalog.collection(db.as_str(), col.as_str());
         let from = after.map_or(Bound::Unbounded, |after| Bound::Excluded(after.as_str()));

@@ -162,9 +162,6 @@ pub struct Tally {
 
 impl Tally {
     /// Counts a record.
-    ///
-    /// # Errors
-    /// The record is invalid.
     pub fn count(&mut self, key: &Bytes, value: &Bytes) -> Result<(), Halt> {
         let broken = || Halt::damage(format!("the snapshot's record at {key:?} is invalid"));
         match key.first().copied() {

@@ -49,7 +49,7 @@ impl State {
         Ok(Envelope::decode(&value)?.body().cloned())
     }
 
-    /// The newest `most` events, oldest first.
+    /// Up to `most` of the newest cluster events, oldest first.
     pub fn newest_events(&self, most: usize) -> Result<Vec<ClusterEvent>, Halt> {
         let mut events = self.events(0, Order::Descending, 0, most)?;
         events.reverse();

@@ -82,9 +82,6 @@ impl Past {
     }
 
     /// A record of the system as a restore should see it: within the recovery window, the catalog is that of the restore point.
-    ///
-    /// # Errors
-    /// Corruption.
     pub fn system_record(&mut self, key: &Bytes, value: &Bytes) -> Result<Option<Pair>, Halt> {
         self.catalog.rewind(key, value)
     }
@@ -106,9 +103,6 @@ impl Past {
     }
 
     /// Whether a record is a version or tombstone of a user document.
-    ///
-    /// # Errors
-    /// The record is invalid.
     pub fn is_of_users(key: &Bytes) -> Result<bool, Halt> {
         Ok(document(key)?.is_some_and(|(collection, _)| !system::is_system(collection)))
     }
@@ -238,9 +232,6 @@ impl Past {
     }
 
     /// The second pass. Returns the record under its `CURRENT` key if it was the newest version at the restore point.
-    ///
-    /// # Errors
-    /// The record is invalid.
     pub fn show(&mut self, key: Bytes, value: Bytes) -> Result<Option<Pair>, Halt> {
         let Some((collection, id)) = document(&key)?.filter(|(collection, _)| !system::is_system(*collection)) else {
             return self.system_record(&key, &value);

@@ -24,7 +24,7 @@ use crate::storage::keys::CollectionId;
 const MIN_DOCUMENTS: u64 = 64;
 const FEED_STEP: ChangesLimit = ChangesLimit { records: 256, bytes: 1 << 20 };
 
-/// A collection at a pinned revision.
+/// Finds documents by their position in id order, in a collection at a pinned revision.
 pub(super) struct PositionReader<'a> {
     pub state: &'a State,
     pub collection: CollectionId,

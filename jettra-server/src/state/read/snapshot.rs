@@ -32,7 +32,7 @@ impl State {
     }
 }
 
-/// The records of a pinned state.
+/// An iterator over the records of a pinned state, for a snapshot or a backup.
 pub struct Export {
     store: Arc<Store>,
     pin: Pin,
@@ -44,7 +44,7 @@ pub struct Export {
     scan: Option<Scan<Arc<Store>>>,
     /// The previous versions that follow the last document.
     versions: Option<Scan<Arc<Store>>>,
-    /// Changes read so far; counted for [`Bug::DropAKeyOfASnapshot`] only.
+    /// The number of change records read so far. Only the injected bug [`Bug::DropAKeyOfASnapshot`] uses it.
     changes: u64,
     /// The key ranges still to read.
     spaces: std::vec::IntoIter<KeyRange>,
@@ -111,8 +111,8 @@ impl Export {
         }
     }
 
-    /// The records of a backup: of the database `db`, or of all databases, with the settings. Members, users, tokens, keys
-    /// and the records of requests are in neither.
+    /// The records of a backup of the database `db`, or of all databases and the settings. They never include members,
+    /// users, tokens, the token key or the outcomes of requests.
     pub(super) fn of_backup(store: Arc<Store>, pin: Pin, db: Option<&DatabaseName>) -> Result<Export, Halt> {
         let view = pin.view();
         let catalog = &view.core.catalog;
@@ -133,7 +133,7 @@ impl Export {
                 collections.insert(id);
                 stats.insert(id, view.stats.get(id));
             }
-            // The settings without the cluster's key.
+            // The backup omits the document with the token key, so the statistics must omit it too.
             let mut settings = view.stats.get(system::SETTINGS);
             if let Some(state) = Versions::of(&store, system::SETTINGS, CLUSTER_DOC).at(pin.rev())? {
                 state.body().into_iter().for_each(|body| settings.remove(CLUSTER_DOC, state.rev, body));

@@ -66,14 +66,14 @@ impl State {
         self.view().core.catalog.databases().find(|(_, database)| database.id == id).map(|(name, _)| name.clone())
     }
 
-    /// Whether the database of this name is the one that had it when `at` was pinned.
+    /// Whether the name `db` refers to the same database as at the revision of `at`, or to none at both.
     pub fn has_same_database(&self, db: &DatabaseName, at: &Pin) -> bool {
         let now = self.view();
         let [now, then] = [&now, at.view()].map(|view| view.core.catalog.database(db.as_str()).map(|db| db.id));
         now == then
     }
 
-    /// Whether a collection has the same indexes as at `at`, in the same state.
+    /// Whether a collection's indexes and their states are unchanged since the revision of `at`.
     pub fn has_same_indexes(&self, db: &DatabaseName, col: &CollectionName, at: &Pin) -> bool {
         let now = self.view();
         let [now, then] = [&now, at.view()].map(|view| {

@@ -67,7 +67,7 @@ pub struct Stage<'a> {
     core_before: Core,
     stats: StatsMap,
     entry_stats: BTreeMap<CollectionId, Stats>,
-    /// Collections whose stats the run has changed.
+    /// The collections whose statistics the run has changed.
     touched: BTreeSet<CollectionId>,
     /// The metadata including this entry.
     pub meta: Meta,
@@ -148,7 +148,7 @@ pub struct LegacyDescriptions {
     pub omitted_bytes: u64,
 }
 
-/// Numbers that make keys and ids of one entry unique.
+/// The counters that make the keys and ids of one log entry unique.
 #[derive(Debug, Default, Clone, Copy)]
 struct Numbers {
     change: u32,
@@ -298,7 +298,7 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Adds what the entry has staged to the run.
+    /// Adds the staged writes of the current entry to the run.
     pub fn commit(&mut self) {
         self.add_to_run();
         let archived = std::mem::take(&mut self.window_bytes);
@@ -329,13 +329,15 @@ impl<'a> Stage<'a> {
         self.run.memory_bytes()
     }
 
-    /// The run as one batch, and the view after it.
+    /// Returns the writes of the run as one batch, and the resulting view.
     pub fn finish(mut self) -> (Batch, View) {
         for collection in self.touched {
             let stats = self.stats.get(collection);
             let key = keys::stats(collection);
             if stats == Stats::default() { self.run.delete(key) } else { self.run.put(key, stats.encode()) }
         }
+        // The applied position is in the same atomic batch as the writes, so a replay after a crash neither skips nor
+        // repeats an entry.
         self.run.put(keys::meta(META_APPLIED), self.meta.encode());
         (self.run, View { meta: self.meta, core: self.core, stats: self.stats })
     }
@@ -435,7 +437,7 @@ impl<'a> Stage<'a> {
             if let Some(value) = value {
                 return Ok(Some((key, value)));
             }
-            // Deleted in this run: look beyond it.
+            // The run has deleted this key, so continue past it.
             if order == Order::Ascending { from = Bound::Excluded(key) } else { to = Bound::Excluded(key) }
         }
     }

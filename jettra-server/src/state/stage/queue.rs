@@ -14,9 +14,9 @@ use crate::storage::keys::{self, CollectionId};
 
 /// The collections and limits of a queue.
 pub struct Queue {
-    /// The collection of the records.
+    /// The collection that stores the records.
     pub records: CollectionId,
-    /// The collection of their order.
+    /// The collection that lists the records in eviction order.
     pub order: CollectionId,
     /// The minimum time in the queue before a record is checked for expiry.
     pub at_least_ms: u64,
@@ -37,7 +37,7 @@ struct OrderDoc {
 }
 
 impl Stage<'_> {
-    /// Puts a record at the end of the order.
+    /// Appends the id of a record to the queue.
     pub fn enqueue(&mut self, queue: &Queue, record: &str) -> Result<(), Halt> {
         let n = self.next_in_queue();
         let id = format!("{:016x}{n:08x}", self.rev);
@@ -96,7 +96,7 @@ impl Stage<'_> {
                     let doc: OrderDoc = system::parse(body, "a queue's entry")?;
                     return Ok(Some((id, envelope.time_ms, doc.of)));
                 }
-                // A tombstone that a pinned view still needs.
+                // Skip a tombstone that is retained for a pinned view.
                 None => self.advance_front(order, id),
             }
         }

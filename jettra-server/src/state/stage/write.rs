@@ -128,7 +128,7 @@ impl Stage<'_> {
         self.next_change();
     }
 
-    /// Stages the record of the last saves, if there is one.
+    /// Stages the pending change record of consecutive saves, if there is one.
     pub(super) fn end_saves(&mut self) {
         if let Some(saves) = self.saves.take() {
             self.create(keys::short_change(self.rev, self.numbers.change - 1), saves.finish());

@@ -17,7 +17,7 @@ fn read(state: &State, after: Position, limit: ChangesLimit) -> (Vec<Changed>, P
     }
 }
 
-/// Everything after a position, read in steps.
+/// Reads all changes after a position, in steps of `limit`.
 fn read_on(state: &State, mut after: Position, limit: ChangesLimit) -> Vec<Changed> {
     let mut all = Vec::new();
     while after < Position::after(state.applied().rev) {
@@ -121,7 +121,7 @@ fn changes_come_in_log_order_with_what_each_revision_wrote() {
         "deleting what is absent changes nothing"
     );
 
-    // Each position gives exactly the rest.
+    // A read from any position returns exactly the later changes.
     let ids: Vec<Position> = changes.iter().map(|changed| changed.position).collect();
     for (n, position) in ids.iter().enumerate() {
         assert_eq!(read(&replica.state, *position, ALL).0, changes[n + 1..]);
@@ -151,7 +151,7 @@ fn only_what_is_wanted_is_told_and_the_rest_passed_over() {
     }
     assert_eq!((found, steps), (vec!["14.0".to_owned()], 6));
 
-    // What came after `upto` is not looked at.
+    // Changes after `upto` are not read.
     let Changes::Run { changes, through } = replica.state.changes(Position::after(3), 7, |_, _| true, ALL).unwrap()
     else {
         panic!("nothing is compacted")
@@ -257,7 +257,7 @@ fn renames_and_drops_are_told_and_what_came_before_keeps_its_names() {
 #[test]
 fn the_changes_of_few_revisions_are_bounded_by_their_bytes() {
     let mut replica = Replica::new();
-    // 256 bytes a revision on average: 25 600.
+    // The size limit is 256 bytes per revision, so 25,600 bytes in total.
     replica.run(Op::SetSettings(Settings { max_change_revisions: 100, ..Settings::default() }.to_map())).unwrap();
     for _ in 0..50 {
         let writes = (0..100).map(|n| write("db", "c", save(&format!("document-{n}"), "{}")));
@@ -267,7 +267,7 @@ fn the_changes_of_few_revisions_are_bounded_by_their_bytes() {
     else {
         panic!("the changes of all revisions are there")
     };
-    // A revision has some thousand bytes.
+    // Each revision has a few thousand bytes of changes.
     assert!((replica.index - 12..replica.index - 2).contains(&oldest), "{oldest} of {}", replica.index);
     let kept = read_on(&replica.state, Position::after(oldest), ALL);
     assert_eq!(kept.len() as u64, 100 * (replica.index - oldest));

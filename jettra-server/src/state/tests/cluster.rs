@@ -84,7 +84,7 @@ fn a_command_with_a_revoked_permission_changes_nothing() {
         assert!(refused.is_none_or(|e| e.code() == ErrorCode::Unauthorized && e.detail("userChanged").is_some()));
         written
     };
-    // Protected mode, until there is an administrator, of whatever name.
+    // Protected mode lasts until an administrator of any name exists.
     assert!(ask(&mut replica, "a", &by("admin", 0, None)));
     replica.run(set("root")).unwrap();
     assert!(!ask(&mut replica, "b", &by("admin", 0, None)));

@@ -20,7 +20,7 @@ fn balance(doc: &Doc) -> u64 {
     serde_json::from_slice::<serde_json::Value>(&doc.body).unwrap()["balance"].as_u64().unwrap()
 }
 
-/// Moves money about, in runs of batches; now and then an account is closed and opened again.
+/// Transfers money between accounts in runs of batches. An emptied account is deleted, and recreated by its next credit.
 fn bank(replica: &mut Replica, runs: usize, mut between: impl FnMut(usize, &State)) {
     let mut balances = vec![100; ACCOUNTS as usize];
     let mut random = 0x2545_F491_4F6C_DD1Du64;
@@ -88,7 +88,7 @@ fn readers_always_find_the_total(store: Arc<Store>, runs: usize) {
     });
 }
 
-/// A snapshot that is read while writes go on is the pinned state, digests included.
+/// Checks that a snapshot exported during concurrent writes equals the pinned state, including its digests.
 fn check_copy(state: &State, pin: &Pin, docs: &[Doc]) {
     let store = Arc::new(Store::in_memory());
     let mut importer = Importer::new(Arc::clone(&store)).unwrap();

@@ -95,7 +95,7 @@ fn system_documents_retain_versions_only_for_pins() {
         let is_one = |key: &Bytes| keys::history_parts(key).is_some_and(|(of, _, _)| system::is_system(of));
         dump(replica.state.store()).iter().filter(|(key, _)| is_one(key)).count()
     };
-    // The last view sees what is there now.
+    // The last pin sees the current version, so it needs no previous one.
     assert_eq!(superseded(&replica), 3);
     pins.clear();
     while replica.state.reclaim(1_000).unwrap() > 0 {}

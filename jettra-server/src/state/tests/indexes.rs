@@ -17,7 +17,7 @@ pub(super) fn create(replica: &mut Replica, json: &str) -> Result<Answer, Error>
     replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition: definition(json) })
 }
 
-/// Builds everything to its end, in steps.
+/// Runs all pending index builds to completion.
 fn build(replica: &mut Replica) {
     while let Some((collection, index)) = replica.state.builds().first().copied() {
         replica.run(Op::BuildIndex { collection, index }).unwrap();
@@ -256,7 +256,7 @@ fn documents_that_an_index_does_not_have_do_not_go_by_it() {
     replica.run(Op::Expire).unwrap();
     assert!(replica.body("db", "c", "open").is_some() && replica.body("db", "c", "done").is_none());
 
-    // One that could not be built has said nothing either.
+    // A TTL index whose build has failed expires nothing either.
     replica.save("db", "d", "1", r#"{"t":1}"#);
     replica.save("db", "d", "2", r#"{"t":1}"#);
     let unique = definition(r#"{"field":"t","expireAfterSeconds":0,"unique":true}"#);

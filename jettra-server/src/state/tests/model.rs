@@ -122,7 +122,7 @@ impl Model {
         Model { now_ms, ..Model::default() }
     }
 
-    /// Takes a step at the next revision.
+    /// Applies a step at the next revision.
     pub fn take(&mut self, step: &Step) -> Taken {
         self.rev += 1;
         let rev = self.rev;

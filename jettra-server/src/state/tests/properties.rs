@@ -1,4 +1,4 @@
-//! Random commands against the model, on both engines, with pins, snapshots and the reclaimer in between.
+//! Compares random commands with the model on both engines, interleaved with pins, snapshots and garbage collection.
 
 use std::sync::Arc;
 
@@ -75,7 +75,7 @@ fn between() -> impl Strategy<Value = Vec<(usize, Between)>> {
     prop::collection::vec((1usize..6, what), 60)
 }
 
-/// The command of a step, as the model stands before it.
+/// Builds the command for a step from the model's state before that step.
 fn command(model: &Model, step: &Step) -> Command {
     let db = |name: &str| DatabaseName::parse(name).unwrap();
     let op = match step {
@@ -148,7 +148,7 @@ fn is_plain(step: &Step) -> bool {
     writes.len() == 1 || !writes.iter().any(looks)
 }
 
-/// Runs of steps, as commands with their times, and the model after each run.
+/// The runs of a test: the encoded commands, their expected results, the resulting model, and the action that follows.
 struct Script {
     runs: Vec<(Vec<Bytes>, Vec<Taken>, Model, Between)>,
 }
@@ -244,7 +244,7 @@ fn check_pin(state: &State, pin: &Pin, model: &Model) {
     }
 }
 
-/// A fresh state from the pinned one's records.
+/// Exports the state at `pin` and imports it into a new store.
 fn copy(state: &State, pin: &Pin) -> State {
     let store = Arc::new(Store::in_memory());
     let mut importer = Importer::new(Arc::clone(&store)).unwrap();
@@ -270,7 +270,7 @@ fn play(script: &Script, store: Arc<Store>) -> State {
             Between::Pin => pins.push((state.pin(), model.clone(), n + 1)),
             Between::Unpin(at) if *at < pins.len() => drop(pins.remove(*at)),
             Between::Snapshot(at) if *at < pins.len() => {
-                // A replica that starts from the snapshot comes to the same state as one that applied everything.
+                // A replica that starts from the snapshot must reach the same state as one that applied every entry.
                 let (pin, then, next) = &pins[*at];
                 let copy = copy(&state, pin);
                 check_reads(&copy, then);

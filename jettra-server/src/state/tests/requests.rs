@@ -19,13 +19,13 @@ fn a_request_with_a_key_is_applied_once() {
     assert_eq!(first.rev, 1);
     let other = replica.apply(&Command { request: key("k", "h2"), ..command.clone() });
     assert_eq!(other.result.unwrap_err().code(), ErrorCode::Conflict);
-    // An error is an outcome too: the repeat of a failed request does not succeed later.
+    // Errors are stored too, so the retry of a failed request fails even if it could succeed by then.
     let failing = Command { request: key("k3", "h"), ..command.clone() };
     let failed = replica.apply(&failing);
     assert_eq!(failed.result.clone().unwrap_err().code(), ErrorCode::Conflict);
     replica.run(Op::Write(write("db", "c", delete("x")))).unwrap();
     assert_eq!(replica.apply(&failing), Outcome { replayed: true, ..failed });
-    // After a day it is a new request, and the old records go.
+    // After the retention period, the key counts as new and the expired outcomes are evicted.
     replica.now_ms += Settings::default().request_ms;
     assert!(!replica.apply(&command).replayed);
     assert!(replica.body("db", "c", "x").is_some());
@@ -113,7 +113,7 @@ fn a_session_costs_one_record() {
         op: Op::Write(write("db", "c", save(&format!("d{sequence}"), "{}"))),
     };
     let first = replica.apply(&command(1, 0));
-    // Requests may come out of order, and repeated.
+    // Requests may arrive out of order and more than once.
     let third = replica.apply(&command(3, 0));
     let second = replica.apply(&command(2, 0));
     assert_eq!(replica.apply(&command(1, 0)), Outcome { replayed: true, ..first });

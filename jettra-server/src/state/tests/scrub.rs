@@ -6,7 +6,7 @@ use super::*;
 
 const STEP: ChunkLimit = ChunkLimit { pairs: 3, bytes: 1 << 20 };
 
-/// Runs the scrub to the end of its pass.
+/// Runs one complete scrub pass, and returns the number of keys that it read.
 pub(super) fn scrub(state: &State) -> Result<usize, Halt> {
     let mut pass = Scrub::new(state);
     let mut read = 0;
@@ -19,7 +19,7 @@ pub(super) fn scrub(state: &State) -> Result<usize, Halt> {
     }
 }
 
-/// Changes the value of a key behind the state's back.
+/// Changes a value directly in the store, bypassing the state machine.
 fn corrupt(replica: &Replica, key: Vec<u8>, change: impl Fn(&mut Vec<u8>)) {
     let mut value = replica.state.store().get(&key).unwrap().unwrap().to_vec();
     change(&mut value);

@@ -108,9 +108,6 @@ impl Backlog {
     }
 
     /// Deletes the records up to revision `archived`, and then the oldest ones until `max_bytes` are left. Blocks.
-    ///
-    /// # Errors
-    /// Those of the store.
     pub fn trim(mut self, state: &State, archived: u64, max_bytes: u64) -> Result<Backlog, Halt> {
         self.measure(state)?;
         let delete = |batch: Batch| {

@@ -139,7 +139,7 @@ enum Read {
 struct Sweep<'a> {
     store: &'a Store,
     batch: Batch,
-    /// Keys that may still be deleted.
+    /// The number of keys that this step may still delete.
     left: usize,
     /// The bytes that may still be read.
     bytes: usize,
@@ -154,7 +154,7 @@ struct Sweep<'a> {
     view: &'a View,
     /// The cursors after the step.
     cursors: ReclaimCursors,
-    /// The last key of a range that was deleted.
+    /// The last key that the step has deleted from a range.
     reached: Vec<u8>,
     /// The revision up to which this batch deletes each document's versions. The store still has them until the step
     /// ends.

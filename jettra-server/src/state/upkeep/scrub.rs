@@ -97,9 +97,6 @@ impl Scrub {
     }
 
     /// Checks the next records, up to `limit`. Blocks.
-    ///
-    /// # Errors
-    /// The store failed or is corrupt.
     pub fn step(&mut self, limit: ChunkLimit) -> Result<Scrubbed, Halt> {
         let Some(part) = self.parts.pop_front() else { return Ok(Scrubbed::Pass) };
         let mut scrubbed = Scrubbed::Keys(0);

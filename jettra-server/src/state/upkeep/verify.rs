@@ -10,11 +10,11 @@ use crate::storage::keys::{self, CollectionId};
 /// The totals of a verified store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Verified {
-    /// Live documents, the system's own included.
+    /// The number of live documents, including those of system collections.
     pub documents: u64,
     /// Records of every kind.
     pub records: u64,
-    /// Bytes of their keys and values.
+    /// The total size of the records' keys and values.
     pub bytes: u64,
 }
 

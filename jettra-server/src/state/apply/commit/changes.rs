@@ -23,6 +23,7 @@ pub(in crate::state::apply) fn visit_changes_since(
     is_relevant: impl Fn(&str, &str) -> bool,
     mut look: impl FnMut(&ChangeRecord<'_>, &Change) -> Result<(), AnswerOrHalt>,
 ) -> Result<bool, AnswerOrHalt> {
+    // This uses the replicated floors, not the records that this replica still has, so all replicas decide alike.
     if since + 1 < stage.meta.changes_floor.max(stage.meta.redacted_below()) {
         return Ok(false);
     }

@@ -64,6 +64,8 @@ fn check_revisions<'a>(
     for (id, rev) in &read.seen.documents {
         let document = current(stage, read, id)?;
         charge_read(stage, document.as_ref())?;
+        // Each write gives the document a new revision, so an equal one proves that it is unchanged. An absent document
+        // has revision 0: if it was inserted and deleted since, the read would still return nothing.
         let now = document.map_or(0, |document| document.rev);
         if now != *rev {
             report(stage, read, id, now, changed)?;
@@ -90,6 +92,7 @@ fn check_values<'a>(
             let rev = document.as_ref().map_or(0, |document| document.rev);
             // A document that was deleted and inserted again has moved, even if its values are the same.
             let has_moved = is_ordered && document.as_ref().is_some_and(|document| document.created > since);
+            // A version from the snapshot needs no digest. A newer one is valid if the values that were used are the same.
             let is_valid = charge_read(stage, document.as_ref()).is_ok()
                 && !has_moved
                 && document

@@ -59,6 +59,7 @@ fn evaluate<'a>(
             Some(version) => version,
             None => stored(stage, write)?,
         };
+        // A newer version is not a conflict in itself: any values that the transaction used were validated before.
         if rev > since {
             merged.insert(position, ChangedDocument::of(write, rev));
         }

@@ -28,6 +28,8 @@ pub(super) fn commit(
     reads: &[Reads],
     writes: &[Write],
 ) -> Result<Answer, AnswerOrHalt> {
+    // Validation and the writes belong to one log entry, so no other write can come between them. The order of the
+    // checks matters: `phantoms` assumes that the values which `documents` checks are unchanged.
     documents::check(stage, since, reads)?;
     phantoms::check(stage, since, reads)?;
     definitions::check(stage, reads)?;
@@ -42,5 +44,6 @@ fn collection(stage: &Stage<'_>, read: &Reads) -> Option<CollectionId> {
 
 /// Whether the documents of a collection differ from those in the snapshot.
 fn has_changed(stage: &Stage<'_>, read: &Reads) -> bool {
+    // The fingerprint covers the id, revision and body of every live document, so any net change alters it.
     collection(stage, read).map(|collection| stage.stats(collection)).unwrap_or_default().mark() != read.seen.mark
 }

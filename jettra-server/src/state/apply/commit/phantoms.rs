@@ -53,6 +53,7 @@ fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), Answ
 
 /// Fails if a change since the snapshot falls into a scanned range or matches a query.
 fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+    // A collection with the same live documents as in the snapshot has no phantoms, so its changes need not be read.
     let is_changed = |read: &&Reads| {
         let has_scans = !read.seen.ids.is_empty() || !read.seen.keys.is_empty() || !read.seen.queries.is_empty();
         has_scans && has_changed(stage, read)
@@ -78,6 +79,7 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), Ans
         };
         met.map_or(Ok(()), |n| Err(range_conflict(stage, changed[*n].read, record.first.rev)))
     })?;
+    // An unexamined change could be a phantom. Aborting is always safe, because the client can retry.
     if is_complete { Ok(()) } else { Err(range_conflict(stage, first.read, stage.rev)) }
 }
 
@@ -126,9 +128,11 @@ impl<'a> Scans<'a> {
 
         let needs_body = !self.keys.is_empty() || !self.queries.is_empty();
         let Some(collection) = self.collection.filter(|_| needs_body) else { return Ok(false) };
+        // The transaction is serialized at this entry, so only the current version matters, and one check suffices.
         if !known.insert((collection, id.into())) {
             return Ok(false);
         }
+        // A deleted document cannot enter a result. If the transaction had read it, `documents::check` has failed.
         let Some(document) = stage.live(collection, id)?.filter(|document| document.rev > since) else {
             return Ok(false);
         };
@@ -141,6 +145,7 @@ impl<'a> Scans<'a> {
         {
             return Ok(true);
         }
+        // If an index was dropped, its ranges cannot be checked, so any changed document counts as a conflict.
         Ok(self.keys.iter().any(|(number, ranges)| {
             stage.core.catalog.index(collection, CollectionId(*number)).is_none_or(|index| {
                 if index.definition.charge(&stage.budget, body, shape).is_err() {

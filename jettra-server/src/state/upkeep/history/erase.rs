@@ -128,9 +128,6 @@ impl State {
 
 impl Erasure {
     /// Does one step. Returns whether it made progress; it waits for the sweep and the reclaimer first. Blocks.
-    ///
-    /// # Errors
-    /// The store failed.
     pub fn step(&mut self, state: &State) -> Result<bool, Halt> {
         let Some((rev, phase)) = &mut self.current else {
             let view = state.oldest_view();

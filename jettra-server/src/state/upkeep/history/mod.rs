@@ -91,9 +91,6 @@ impl HistorySweep {
 
     /// Does one bounded step. Returns false at the end of a round; the caller should then pause for about a second.
     /// Blocks.
-    ///
-    /// # Errors
-    /// The store failed or is corrupt.
     pub fn step(&mut self, state: &State) -> Result<bool, Halt> {
         if self.pass.is_none() && self.queue.is_empty() {
             self.plan_round(state);
