@@ -50,7 +50,7 @@ impl Listing {
     }
 }
 
-/// A folder in a bucket.
+/// A folder in an S3-compatible bucket.
 #[derive(Clone)]
 pub struct Bucket {
     store: Arc<AmazonS3>,
@@ -205,7 +205,7 @@ impl Bucket {
         };
         let sent = sent.await;
         if sent.is_err() {
-            // Parts that have arrived would be kept, and paid for.
+            // Without an abort, the bucket would retain the uploaded parts and bill for them.
             self.send(0, upload.abort()).await.ok();
         }
         sent
@@ -247,7 +247,7 @@ async fn send_parts<F: Future<Output = Result<(), String>>>(
     parts.try_for_each_concurrent(CONCURRENT_PARTS, put).await
 }
 
-/// The next bytes of a file, so many or the last ones.
+/// Reads the next `bytes` bytes of a file, or fewer at its end.
 async fn next(file: &mut File, bytes: u64) -> std::io::Result<Vec<u8>> {
     let mut piece = Vec::new();
     file.take(bytes).read_to_end(&mut piece).await?;

@@ -18,20 +18,20 @@ use crate::sys::age_key::Identities;
 /// Version of this format.
 pub(super) const FORMAT: u32 = 1;
 pub(super) const ENCRYPTED_FORMAT: u32 = 2;
-/// The names in the ZIP.
+/// The names of the entries in the ZIP file.
 pub(super) const RECORDS: &str = "backup.jettra";
 pub(super) const ENCRYPTED_RECORDS: &str = "backup.jettra.age";
 pub(super) const ENCRYPTED_COLLECTIONS: &str = "collections.json.age";
 pub(super) const MANIFEST: &str = "manifest.json";
 /// More than the stored text of any document. It limits the memory that a small compressed file can claim.
 const MAX_RECORD_BYTES: u64 = 512 << 20;
-/// Bytes of the comment: a hash in hexadecimal digits.
+/// The length of the ZIP comment, which is the file's hash in hexadecimal.
 pub(super) const HASH: usize = 64;
 pub(super) const USERS: &str = "users.age";
-/// Bytes that the manifest may have, and the users.
+/// The size limit of the manifest and of the users entry, in bytes.
 const MANIFEST_LIMIT: u64 = 64 << 20;
 
-/// What a backup is.
+/// The metadata of a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Manifest {
@@ -39,19 +39,19 @@ pub struct Manifest {
     pub format: u32,
     /// The program's version.
     pub version: String,
-    /// The cluster that it was taken of.
+    /// The id of the source cluster.
     pub cluster: String,
-    /// The database; absent: all of them, with settings and versions.
+    /// The database in the backup. `None` means all databases, with the settings and previous versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,
-    /// The revision that it shows.
+    /// The revision at which the backup was taken.
     pub rev: u64,
-    /// Cluster time then, in milliseconds since 1970.
+    /// The cluster time at that revision, in milliseconds since 1970.
     pub time: u64,
-    /// Cluster time from which on it knows how its documents were; absent: only as they were at its revision.
+    /// The earliest cluster time that the backup can restore. `None` if it contains no previous versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
-    /// How many users it holds, sealed; absent: none.
+    /// The number of users in the backup, which are encrypted. `None` if users are not included.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub users: Option<u64>,
     /// Whether an archive continues it.
@@ -65,7 +65,7 @@ pub struct Manifest {
     pub clock_errors: ClockErrors,
     /// See [`crate::feature`].
     pub feature_level: u64,
-    /// How many documents there are.
+    /// The total number of documents.
     pub documents: u64,
     /// Short forms of the public keys for which it is encrypted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -77,22 +77,22 @@ pub struct Manifest {
     pub collections: Vec<Collection>,
 }
 
-/// A collection in a backup.
+/// The statistics of one collection in a backup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Collection {
     /// Its database.
     pub db: String,
     /// Its name.
     pub col: String,
-    /// How many documents.
+    /// The number of documents.
     pub documents: u64,
-    /// Bytes of them.
+    /// The total size of the documents.
     pub bytes: u64,
-    /// Their digest, as `GET /api/cluster` shows it.
+    /// The collection's digest, as `GET /api/cluster` reports it.
     pub digest: String,
 }
 
-/// What went wrong, for people.
+/// A result whose error is a message for the operator.
 pub(super) type Result<T, E = String> = std::result::Result<T, E>;
 
 pub(super) fn failed(path: &Path) -> impl Fn(std::io::Error) -> String + '_ {
@@ -106,7 +106,7 @@ pub(super) fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> Strin
     }
 }
 
-/// The hash of a file but for its last bytes, where it stands itself.
+/// Hashes a file except for its last [`HASH`] bytes, which store the hash. An error from `go_on` cancels the work.
 pub(super) fn hash(
     file: &mut (impl Read + Seek),
     mut go_on: impl FnMut() -> std::io::Result<()>,
@@ -143,9 +143,6 @@ impl Manifest {
     }
 
     /// Reads the manifest of a backup without verifying the file. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors and corruption.
     pub fn peek(file: impl Read + Seek, path: &Path) -> Result<Manifest> {
         Manifest::read(&mut ZipArchive::new(file).map_err(zip_failed(path))?, path)
     }
@@ -163,31 +160,27 @@ pub trait Input: Read + Seek + Send + Sync + 'static {}
 
 impl<T: Read + Seek + Send + Sync + 'static> Input for T {}
 
-/// A backup that is open to be read.
+/// A backup that is open for reading.
 pub struct Backup {
-    /// What it is.
     pub manifest: Manifest,
     zip: ZipArchive<BufReader<Box<dyn Input>>>,
     path: std::path::PathBuf,
     identities: Identities,
 }
 
-/// A file that is a ZIP, but no backup of this product.
+/// Part of the error message for a ZIP file that has no manifest.
 pub const NOT_OURS: &str = "is not a JettraDB backup";
 
 impl Backup {
-    /// Opens the file at `path` once its hash is right. Blocks.
+    /// Opens the backup at `path` and verifies its hash. Blocks.
     ///
     /// # Errors
-    /// I/O errors, damage, and a format of another version.
+    /// Fails on an I/O error, on corruption, and if the backup has another version's format.
     pub fn open(path: &Path) -> Result<Backup> {
         Backup::from_file(File::open(path).map_err(failed(path))?, path)
     }
 
     /// Like [`Self::open`] for an open file, which messages call `path`.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
     pub fn from_file(mut file: impl Input, path: &Path) -> Result<Backup> {
         let found = hash(&mut file, || Ok(())).map_err(failed(path))?;
         let file: Box<dyn Input> = Box::new(file);
@@ -272,10 +265,10 @@ impl Backup {
         })
     }
 
-    /// Its users, opened by the key in the file at `key`; `None` where it holds none.
+    /// Decrypts the users with the private key in the file `key`. Returns `None` if the backup has no users.
     ///
     /// # Errors
-    /// Damage, and a key that does not open them.
+    /// Fails if the backup is corrupt or the key does not decrypt the users.
     pub fn users(&mut self, key: &Path) -> Result<Option<Vec<u8>>> {
         if self.manifest.users.is_none() {
             return Ok(None);
@@ -292,9 +285,6 @@ impl Backup {
     }
 
     /// Verifies its users, if it has any. Returns a warning if `identities` do not decrypt them. Blocks.
-    ///
-    /// # Errors
-    /// Corruption.
     pub fn verify_users(&mut self, identities: &Identities) -> Result<Option<String>> {
         if self.manifest.users.is_none() || self.decrypt_users(identities)?.is_some() {
             return Ok(None);
@@ -345,26 +335,17 @@ impl Backup {
         }
     }
 
-    /// Reads all of it, and sees whether each collection is as its digest says. Blocks.
-    ///
-    /// # Errors
-    /// Damage.
+    /// Reads all records and checks each collection against its digest. Blocks.
     pub fn verify(&mut self) -> Result<()> {
         self.verify_and(|_, _| Ok(()))
     }
 
-    /// The same, and hands each record to `look`, too. Blocks.
-    ///
-    /// # Errors
-    /// Damage, and what `look` says.
+    /// Like [`Self::verify`], and also passes each record to `look`, which can abort with an error. Blocks.
     pub fn verify_and(&mut self, mut look: impl FnMut(&Bytes, &Bytes) -> Result<(), Halt>) -> Result<()> {
         self.read_verified(|key, value| look(&key, &value).map_err(|e| e.to_string()))
     }
 
     /// Passes each record to `take`, with deltas expanded. The digests are verified only at the end. Blocks.
-    ///
-    /// # Errors
-    /// Damage, and what `take` says.
     pub fn read_verified(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<()>) -> Result<()> {
         let mut tally = Tally::default();
         let mut expander = Expander::new(MAX_RECORD_BYTES);
@@ -376,10 +357,7 @@ impl Backup {
         tally.check().map_err(|e| e.to_string())
     }
 
-    /// Whether it may know how its documents were at `when`.
-    ///
-    /// # Errors
-    /// Why it does not, and what helps.
+    /// Checks that `when` is within the period that the backup covers. The error gives the reason and a recovery hint.
     pub fn reaches(&self, when: When) -> Result<()> {
         self.check_clocks(when, None)?;
 
@@ -442,7 +420,7 @@ impl Backup {
     }
 }
 
-/// A time as people read it.
+/// Formats a time in milliseconds since 1970 for messages.
 pub fn moment(ms: u64) -> String {
     i64::try_from(ms).ok().and_then(Moment::of_ms).map_or_else(String::new, |time| time.to_string())
 }

@@ -1,19 +1,20 @@
-//! Backups: one file that holds databases as they were at one revision.
+//! Backups. A backup is one file that contains databases as of one revision.
 //!
-//! It is a ZIP, so that old clients and people can look into it:
+//! The file is a ZIP archive, so legacy clients and standard tools can open it. Its entries are:
 //!
-//! - `backup.jettra`: the records of a snapshot, in chunks with a checksum each, packed with zstd
+//! - `backup.jettra`: the records of a snapshot, in checksummed chunks, compressed with zstd
 //! - `users.age`: the users, encrypted for the key in `backupUsers`, if that is set
-//! - `manifest.json`: what it is: cluster, revision, and of each collection its count, bytes and digest
+//! - `manifest.json`: the cluster, the revision, and the count, size and digest of each collection
 //!
 //! An encrypted backup (format 2) has `backup.jettra.age` instead of the first, and moves the manifest's list of
 //! collections to `collections.json.age`.
 //!
-//! Its comment is a BLAKE3 hash of all that stands before: a byte that differs anywhere is found.
+//! The ZIP comment is a BLAKE3 hash of all preceding bytes, so corruption anywhere in the file is detected.
+//! The records have this format:
 //!
 //! ```text
-//! chunk*  u32 length > 0 of the records, u32 CRC-32 of them, records
-//! end     u32 0, u64 records in all
+//! chunk*  u32 length (> 0), u32 CRC-32, that many bytes of records
+//! end     u32 0, u64 total number of records
 //! record  u32 length, u32 length, key, value; a large one spans chunks
 //! ```
 //!
@@ -23,7 +24,7 @@
 //! - [`outage`]: the retries of a restore
 //! - [`space`], [`status`]: the disk reserve; the last observations of the repository
 //! - [`file`], `write`: reading and writing such a file; `output`: syncing it as it grows
-//! - [`shelf`]: the backups that a node has, and the one that it is writing
+//! - [`shelf`]: a node's backup directory, and the backup in progress
 //! - [`source`], [`clusters`], [`start`]: the folder, the timeline and the full backup that a restore reads
 //! - [`keys`]: the public keys of a backup; [`newest_keys`]: those that a cluster has used last
 //! - [`extract`]: rebuilds some collections from the archive

@@ -1,4 +1,4 @@
-//! The backups that one node has: a folder with files, and the one that is being written.
+//! A node's backup directory, and the backup that the node is writing to it.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -24,23 +24,23 @@ use crate::sys::platform;
 use crate::sys::scheduler::{JobKind, Scheduler};
 use crate::sys::supervise::Waiting;
 
-/// Characters of the longest name of a backup's file.
+/// The maximum length of a backup's file name, in bytes.
 const LONGEST: usize = 200;
-/// How much the thread that writes a backup gives way to clients.
+/// The nice value of the thread that writes a backup, so that client requests have priority.
 const NICENESS: i32 = 5;
 
-/// The folder of a node's backups.
+/// A node's backup directory.
 pub struct Shelf {
     pub space: Space,
     pub observed: Mutex<Observed>,
     dir: PathBuf,
-    /// What the names of this node's unfinished files end with: others may write into the same folder.
+    /// The suffix of this node's temporary files. It contains the node's name, because nodes may share the directory.
     unfinished: String,
     turn: Arc<Semaphore>,
     /// Admits one restore from an archive at a time.
     pub(super) scratch_turn: Semaphore,
     pub(super) scheduler: Arc<Scheduler>,
-    /// What is being written, and how many records there are so far.
+    /// The name of the backup in progress. `records` counts the records written to it so far.
     under_way: Mutex<Option<String>>,
     records: AtomicU64,
 }
@@ -70,19 +70,16 @@ impl Shelf {
         })
     }
 
-    /// Makes the folder where there is none.
-    ///
-    /// # Errors
-    /// `internal`: it cannot be.
+    /// Creates the directory if it does not exist.
     pub fn open(&self) -> Result<()> {
         let made = std::fs::create_dir_all(&self.dir).and_then(|()| crate::sys::files::keep_name(&self.dir));
         made.map_err(|e| failed(&self.dir, &e))
     }
 
-    /// The path of the backup that a client names.
+    /// Validates a backup name from a client, and returns the path of that backup.
     ///
     /// # Errors
-    /// `bad_request` for what is no name of a backup.
+    /// `bad_request` if the name is invalid.
     pub fn path(&self, name: &str) -> Result<PathBuf> {
         let is_fine = (1..=LONGEST).contains(&name.len())
             && !name.starts_with('.')
@@ -97,12 +94,12 @@ impl Shelf {
         Ok(self.dir.join(name))
     }
 
-    /// Where the file `name` is written until it is whole.
+    /// The temporary path of the backup `name` while it is being written.
     pub fn unfinished(&self, name: &str) -> PathBuf {
         self.dir.join(format!(".{name}{}", self.unfinished))
     }
 
-    /// A name that no backup has, and the file where it is written until it is whole.
+    /// Chooses an unused backup name that starts with `stem`, and creates its temporary file.
     ///
     /// # Errors
     /// `storage_full`, `internal`.
@@ -144,16 +141,16 @@ impl Shelf {
         }
     }
 
-    /// What is being written, and how many records there are so far.
+    /// The name of the backup in progress, and the number of records written so far.
     pub fn under_way(&self) -> Option<(String, u64)> {
         Some((self.under_way.lock().clone()?, self.records.load(Ordering::Relaxed)))
     }
 
-    /// Writes a backup of `db`, or of all, as it is now; the file's name is `what` and the time `now_ms`. Where this is dropped, the
-    /// writing ends and leaves nothing.
+    /// Writes a backup of `db`, or of all databases, at the newest revision. The file is named after `what` and `now_ms`.
+    /// Dropping the future cancels the backup and removes its temporary file.
     ///
     /// # Errors
-    /// `busy` while another one is written, `storage_full`, `internal`.
+    /// `busy` if another backup is in progress, `storage_full` or `internal`.
     pub async fn write(
         self: &Arc<Self>,
         state: State,
@@ -218,7 +215,7 @@ impl Shelf {
             }
             drop(job);
             *shelf.under_way.lock() = None;
-            // Who hears that it is done may ask for the next one at once.
+            // Release the permit first, because the caller may request the next backup as soon as it has the result.
             drop(turn);
             done.send(written).ok();
         };
@@ -233,31 +230,31 @@ impl Shelf {
     }
 }
 
-/// What sorts names of backups by the time in them, whatever they begin with.
+/// A sort key that orders backup names by their timestamps, regardless of their prefixes.
 pub fn by_time(name: &str) -> (String, String) {
     (time_in(name).to_owned(), name.to_owned())
 }
 
-/// What sorts them by their age at `now`, the newest last. Those of later times were made while a clock was wrong, before all others.
+/// Like [`by_time`], but a timestamp after `now` sorts first, because it comes from a wrong clock.
 pub fn by_age(name: &str, now: &str) -> (String, String) {
     let (time, name) = by_time(name);
     (if *time > *now { String::new() } else { time }, name)
 }
 
-/// The time in a backup's name: `20261217214400`.
+/// The timestamp in a backup's name, such as `20261217214400`; empty if there is none.
 pub fn time_in(name: &str) -> &str {
     let is_time = |part: &&str| part.len() >= 14 && part.bytes().take(14).all(|byte| byte.is_ascii_digit());
     name.rsplit('_').find(is_time).map_or("", |part| &part[..14])
 }
 
-/// A time as it stands in names of backups.
+/// Formats a time as the timestamp of a backup name: `YYYYMMDDhhmmss`.
 pub fn stamp(time_ms: u64) -> String {
     let time = i64::try_from(time_ms).ok().and_then(Moment::of_ms);
     let text = time.map_or_else(String::new, |time| time.to_string());
     text.chars().filter(char::is_ascii_digit).take(14).collect()
 }
 
-/// What is said where `path` cannot be used.
+/// Converts an I/O error at `path` to `storage_full` or `internal`.
 pub fn failed(path: &Path, e: &std::io::Error) -> Error {
     let message = format!("{}: {e}", path.display());
     match e.kind() {

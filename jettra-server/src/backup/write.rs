@@ -31,7 +31,7 @@ pub struct Progress {
 /// Also returns the hash that the file ends with. Blocks.
 ///
 /// # Errors
-/// I/O errors, and what `go_on` says.
+/// Fails on an I/O error, or with the error of `go_on`, which cancels the backup.
 pub fn write(
     path: &Path,
     state: &State,

@@ -1,4 +1,4 @@
-//! A data directory that no node runs on.
+//! Exclusive access to the data directory of a stopped node.
 
 use std::fs::File;
 use std::io;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::cluster::identity;
 
-/// A data directory, held so that no node starts on it meanwhile.
+/// A data directory that is locked, so that no node can start on it until this value is dropped.
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
@@ -14,10 +14,10 @@ pub struct DataDir {
 }
 
 impl DataDir {
-    /// Takes the data directory at `path`.
+    /// Locks the data directory at `path`.
     ///
     /// # Errors
-    /// One line: no such directory, no data directory, or a node runs on it.
+    /// A one-line message if `path` is not a data directory or cannot be locked, as when a node is running on it.
     pub fn take(path: &Path) -> Result<DataDir, String> {
         let shown = path.display();
         if !path.is_dir() {
@@ -41,20 +41,16 @@ impl DataDir {
         }
     }
 
-    /// Where it is.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Where `name` in it is.
+    /// The path of `name` in the directory.
     pub fn join(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    /// Gives `name` in it the first free name `<name>.<why>-<n>` and returns that.
-    ///
-    /// # Errors
-    /// I/O errors.
+    /// Renames `name` to the first unused `<name>.<why>-<n>`, and returns the new path.
     pub fn set_aside(&self, name: &str, why: &str) -> io::Result<PathBuf> {
         for n in 1u32.. {
             let aside = self.path.join(format!("{name}.{why}-{n}"));

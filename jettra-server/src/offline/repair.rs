@@ -1,9 +1,9 @@
 //! `jettra-server repair`: reports the corruption in a data directory, and repairs it if that is safe.
 //!
-//! Safe is: putting back a single flipped bit of a small file, which its checksum proves; and setting aside a damaged
-//! state whose log is whole, since the log and the other members give it again. Entries that this node has
-//! acknowledged and its votes are promises: where these are damaged nothing is changed, and the commands are named that
-//! let the node come back as a new member.
+//! Two repairs are safe. A single flipped bit in a small file is corrected, because the checksum confirms the correction.
+//! A corrupt state with an intact log is set aside, because the log and the other members can rebuild it. Raft's safety
+//! depends on a node's votes and acknowledged entries, so if those are corrupt, they are left unchanged, and the report
+//! gives the commands with which the node can rejoin as a new member.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -35,25 +35,25 @@ pub struct RepairArgs {
     pub refetch: bool,
 }
 
-/// Memory for reading a state, in bytes.
+/// The cache size of the inspected store, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 
 const CORRECTED: &str = "corrected";
 /// The search for a flipped bit takes quadratic time, and no intact file is this large.
 const MAX_CORRECTED_BYTES: usize = 16 << 10;
 
-/// A line of the report.
+/// A row of the report: a file, its condition, and the action taken.
 struct Row {
     what: String,
     found: String,
     done: &'static str,
 }
 
-/// What was looked at, and what is left to do.
+/// The findings of a repair, and the remaining manual steps.
 #[derive(Default)]
 struct Report {
     rows: Vec<Row>,
-    /// What a person has to do; nothing where the node can be started.
+    /// The steps that the operator must take; empty if the node can be started.
     left: Vec<String>,
     /// Whether the node's identity, votes or acknowledged entries are lost.
     promises_are_lost: bool,
@@ -66,7 +66,7 @@ impl Report {
         self.rows.push(Row { what: what.into(), found: found.into(), done: "" });
     }
 
-    /// Sets `name`, whose row is the last one, aside: a node goes on without it.
+    /// Sets aside the file `name`, which a node can start without, and records that in the last row.
     fn set_aside(&mut self, dir: &DataDir, name: &str) -> Result<(), String> {
         dir.set_aside(name, "damaged").map_err(|e| format!("{name} could not be set aside: {e}"))?;
         if let Some(row) = self.rows.last_mut() {
@@ -81,7 +81,7 @@ impl Report {
 }
 
 /// Checks the directory, repairs what it can and prints its findings. Returns the program's exit code: 0 when the node can
-/// be started, 1 when something is left to do, 2 when the directory cannot be looked at.
+/// be started, 1 when manual steps remain, and 2 when the directory cannot be checked.
 pub fn run(args: &RepairArgs) -> u8 {
     let taken = DataDir::take(&args.data_dir);
     let closed = taken.and_then(|dir| crate::sys::permissions::directory(dir.path()).map(|()| dir));
@@ -125,7 +125,7 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     let of = |name: &str| dir.join(name);
     let mut identity_is_lost =
         small_file(&mut report, &identity::path(dir.path()), &is_identity, &SystemDisk) == Small::Lost;
-    // A node makes it at its first start, before anything else.
+    // A node creates its identity before any other data, so a missing file means that it was lost.
     identity_is_lost |= !identity::path(dir.path()).exists();
     let identity = checksummed::bytes_of(&identity::path(dir.path())).ok().flatten();
     let identity = identity.and_then(|bytes| checksummed::read_json::<Identity>(&bytes));
@@ -218,16 +218,16 @@ fn opening_damage(dir: &Path, survey: &Survey) -> Result<Option<String>, String>
     }
 }
 
-/// Who the node is, as far as that can be read.
+/// The known addresses of this node and of another member, for the recovery hints.
 struct Who {
     url: Option<String>,
     other: Option<String>,
-    /// How many members there were; 0 where that is not known.
+    /// The number of members; 0 if it is unknown.
     members: usize,
 }
 
 impl Who {
-    /// What to do where what this node promised is lost. `is_recoverable` says whether `recover --accept-loss` can use the directory.
+    /// The recovery hint for lost Raft state. `is_recoverable` says whether `recover --accept-loss` can use the directory.
     fn promises_lost(&self, dir: &Path, is_recoverable: bool) -> String {
         if self.members == 1 && !is_recoverable {
             return format!(
@@ -286,16 +286,16 @@ pub fn correct_small_files(dir: &Path, environment: &Environment) -> std::io::Re
     })
 }
 
-/// How a small file is after it was looked at.
+/// The condition of a small checksummed file after its check.
 #[derive(Debug, PartialEq, Eq)]
 enum Small {
-    /// Whole, or whole again, or never written.
+    /// The file is intact, was corrected, or does not exist.
     Whole,
-    /// Not to be read.
+    /// The file is unreadable or corrupt.
     Lost,
 }
 
-/// Looks at a sealed file and puts back a single flipped bit.
+/// Verifies a checksummed file, and corrects a single flipped bit.
 fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool, disk: &dyn Disk) -> Small {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let bytes = match disk.read(path) {
@@ -330,12 +330,12 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
     }
 }
 
-/// Writes the secret readable by its user only, and all else as any file.
+/// Writes a corrected file. The cluster secret stays readable only by its owner.
 fn write_as_before(path: &Path, bytes: &[u8], disk: &dyn Disk) -> std::io::Result<()> {
     if path.ends_with("secret") { disk.write_private(path, bytes) } else { disk.write(path, bytes) }
 }
 
-/// Looks at all of the state. `first` is the first index of the log.
+/// Verifies the entire state. `first` is the first index of the log.
 fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
     let state = &dir.join("state");
     if !state.is_dir() {
@@ -351,7 +351,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
         if let Some(generation) = generation {
             small_file(report, &storage::mark_path(&state.join(generation.to_string())), &is_line, &SystemDisk);
         }
-        // Everything is read below; a collection with all its documents is a long read, and the only certain one.
+        // Opening reads only a part of the store. `verify` reads every record, which is slow but the only complete check.
         let Some(store) = StateStore::look(state, &Options { cache_bytes: CACHE_BYTES, ..Options::default() })? else {
             return Ok(None);
         };
@@ -361,7 +361,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
             contradiction = offline::contradiction(&store.state(), &dir.join("log"));
         }
         if verified.is_err() {
-            // An engine may hang on its way out after it has failed; this process ends soon.
+            // Dropping a failed engine may hang, and this process is about to exit, so leak the store.
             std::mem::forget(store);
         }
         verified.map(|found| Some((applied.index, found)))
@@ -383,7 +383,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
                     );
                     set_aside(report, dir, first, who)?;
                 }
-                // What the log lost, or has in another place, was promised.
+                // The log has lost or changed entries that this node had acknowledged.
                 Some(why) => {
                     report.damaged("log", why, "nothing");
                     report.promises_are_lost = true;

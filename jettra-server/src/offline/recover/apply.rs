@@ -1,16 +1,16 @@
-//! Makes one directory that of a new cluster with one member.
+//! Converts one data directory into that of a new single-member cluster.
 //!
-//! **What is kept.** Every entry of the directory's log is applied, those too that are not known to be committed: any
-//! of them may have been acknowledged by nodes that are lost, and none can be contradicted any more. Users, settings,
-//! versions, and the answers to requests that may be repeated stay.
+//! **Preserved.** Every entry of the directory's log is applied, even if it is not known to be committed: a lost node may
+//! have acknowledged it to a client, and no other leader can overwrite it any more. Users, settings, previous versions and
+//! the stored outcomes of idempotent requests remain.
 //!
-//! **What is new.** The cluster's id, so that a lost node that comes back is refused; the key of tokens and the secret
-//! that the cluster made, so that nothing that the old members held opens the new cluster; the membership.
+//! **Replaced.** The cluster id changes, so a lost node that returns is rejected. The token key and the generated cluster
+//! secret change, so the credentials on the old members give no access to the new cluster. The membership changes too.
 //!
-//! **Revisions.** The new log begins `GAP` entries behind the old one's end, at a higher term. So a revision is a log
-//! index as before, and no ETag, version, watch position, collection number or Raft id that the old cluster has given,
-//! on a lost node either, is ever given again: those nodes would have had to write for eight months at 50 000 entries
-//! a second after they were parted from this one. Watchers begin anew.
+//! **Revisions.** The new log starts `GAP` entries after the end of the old one, in a higher term. A revision thus remains
+//! a log index, and no ETag, version, watch position, collection id or Raft id of the old cluster is reused. That includes
+//! those that lost nodes assigned: to cross the gap, they would have to write 50,000 entries a second for eight months
+//! after their last contact with this node. Watchers must restart.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -28,11 +28,11 @@ use crate::storage::{Options, Store};
 use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::{checksummed, fatal};
 
-/// Entries between the end of the old log and the beginning of the new one.
+/// The number of log indexes that are skipped between the old log and the new one.
 const GAP: u64 = 1 << 40;
-/// The highest revision that numbers of collections can be made of: they are revisions with 16 bits behind.
+/// The exclusive limit on the first revision of a new log. A collection id is a revision followed by 16 more bits.
 const MOST: u64 = 1 << 47;
-/// Memory for reading and writing a state, in bytes.
+/// The cache size of each store that is opened, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 
 /// Whether the new cluster succeeds the old one or runs beside it.
@@ -66,7 +66,7 @@ pub(super) fn run_clone(dir: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// Recovers from the directory `chosen`.
+/// Recovers the cluster from the directory `chosen`, or finishes an interrupted recovery.
 pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     if super::unfinished(chosen, &SystemDisk).is_some() {
         let dir = DataDir::take(chosen)?;
@@ -127,7 +127,7 @@ fn unrecoverable(chosen: &Candidate, damage: &str) -> String {
     )
 }
 
-/// Finishes the switch and says what comes next.
+/// Finishes the switch to the recovered data, and prints the operator's next steps.
 fn switched(dir: &DataDir) -> Result<(), String> {
     let aside = switch::finish(dir)
         .map_err(|e| format!("failed to finish the switch to the recovered data: {e}: run the same command again"))?;
@@ -142,7 +142,7 @@ fn switched(dir: &DataDir) -> Result<(), String> {
     Ok(())
 }
 
-/// Makes the new content.
+/// Builds the new contents of the directory in its staging directory.
 fn make(chosen: &Candidate, purpose: Purpose) -> Result<(), String> {
     let workshop = switch::workshop(chosen.dir.path());
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
@@ -190,24 +190,21 @@ fn make(chosen: &Candidate, purpose: Purpose) -> Result<(), String> {
     begin_in(&workshop, state, NewCluster { identity, raft_id, url, at, has_secret })
 }
 
-/// A cluster that begins with one member and a state.
+/// The parameters of a new single-member cluster.
 pub struct NewCluster {
-    /// Who its member is.
+    /// The identity of the only member.
     pub identity: Identity,
     /// The member's Raft id.
     pub raft_id: u64,
-    /// Where it was; the node says where it is when it starts.
+    /// The member's previous URL. The node announces its current URL when it starts.
     pub url: String,
     /// Where its log begins.
     pub at: Position,
-    /// Whether it gets a secret of its own.
+    /// Whether to generate a new cluster secret.
     pub has_secret: bool,
 }
 
-/// Makes `dir`, in which `state` is the first store, the data directory of a new cluster.
-///
-/// # Errors
-/// I/O errors, as one line.
+/// Makes `dir` the data directory of a new cluster. `state` must be the store in `dir/state/1`.
 pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String> {
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     let NewCluster { identity, raft_id, url, at, has_secret } = new;
@@ -236,17 +233,17 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     identity.store(dir, &SystemDisk).map_err(failed)
 }
 
-/// Where the new cluster's log begins: a gap behind all that the old one can have given.
+/// The first position of the new log, which follows every index and term that the old cluster can have used.
 fn beginning(state: &State, chosen: &Candidate) -> Result<Position, String> {
     let last = chosen.last().unwrap_or_default();
     let index = behind(state.applied().index.unwrap_or(0).max(last.index))?;
     Ok(Position { term: chosen.survey.vote_term().max(last.term) + 1, index })
 }
 
-/// The index at which a new cluster's log begins, where the old one may have given all up to `last`.
+/// The first index of a new cluster's log, if the last known index of the old cluster is `last`.
 ///
 /// # Errors
-/// Where there are none left.
+/// Fails if the revision numbers are exhausted.
 pub fn behind(last: u64) -> Result<u64, String> {
     Some(last + GAP).filter(|index| *index < MOST).ok_or_else(|| {
         "this cluster has been recovered so often that its revision numbers are exhausted: export its data instead"
@@ -254,7 +251,7 @@ pub fn behind(last: u64) -> Result<u64, String> {
     })
 }
 
-/// A copy of `state` in the empty `store`.
+/// Copies `state` into the empty `store`, and opens the copy.
 fn copied(state: &State, store: Arc<Store>) -> Result<State, Halt> {
     let mut importer = Importer::new(store.clone())?;
     let pin = state.pin();

@@ -1,4 +1,4 @@
-//! `jettra-server backup` and `jettra-server restore`: what can be done with a backup without a node.
+//! `jettra-server backup` and `jettra-server restore`: the backup commands that need no running node.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -26,12 +26,12 @@ use crate::sys::age_key;
 use crate::sys::environment::{Disk, Environment};
 use crate::sys::plural::count_of;
 
-/// Where a state is restored, in the data directory that it is for.
+/// The staging directory of a restore, within the target data directory.
 const WORKSHOP: &str = ".restoring";
 /// The folder in which a salvage leaves its report.
 pub const SALVAGE_REPORT: &str = "salvage";
-/// What an empty directory may have: the rest of a restore that was cut off, what a node has left that did not start on it,
-/// and what a file system makes itself.
+/// The entries that a directory may contain and still count as empty: the remains of an interrupted restore, the lock file
+/// of a node that failed to start, and the file system's own directory.
 const PASSED_OVER: [&str; 3] = [WORKSHOP, "lock", "lost+found"];
 
 /// What to do with a backup.
@@ -103,7 +103,7 @@ pub struct RestoreArgs {
     pub users_key: Option<PathBuf>,
 }
 
-/// Verifies or shows a backup; returns the program's exit code.
+/// Runs a `backup` subcommand, and returns the program's exit code.
 pub fn run(task: &BackupTask) -> u8 {
     done(match task {
         BackupTask::Verify(args) => verify::run(args),
@@ -114,7 +114,7 @@ pub fn run(task: &BackupTask) -> u8 {
     })
 }
 
-/// Makes a new cluster of a backup; returns the program's exit code.
+/// Creates a new cluster from a backup, and returns the program's exit code.
 pub fn restore(args: &RestoreArgs) -> u8 {
     done(restored(args))
 }
@@ -179,7 +179,7 @@ fn show(manifest: &Manifest, is_readable: bool) {
     crate::sys::stdio::say!("{table}");
 }
 
-/// Why no node may start on `dir`: a restore into it was begun and is not finished.
+/// Returns an error message if `dir` contains an unfinished restore. No node may start on such a directory.
 pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
     (disk.exists(&dir.join(WORKSHOP)) && !disk.exists(&dir.join("node.json"))).then(|| {
         let dir = dir.display();
@@ -190,7 +190,7 @@ pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
     })
 }
 
-/// Removes what the last run had moved to its place when it was cut off there.
+/// Removes the files that an interrupted [`move_in`] has already moved into `dir`.
 fn move_back(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     let was_moving = workshop.join("node.json").exists() && !dir.join("node.json").exists();
     for path in
@@ -201,7 +201,7 @@ fn move_back(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Moves what was made to its place, who the node is last: without that no node starts on the rest.
+/// Moves the staged files into `dir`. `node.json` moves last, because [`unfinished`] keeps a node from starting without it.
 pub fn move_in(workshop: &Path, dir: &Path) -> std::io::Result<()> {
     let names = std::fs::read_dir(workshop)?.map(|entry| Ok(entry?.file_name()));
     let mut names = names.collect::<std::io::Result<Vec<_>>>()?;

@@ -14,7 +14,7 @@ use crate::state::{Importer, Replay, State};
 use crate::storage::{Options, Store};
 use crate::sys::age_key::Identities;
 
-/// Memory for writing a state, in bytes.
+/// The cache size of the restored store, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 
 /// The keys of encrypted backups.

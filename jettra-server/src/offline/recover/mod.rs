@@ -1,14 +1,14 @@
-//! `jettra-server recover`: a cluster has lost its majority for good; one of the data directories that are left goes on
-//! as a new cluster. `jettra-server clone` does the same with a copy, while the original cluster continues.
+//! `jettra-server recover`: turns a surviving data directory into a new cluster after the permanent loss of a quorum.
+//! `jettra-server clone` does the same with a copy, while the original cluster continues.
 //!
-//! - `plan`: what each directory holds, and which one is the best
-//! - `apply`: makes one directory that of a new cluster with one member
-//! - [`backup`]: `jettra-server backup` and `jettra-server restore`: a backup is looked into, and becomes a new cluster
+//! - `plan`: inspects the directories and chooses the best one
+//! - `apply`: converts one directory into that of a new single-member cluster
+//! - [`backup`]: `jettra-server backup` and `jettra-server restore`, which inspect a backup and create a cluster from it
 //! - `load`: opens a backup and builds a state from it
 //! - `protection`: the keys with which a restored cluster continues its backups
 //! - `timelines`: shows and removes the clusters in a folder
 //! - `verify`: `jettra-server backup verify`
-//! - `switch`: how the new content takes the old one's place, in steps that a crash may interrupt
+//! - `switch`: replaces the old contents of the directory with the new, in crash-safe steps
 
 mod apply;
 pub mod backup;
@@ -63,7 +63,7 @@ pub fn run_clone(args: &CloneArgs) -> u8 {
     exit_code(apply::run_clone(&args.dir))
 }
 
-/// Plans or applies. Returns the program's exit code: 0, or 2 with one line where a directory cannot be used.
+/// Prints the recovery plan, or applies it. Returns the program's exit code: 0, or 2 after printing an error.
 pub fn run(args: &RecoverArgs) -> u8 {
     exit_code(match &args.apply {
         None => plan::show(&args.dirs),

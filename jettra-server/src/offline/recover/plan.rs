@@ -1,4 +1,4 @@
-//! What each directory holds, and which one is the best.
+//! Inspects the surviving data directories, and chooses the best one for a recovery.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,33 +13,33 @@ use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::plural::count_of;
 
-/// Memory for reading a state, in bytes.
+/// The cache size of each inspected store, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
-/// Documents that are listed of each directory.
+/// The maximum number of documents in doubt that are listed per directory.
 const LISTED: usize = 10;
 
-/// What a data directory holds.
+/// A data directory from which the cluster could be recovered.
 pub(super) struct Candidate {
-    /// The directory, held.
+    /// The locked directory.
     pub dir: DataDir,
-    /// Whose it is.
+    /// The identity of its node.
     pub identity: Identity,
-    /// What the node is in which cluster.
+    /// The node's cluster id and Raft id.
     pub membership: Membership,
-    /// Its log.
+    /// The result of inspecting its log.
     pub survey: Survey,
-    /// What is wrong with the log; `None` where it is whole.
+    /// A description of the log's corruption; `None` if the log is intact.
     pub log_damage: Option<String>,
-    /// Whether its state does not go with its log: then the log is not replayed.
+    /// Whether the state contradicts the log, in which case the log is not replayed.
     pub contradicts: bool,
-    /// Its state, open; or why it cannot be.
+    /// The open state, or the reason why it cannot be opened.
     pub state: Result<StateStore, String>,
-    /// Up to where entries are committed for certain: no other directory can contradict them.
+    /// The last position that is known to be committed. No other directory can contradict the entries up to it.
     pub committed: Option<Position>,
 }
 
 impl Candidate {
-    /// Takes and reads the directory at `path`.
+    /// Locks and inspects the directory at `path`.
     pub fn read(path: &Path) -> Result<Candidate, String> {
         if let Some(why) = super::unfinished(path, &SystemDisk) {
             return Err(why);
@@ -78,19 +78,19 @@ impl Candidate {
         })
     }
 
-    /// Where its log ends; the state's end where that is further, as after a snapshot.
+    /// The last position of the log, or the committed position if that is later, as after a snapshot was installed.
     pub fn last(&self) -> Option<Position> {
         self.survey.last_position().max(self.committed)
     }
 
-    /// Why it cannot be used as it is; `None` where it can.
+    /// The reason why the directory is unusable without data loss; `None` if it is usable.
     pub fn damage(&self) -> Option<String> {
         if let Some(damage) = &self.log_damage {
             return Some(damage.clone());
         }
         let store = match &self.state {
             Ok(store) => store,
-            // The log alone gives the state again.
+            // The log is complete, so replaying it rebuilds the state.
             Err(_) if self.survey.first_index() == 0 => return None,
             Err(why) => return Some(why.clone()),
         };
@@ -104,8 +104,8 @@ impl Candidate {
         self.survey.first_index() == 0 && !self.survey.is_pristine
     }
 
-    /// The documents that entries touch which are not committed for certain: `db/col/id`, with the index of the last
-    /// such entry; and how many other commands there are.
+    /// Summarizes the entries that are not known to be committed. Returns the documents that they write, as `db/col/id`
+    /// with the index of the last such write, and the number of other commands.
     fn doubtful(&self) -> (BTreeMap<String, u64>, usize) {
         let from = self.committed.map_or(0, |at| at.index + 1);
         let (mut documents, mut others) = (BTreeMap::new(), 0);
@@ -128,7 +128,7 @@ impl Candidate {
     }
 }
 
-/// The identity in the directory; one is never made here.
+/// Reads the directory's identity. Unlike a starting node, it fails instead of creating a missing one.
 fn existing_identity(dir: &DataDir) -> Result<Identity, String> {
     if !path(dir.path()).exists() {
         return Err(format!(
@@ -146,7 +146,7 @@ fn applied_position(state: &State) -> Option<Position> {
     Some(Position { term: word(0)?, index: word(8)? })
 }
 
-/// Reads all directories, which must be different ones of one cluster.
+/// Inspects all directories, which must be distinct and belong to the same cluster.
 pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
     let mut seen = Vec::new();
     for dir in dirs {
@@ -171,7 +171,7 @@ pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
     Ok(candidates)
 }
 
-/// The best of them: of those that are whole the one whose log ends with the highest term, then the highest index.
+/// The intact candidate with the most up-to-date log: the highest last term, and then the highest last index.
 pub(super) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates
         .iter()
@@ -179,7 +179,7 @@ pub(super) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
         .max_by_key(|c| (c.last(), std::cmp::Reverse(c.membership.raft_id)))
 }
 
-/// Prints what each directory holds and which one to take.
+/// Prints a summary of each directory, and recommends one.
 pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
     let candidates = read_all(dirs)?;
     let mut table = comfy_table::Table::new();

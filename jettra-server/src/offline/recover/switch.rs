@@ -1,8 +1,8 @@
-//! How the new content of a data directory takes the old one's place.
+//! Replaces the contents of a data directory in a way that survives a crash.
 //!
-//! The new content is made in `recovering/`. When it is whole and on disk a note is written, and from then on the
-//! directory is as good as switched: no node starts on it until each name has been moved, the old to a directory of
-//! its own and the new to its place. Every step may be done again.
+//! The new contents are built in `recovering/`. Once they are synced, an intent file is written, which commits the switch.
+//! Each old file then moves to a separate directory, and its replacement moves in. No node starts while the intent file
+//! exists. Every step is idempotent, so an interrupted switch can be resumed.
 
 use std::fs::File;
 use std::io;
@@ -14,17 +14,17 @@ use crate::offline::data_dir::DataDir;
 use crate::sys::environment::Disk;
 use crate::sys::{checksummed, fatal};
 
-/// What is switched, in this order.
+/// The files and directories that are replaced, in this order.
 pub(super) const NAMES: [&str; 6] = ["state", "log", "log.acked", "secret", "members.json", "node.json"];
 
-/// The note that the switch has begun.
+/// The contents of the intent file.
 #[derive(Serialize, Deserialize)]
 struct Note {
-    /// The directory that takes what was there before.
+    /// The name of the directory that receives the old contents.
     aside: String,
 }
 
-/// Where the new content is made.
+/// The staging directory in which the new contents are built.
 pub(super) fn workshop(dir: &Path) -> PathBuf {
     dir.join("recovering")
 }
@@ -33,7 +33,7 @@ fn note_path(dir: &Path) -> PathBuf {
     dir.join("recovery.json")
 }
 
-/// Why nothing else may be done with the data directory at `dir`: a recovery of it was begun and not finished.
+/// Returns an error message if `dir` contains an unfinished recovery. Nothing else may use such a directory.
 pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
     disk.exists(&note_path(dir)).then(|| {
         format!(
@@ -44,19 +44,20 @@ pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
     })
 }
 
-/// Writes the note: from here on only [`finish`] is left.
+/// Commits the switch by writing the intent file. The caller must then call [`finish`].
 pub(super) fn begin(dir: &DataDir) -> io::Result<()> {
     let mut n = 1;
     while dir.join(&format!("before-recovery-{n}")).exists() {
         n += 1;
     }
     sync_all(&workshop(dir.path()))?;
+    // The new contents must be on disk before the intent file, because `finish` installs them without a check.
     let note = Note { aside: format!("before-recovery-{n}") };
     crate::sys::files::write(&note_path(dir.path()), &checksummed::json(&note)?)
 }
 
-/// Moves every name that has not been moved yet and takes the note away. Returns where the old content is; `None`
-/// where no switch was begun.
+/// Moves the remaining files and removes the intent file. Returns the directory with the old contents, or `None` if no
+/// switch was in progress.
 pub(super) fn finish(dir: &DataDir) -> io::Result<Option<PathBuf>> {
     let note = note_path(dir.path());
     let Some(bytes) = checksummed::bytes_of(&note)? else { return Ok(None) };
@@ -65,6 +66,7 @@ pub(super) fn finish(dir: &DataDir) -> io::Result<Option<PathBuf>> {
     std::fs::create_dir_all(&aside)?;
     for name in NAMES {
         let (fresh, place, kept) = (new.join(name), dir.join(name), aside.join(name));
+        // An interrupted run has already moved this file, or the recovery has no replacement for it.
         if !fresh.exists() {
             continue;
         }
@@ -76,6 +78,7 @@ pub(super) fn finish(dir: &DataDir) -> io::Result<Option<PathBuf>> {
     if new.exists() {
         std::fs::remove_dir_all(&new)?;
     }
+    // All moves are on disk before the intent file is removed, so a node never starts on a mix of old and new files.
     File::open(&aside)?.sync_all()?;
     File::open(dir.path())?.sync_all()?;
     std::fs::remove_file(&note)?;
