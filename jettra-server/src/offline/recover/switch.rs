@@ -50,8 +50,8 @@ pub(super) fn begin(dir: &DataDir) -> io::Result<()> {
     while dir.join(&format!("before-recovery-{n}")).exists() {
         n += 1;
     }
-    sync_all(&workshop(dir.path()))?;
     // The new contents must be on disk before the intent file, because `finish` installs them without a check.
+    sync_all(&workshop(dir.path()))?;
     let note = Note { aside: format!("before-recovery-{n}") };
     crate::sys::files::write(&note_path(dir.path()), &checksummed::json(&note)?)
 }

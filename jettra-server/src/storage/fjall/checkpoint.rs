@@ -73,8 +73,8 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
                 None => unplaced.push(table),
             }
         }
+        // Reads search level 0 from the front, so the new runs hide all older versions.
         levels[0].splice(..0, [others, unplaced]);
-    // Reads search level 0 from the front, so the new runs hide all older versions.
     })
 }
 
