@@ -25,7 +25,7 @@ use crate::sys::scheduler::{JobKind, Scheduler};
 use crate::sys::supervise::Waiting;
 
 /// The maximum length of a backup's file name, in bytes.
-const LONGEST: usize = 200;
+const MAX_NAME_BYTES: usize = 200;
 /// The nice value of the thread that writes a backup, so that client requests have priority.
 const NICENESS: i32 = 5;
 
@@ -81,7 +81,7 @@ impl Shelf {
     /// # Errors
     /// `bad_request` if the name is invalid.
     pub fn path(&self, name: &str) -> Result<PathBuf> {
-        let is_fine = (1..=LONGEST).contains(&name.len())
+        let is_fine = (1..=MAX_NAME_BYTES).contains(&name.len())
             && !name.starts_with('.')
             && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
         if !is_fine {

@@ -143,7 +143,7 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     }
     let raft_id = identity.as_ref().and_then(|identity| identity.membership.as_ref()).map(|m| m.raft_id);
     let known = Addresses::load(dir.path(), &SystemDisk).ok().flatten().unwrap_or_default();
-    let who = Who {
+    let who = KnownMembers {
         url: raft_id.and_then(|id| known.url_of(id)).map(str::to_owned),
         other: raft_id.and_then(|id| known.others(id).next()).map(|other| other.url.clone()),
         members: known.members.len(),
@@ -219,14 +219,14 @@ fn opening_damage(dir: &Path, survey: &Survey) -> Result<Option<String>, String>
 }
 
 /// The known addresses of this node and of another member, for the recovery hints.
-struct Who {
+struct KnownMembers {
     url: Option<String>,
     other: Option<String>,
     /// The number of members; 0 if it is unknown.
     members: usize,
 }
 
-impl Who {
+impl KnownMembers {
     /// The recovery hint for lost Raft state. `is_recoverable` says whether `recover --accept-loss` can use the directory.
     fn promises_lost(&self, dir: &Path, is_recoverable: bool) -> String {
         if self.members == 1 && !is_recoverable {
@@ -336,7 +336,7 @@ fn write_as_before(path: &Path, bytes: &[u8], disk: &dyn Disk) -> std::io::Resul
 }
 
 /// Verifies the entire state. `first` is the first index of the log.
-fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
+fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &KnownMembers) -> Result<(), String> {
     let state = &dir.join("state");
     if !state.is_dir() {
         report.whole("state", "not present");
@@ -413,7 +413,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
 }
 
 /// Whether a node without a state gets one at its next start. If not, adds the advice to the report.
-fn can_be_rebuilt(report: &mut Report, first: u64, who: &Who) -> bool {
+fn can_be_rebuilt(report: &mut Report, first: u64, who: &KnownMembers) -> bool {
     if report.promises_are_lost {
         return false;
     }
@@ -426,7 +426,7 @@ fn can_be_rebuilt(report: &mut Report, first: u64, who: &Who) -> bool {
 }
 
 /// Sets the state aside where it can be had again. The next state gets the same engine.
-fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Result<(), String> {
+fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &KnownMembers) -> Result<(), String> {
     if !can_be_rebuilt(report, first, who) {
         report.left.push(format!("if no healthy copy exists, {}", fatal::salvage_advice(dir.path())));
         return Ok(());

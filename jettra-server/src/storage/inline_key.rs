@@ -5,12 +5,12 @@ use std::cmp::Ordering;
 use std::ops::Deref;
 
 /// The maximum length of an inline key, in bytes.
-const SHORT: usize = 31;
+const MAX_INLINE_BYTES: usize = 31;
 
 /// A byte string that sorts lexicographically.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Key {
-    /// The first [`SHORT`] bytes, padded with zeros, and then the length, which is `SHORT + 1` for any longer key.
+    /// The first [`MAX_INLINE_BYTES`] bytes, padded with zeros, and then the length, capped at one more than that.
     head: [[u8; 16]; 2],
     /// The entire key, if it is too long to be inline.
     long: Option<Box<[u8]>>,
@@ -19,11 +19,11 @@ pub(super) struct Key {
 impl From<&[u8]> for Key {
     #[inline]
     fn from(bytes: &[u8]) -> Key {
-        let (mut head, length) = ([[0; 16]; 2], bytes.len().min(SHORT));
+        let (mut head, length) = ([[0; 16]; 2], bytes.len().min(MAX_INLINE_BYTES));
         let flat = head.as_flattened_mut();
         flat[..length].copy_from_slice(&bytes[..length]);
-        flat[SHORT] = bytes.len().min(SHORT + 1) as u8;
-        Key { head, long: (bytes.len() > SHORT).then(|| bytes.into()) }
+        flat[MAX_INLINE_BYTES] = bytes.len().min(MAX_INLINE_BYTES + 1) as u8;
+        Key { head, long: (bytes.len() > MAX_INLINE_BYTES).then(|| bytes.into()) }
     }
 }
 
@@ -33,7 +33,7 @@ impl Deref for Key {
     #[inline]
     fn deref(&self) -> &[u8] {
         let flat = self.head.as_flattened();
-        self.long.as_deref().unwrap_or_else(|| &flat[..usize::from(flat[SHORT])])
+        self.long.as_deref().unwrap_or_else(|| &flat[..usize::from(flat[MAX_INLINE_BYTES])])
     }
 }
 

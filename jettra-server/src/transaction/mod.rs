@@ -64,7 +64,7 @@ const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
 /// The maximum number of open transactions on a node.
 pub const MOST: usize = 1_000;
 /// The quota of open transactions per user, which leaves some capacity for other users.
-const OF_ONE: usize = MOST / 4 * 3;
+const MAX_PER_USER: usize = MOST / 4 * 3;
 /// How long a node remembers why a transaction has ended.
 pub const REMEMBERED: Duration = Duration::from_secs(10 * 60);
 /// The maximum number of ended transactions that a node remembers.
@@ -112,12 +112,12 @@ impl Held {
 struct Ended {
     at: Instant,
     why: String,
-    left: Left,
+    left: Effect,
     user: Option<String>,
 }
 
 /// The effect of an ended transaction, as far as this node knows it.
-enum Left {
+enum Effect {
     /// Only the stored outcome of the commit, if there is one, shows whether the writes were applied.
     Unknown,
     /// The transaction was read-only and committed at this revision.
@@ -172,9 +172,9 @@ impl Transactions {
         }
         let user = by.as_ref().map(|by| &by.user);
         let own = held.open.values().filter(|one| one.by.as_ref().map(|by| &by.user) == user).count();
-        if user.is_some() && own >= OF_ONE {
+        if user.is_some() && own >= MAX_PER_USER {
             return Err(Error::busy(format!(
-                "this user has reached the limit of {OF_ONE} open transactions on this node: commit or roll back \
+                "this user has reached the limit of {MAX_PER_USER} open transactions on this node: commit or roll back \
                  some of them"
             )));
         }
@@ -221,25 +221,25 @@ impl Transactions {
 
     /// Ends a transaction without recording whether its writes were applied.
     pub fn end(&self, id: &str, why: impl Into<String>) {
-        self.note_end(id, why.into(), Left::Unknown);
+        self.note_end(id, why.into(), Effect::Unknown);
     }
 
     /// Ends a transaction whose writes were not applied and never will be.
     pub fn end_undone(&self, id: &str, why: impl Into<String>) {
-        self.note_end(id, why.into(), Left::Nothing);
+        self.note_end(id, why.into(), Effect::Nothing);
     }
 
     /// Ends a read-only transaction that committed at `rev`.
     pub fn end_read(&self, id: &str, rev: u64) {
-        self.note_end(id, "it was committed".to_owned(), Left::Read(rev));
+        self.note_end(id, "it was committed".to_owned(), Effect::Read(rev));
     }
 
     /// Ends a transaction whose writes were applied at `rev`.
     pub fn end_written(&self, id: &str, rev: u64) {
-        self.note_end(id, "it was committed".to_owned(), Left::Written(rev));
+        self.note_end(id, "it was committed".to_owned(), Effect::Written(rev));
     }
 
-    fn note_end(&self, id: &str, why: String, left: Left) {
+    fn note_end(&self, id: &str, why: String, left: Effect) {
         let mut held = self.held.lock();
         if let Some(transaction) = held.open.remove(id) {
             let user = transaction.by.as_ref().map(|by| by.user.to_string());
@@ -251,19 +251,19 @@ impl Transactions {
 
     /// The revision of a committed read-only transaction, if this node remembers it.
     pub fn read_at(&self, id: &str) -> Option<u64> {
-        if let Left::Read(rev) = self.held.lock().ended.get(id)?.left { Some(rev) } else { None }
+        if let Effect::Read(rev) = self.held.lock().ended.get(id)?.left { Some(rev) } else { None }
     }
 
     /// The revision at which the writes of this user's transaction were applied, if this node remembers it.
     pub fn written_at(&self, id: &str, by: Option<&By>) -> Option<u64> {
         let held = self.held.lock();
         let ended = held.ended.get(id).filter(|ended| ended.user.as_deref() == by.map(|by| by.user.as_str()))?;
-        if let Left::Written(rev) = ended.left { Some(rev) } else { None }
+        if let Effect::Written(rev) = ended.left { Some(rev) } else { None }
     }
 
     /// Whether the transaction has ended and this node knows that it wrote nothing.
     pub fn has_written_nothing(&self, id: &str) -> bool {
-        self.held.lock().ended.get(id).is_some_and(|ended| matches!(ended.left, Left::Read(_) | Left::Nothing))
+        self.held.lock().ended.get(id).is_some_and(|ended| matches!(ended.left, Effect::Read(_) | Effect::Nothing))
     }
 
     /// Ends the transactions that have timed out or whose credentials `may` rejects, and evicts old records of ended ones.

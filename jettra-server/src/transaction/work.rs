@@ -24,10 +24,10 @@ pub const WRITE_BYTES: usize = 16 << 20;
 pub const BSON_WRITE_BYTES: usize = limits::DOCUMENT_TEXT + (1 << 20);
 
 /// The estimated memory overhead of a buffered write or a stored result, in bytes.
-const ENTRY: usize = 200;
+const ENTRY_OVERHEAD_BYTES: usize = 200;
 
 /// The result of a write request: the number of matched documents, and the result of each write.
-type Answered = (u64, Vec<WriteResult>);
+type RequestResult = (u64, Vec<WriteResult>);
 
 /// The behaviour of a transaction that depends on its client's protocol.
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ pub(super) struct Work {
     /// Whether the transaction was rolled back.
     is_over: bool,
     /// The request hash and the result of each idempotent write request, by its key.
-    answers: HashMap<String, (String, Answered)>,
+    answers: HashMap<String, (String, RequestResult)>,
     /// The estimated size of `answers`, in bytes.
     answered: usize,
     /// Functions that record how far the scans of open cursors have read.
@@ -79,7 +79,7 @@ impl Work {
     fn measure(&mut self) {
         let entries = self.writes.count() + self.answers.len();
         let bytes = self.writes.bytes() + self.reads.memory() + self.answered;
-        self.memory.set(bytes + entries * ENTRY);
+        self.memory.set(bytes + entries * ENTRY_OVERHEAD_BYTES);
     }
 
     /// Whether a commit command was built, and so may have been proposed.
@@ -110,14 +110,15 @@ impl Work {
     }
 
     /// The hash and the result of the earlier request with this key.
-    pub fn answer(&self, key: &str) -> Option<(String, Answered)> {
+    pub fn answer(&self, key: &str) -> Option<(String, RequestResult)> {
         self.answers.get(key).cloned()
     }
 
     /// Stores the hash and the result of a request for its retries.
-    pub fn keep_answer(&mut self, key: String, answer: (String, Answered)) {
+    pub fn keep_answer(&mut self, key: String, answer: (String, RequestResult)) {
         let written = &answer.1.1;
-        self.answered += key.len() + written.iter().map(|result| result.id.len() + ENTRY / 2).sum::<usize>();
+        self.answered +=
+            key.len() + written.iter().map(|result| result.id.len() + ENTRY_OVERHEAD_BYTES / 2).sum::<usize>();
         self.answers.insert(key, answer);
         self.measure();
     }

@@ -31,7 +31,7 @@ use crate::sys::{checksummed, fatal};
 /// The number of log indexes that are skipped between the old log and the new one.
 const GAP: u64 = 1 << 40;
 /// The exclusive limit on the first revision of a new log. A collection id is a revision followed by 16 more bits.
-const MOST: u64 = 1 << 47;
+const MAX_FIRST_INDEX: u64 = 1 << 47;
 /// The cache size of each store that is opened, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 
@@ -70,7 +70,7 @@ pub(super) fn run_clone(dir: &Path) -> Result<(), String> {
 pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     if super::unfinished(chosen, &SystemDisk).is_some() {
         let dir = DataDir::take(chosen)?;
-        return switched(&dir);
+        return finish_switch(&dir);
     }
     let mut dirs = vec![chosen.to_owned()];
     let real = |dir: &Path| dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
@@ -113,7 +113,7 @@ fn convert(chosen: Candidate, purpose: Purpose) -> Result<(), String> {
     let Candidate { dir, state, .. } = chosen;
     drop(state);
     switch::begin(&dir).map_err(|e| format!("failed to start the switch to the recovered data: {e}"))?;
-    switched(&dir)
+    finish_switch(&dir)
 }
 
 /// The message for a directory whose state is damaged and cannot be built from its log.
@@ -128,7 +128,7 @@ fn unrecoverable(chosen: &Candidate, damage: &str) -> String {
 }
 
 /// Finishes the switch to the recovered data, and prints the operator's next steps.
-fn switched(dir: &DataDir) -> Result<(), String> {
+fn finish_switch(dir: &DataDir) -> Result<(), String> {
     let aside = switch::finish(dir)
         .map_err(|e| format!("failed to finish the switch to the recovered data: {e}: run the same command again"))?;
     let aside = aside.map_or_else(String::new, |aside| format!("; its previous content is in {}", aside.display()));
@@ -245,7 +245,7 @@ fn beginning(state: &State, chosen: &Candidate) -> Result<Position, String> {
 /// # Errors
 /// Fails if the revision numbers are exhausted.
 pub fn behind(last: u64) -> Result<u64, String> {
-    Some(last + GAP).filter(|index| *index < MOST).ok_or_else(|| {
+    Some(last + GAP).filter(|index| *index < MAX_FIRST_INDEX).ok_or_else(|| {
         "this cluster has been recovered so often that its revision numbers are exhausted: export its data instead"
             .to_owned()
     })

@@ -27,12 +27,12 @@ use crate::sys::environment::{Disk, Environment};
 use crate::sys::plural::count_of;
 
 /// The staging directory of a restore, within the target data directory.
-const WORKSHOP: &str = ".restoring";
+const STAGING_DIR: &str = ".restoring";
 /// The folder in which a salvage leaves its report.
 pub const SALVAGE_REPORT: &str = "salvage";
 /// The entries that a directory may contain and still count as empty: the remains of an interrupted restore, the lock file
 /// of a node that failed to start, and the file system's own directory.
-const PASSED_OVER: [&str; 3] = [WORKSHOP, "lock", "lost+found"];
+const IGNORED_ENTRIES: [&str; 3] = [STAGING_DIR, "lock", "lost+found"];
 
 /// What to do with a backup.
 #[derive(Debug, Clone, Subcommand)]
@@ -181,7 +181,7 @@ fn show(manifest: &Manifest, is_readable: bool) {
 
 /// Returns an error message if `dir` contains an unfinished restore. No node may start on such a directory.
 pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
-    (disk.exists(&dir.join(WORKSHOP)) && !disk.exists(&dir.join("node.json"))).then(|| {
+    (disk.exists(&dir.join(STAGING_DIR)) && !disk.exists(&dir.join("node.json"))).then(|| {
         let dir = dir.display();
         format!(
             "a restore into {dir} is not finished: run jettra-server restore or salvage again, or empty the directory to start \
@@ -235,9 +235,9 @@ fn starting_point<'a>(
 
 /// Fails unless `dir` is empty, apart from the remains of an interrupted restore.
 pub fn check_is_empty(dir: &Path) -> Result<(), String> {
-    move_back(&dir.join(WORKSHOP), dir).map_err(|e| format!("{}: {e}", dir.display()))?;
+    move_back(&dir.join(STAGING_DIR), dir).map_err(|e| format!("{}: {e}", dir.display()))?;
     let is_other = |entry: std::io::Result<std::fs::DirEntry>| {
-        entry.is_ok_and(|entry| !PASSED_OVER.iter().any(|name| entry.file_name() == **name))
+        entry.is_ok_and(|entry| !IGNORED_ENTRIES.iter().any(|name| entry.file_name() == **name))
     };
     let is_empty = |dir: &Path| std::fs::read_dir(dir).map(|mut entries| !entries.any(is_other));
     if dir.exists() && !is_empty(dir).map_err(|e| format!("{}: {e}", dir.display()))? {
@@ -248,7 +248,7 @@ pub fn check_is_empty(dir: &Path) -> Result<(), String> {
 
 /// Creates the folder in which the content of `dir` is built. It is inside `dir`, which may be a disk of its own.
 pub fn create_workshop(dir: &Path) -> Result<PathBuf, String> {
-    let workshop = dir.join(WORKSHOP);
+    let workshop = dir.join(STAGING_DIR);
     if workshop.exists() {
         std::fs::remove_dir_all(&workshop).map_err(|e| format!("{}: {e}", workshop.display()))?;
     }

@@ -16,7 +16,7 @@ use crate::sys::plural::count_of;
 /// The cache size of each inspected store, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 /// The maximum number of documents in doubt that are listed per directory.
-const LISTED: usize = 10;
+const MAX_LISTED_DOCUMENTS: usize = 10;
 
 /// A data directory from which the cluster could be recovered.
 pub(super) struct Candidate {
@@ -106,7 +106,7 @@ impl Candidate {
 
     /// Summarizes the entries that are not known to be committed. Returns the documents that they write, as `db/col/id`
     /// with the index of the last such write, and the number of other commands.
-    fn doubtful(&self) -> (BTreeMap<String, u64>, usize) {
+    fn writes_in_doubt(&self) -> (BTreeMap<String, u64>, usize) {
         let from = self.committed.map_or(0, |at| at.index + 1);
         let (mut documents, mut others) = (BTreeMap::new(), 0);
         for (index, bytes) in self.survey.uncommitted.range(from..) {
@@ -187,7 +187,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
     table.set_header(["directory", "node", "raft id", "log ends at", "known committed", "in doubt", "intact"]);
     let or_nothing = |at: Option<Position>| at.map_or_else(|| "nothing".to_owned(), |at| at.to_string());
     for candidate in &candidates {
-        let (documents, others) = candidate.doubtful();
+        let (documents, others) = candidate.writes_in_doubt();
         table.add_row([
             candidate.dir.path().display().to_string(),
             candidate.identity.name.clone(),
@@ -203,7 +203,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
     }
     crate::sys::stdio::say!("{table}");
     for candidate in &candidates {
-        let (documents, _) = candidate.doubtful();
+        let (documents, _) = candidate.writes_in_doubt();
         if documents.is_empty() {
             continue;
         }
@@ -214,10 +214,10 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
         );
         documents
             .iter()
-            .take(LISTED)
+            .take(MAX_LISTED_DOCUMENTS)
             .for_each(|(document, index)| crate::sys::stdio::say!("  {document} (index {index})"));
-        if documents.len() > LISTED {
-            crate::sys::stdio::say!("  and {} more", documents.len() - LISTED);
+        if documents.len() > MAX_LISTED_DOCUMENTS {
+            crate::sys::stdio::say!("  and {} more", documents.len() - MAX_LISTED_DOCUMENTS);
         }
     }
     let Some(best) = best(&candidates) else {

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Gathered, Order, Pair, Result, Store};
 
-/// The initial number of documents to read ahead. It doubles while they are used, up to [`MOST`].
-const FIRST: usize = 8;
-const MOST: usize = 256;
+/// The initial number of documents to read ahead. It doubles while they are used, up to [`MAX_READ_AHEAD`].
+const INITIAL_READ_AHEAD: usize = 8;
+const MAX_READ_AHEAD: usize = 256;
 const BYTES: usize = 256 << 10;
 /// The number of single lookups before a read-ahead. It grows eightfold after each useless one.
 const PATIENCE: u32 = 4;
@@ -52,7 +52,7 @@ impl Default for Near {
         Near {
             read: Vec::new(),
             used: 0,
-            pairs: FIRST,
+            pairs: INITIAL_READ_AHEAD,
             wait: PATIENCE,
             patience: PATIENCE,
             anchor: keys::ShortKey::new(),
@@ -69,7 +69,7 @@ impl Near {
     /// Announces lookups, which starts the read-ahead immediately unless the last one was useless.
     pub fn announce(&mut self, documents: usize) {
         self.announced = documents;
-        if documents >= FIRST && self.patience == PATIENCE {
+        if documents >= INITIAL_READ_AHEAD && self.patience == PATIENCE {
             self.wait = 0;
         }
     }
@@ -92,7 +92,7 @@ impl Near {
         self.is_dense = self.gathered.len() >= DENSE_PER_BLOCK * blocks;
         if let Some((first, _)) = self.gathered.front().filter(|_| self.is_dense && self.patience == PATIENCE) {
             if blocks > 0 {
-                self.pairs = self.pairs.max(2 * self.gathered.len()).min(MOST);
+                self.pairs = self.pairs.max(2 * self.gathered.len()).min(MAX_READ_AHEAD);
             }
             self.anchor.clone_from(first);
             self.wait = 0;
@@ -164,10 +164,10 @@ impl Near {
             return;
         }
         if self.used * 4 >= self.read.len() {
-            self.pairs = (self.pairs * 2).max(self.announced + 1).min(MOST);
+            self.pairs = (self.pairs * 2).max(self.announced + 1).min(MAX_READ_AHEAD);
             self.patience = PATIENCE;
         } else {
-            self.pairs = FIRST;
+            self.pairs = INITIAL_READ_AHEAD;
             self.patience = self.patience.saturating_mul(8);
             self.wait = self.patience;
         }

@@ -91,11 +91,11 @@ use crate::sys::fd_limit;
 
 /// The library's limit on the length of a key, in bytes. Stored keys are far shorter, but the key of a lookup can contain
 /// any value of a document.
-const LONGEST_KEY: usize = u16::MAX as usize;
+const MAX_KEY_BYTES: usize = u16::MAX as usize;
 /// The maximum initial capacity of a chunk, in pairs.
-const ROOM: usize = 1_024;
+const MAX_INITIAL_PAIRS: usize = 1_024;
 /// The number of file descriptors that a checkpoint needs.
-const FILES_A_WRITE: usize = 8;
+const FILES_PER_CHECKPOINT: usize = 8;
 
 /// The store on disk.
 pub struct FjallEngine {
@@ -129,8 +129,8 @@ impl FjallEngine {
         limit: ChunkLimit,
         caching: Caching,
     ) -> Result<Vec<Pair>> {
-        let from = cut(from).map_or(from, Bound::Excluded);
-        let to = cut(to).map_or(to, Bound::Included);
+        let from = truncate_bound(from).map_or(from, Bound::Excluded);
+        let to = truncate_bound(to).map_or(to, Bound::Included);
         if is_empty_range(from, to) {
             return Ok(Vec::new());
         }
@@ -142,7 +142,7 @@ impl FjallEngine {
                 return Ok(Vec::new());
             }
 
-            let mut chunk = Vec::with_capacity(limit.pairs.min(ROOM));
+            let mut chunk = Vec::with_capacity(limit.pairs.min(MAX_INITIAL_PAIRS));
             // The keys share one allocation, which is divided at the end.
             let mut all_keys = Vec::with_capacity(chunk.capacity() * KEY_BYTES);
             let mut key_lengths = Vec::with_capacity(chunk.capacity());
@@ -190,23 +190,23 @@ fn lies_under(table: &Table, prefixes: &[Vec<u8>]) -> bool {
 }
 
 /// If the key of `bound` is longer than any stored key can be, returns the greatest possible key before it.
-fn cut(bound: Bound<&[u8]>) -> Option<&[u8]> {
+fn truncate_bound(bound: Bound<&[u8]>) -> Option<&[u8]> {
     match bound {
-        Bound::Included(key) | Bound::Excluded(key) if key.len() > LONGEST_KEY => Some(&key[..LONGEST_KEY]),
+        Bound::Included(key) | Bound::Excluded(key) if key.len() > MAX_KEY_BYTES => Some(&key[..MAX_KEY_BYTES]),
         _ => None,
     }
 }
 
 impl Engine for FjallEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
-        if key.len() > LONGEST_KEY {
+        if key.len() > MAX_KEY_BYTES {
             return Ok(None);
         }
         self.tree.read("get", |tables| tables::value(tables.runs_for(Bound::Included(key), Bound::Included(key)), key))
     }
 
     fn gather(&self, keys: &[&[u8]]) -> Result<Gathered> {
-        if keys.iter().any(|key| key.len() > LONGEST_KEY) {
+        if keys.iter().any(|key| key.len() > MAX_KEY_BYTES) {
             return Ok(Gathered::none(keys.len()));
         }
         self.tree.read("get", |tables| gather::gather(tables, keys))
@@ -299,7 +299,7 @@ impl Engine for FjallEngine {
 
     fn write(&self, batch: &Batch) -> Result<()> {
         self.tree.reach(Point::BeginCheckpoint)?;
-        fd_limit::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(self.path(), &e))?;
+        fd_limit::wait_for(FILES_PER_CHECKPOINT).map_err(|e| StorageError::io(self.path(), &e))?;
         self.compactor.limit_runs()?;
         checkpoint::write(&self.tree, batch, self.compresses_writes.load(Ordering::Relaxed))?;
 
@@ -322,6 +322,6 @@ impl Engine for FjallEngine {
     }
 
     fn can_write(&self) -> bool {
-        fd_limit::has_room(FILES_A_WRITE)
+        fd_limit::has_room(FILES_PER_CHECKPOINT)
     }
 }

@@ -13,7 +13,7 @@ pub(super) fn kind_of(error: &io::Error) -> Kind {
 }
 
 /// The message of an error, without the source locations that sled prepends to it.
-pub(super) fn without_places(error: &io::Error) -> String {
+pub(super) fn without_locations(error: &io::Error) -> String {
     let text = error.to_string();
     text.rsplit(" -> ").next().unwrap_or_default().to_owned()
 }

@@ -51,11 +51,11 @@ use ::sled::InlineArray;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
-use self::failure::{kind_of, panicked, without_places};
+use self::failure::{kind_of, panicked, without_locations};
 use self::files::Mark;
 use self::large::{Head, Stored};
 use self::leaves::LeafMap;
-use self::values::whole;
+use self::values::read_value;
 use super::batch::Write;
 use super::{
     Batch, ChunkLimit, Engine, FileCheck, Order, Pair, Result, StorageError, Urgency, is_empty_range, mark_path,
@@ -72,8 +72,8 @@ const POOLED_HANDLES: usize = 16;
 /// A batch is applied in parts of about this many bytes, because each part blocks the readers of its leaves.
 const PIECE_BYTES: usize = 256 << 10;
 /// Before a reopen, the store is flushed until a flush takes less than this time, up to the following number of times.
-const CALM: Duration = Duration::from_millis(50);
-const CALMING_FLUSHES: usize = 4;
+const FAST_FLUSH: Duration = Duration::from_millis(50);
+const MAX_FLUSHES_BEFORE_REOPEN: usize = 4;
 /// Flushes after a delete by which its space has returned to the file system.
 const RELEASING_FLUSHES: u64 = 16;
 /// How long opening waits for the lock of the directory, and how often it tries.
@@ -182,7 +182,7 @@ impl SledEngine {
                 return Ok(value);
             }
             Ok(Err(error)) => {
-                StorageError::of_kind(path, kind_of(&error), format!("{doing} failed: {}", without_places(&error)))
+                StorageError::of_kind(path, kind_of(&error), format!("{doing} failed: {}", without_locations(&error)))
             }
             Err(panic) => panicked(path, &format!("sled panicked in {doing}"), &*panic),
         };
@@ -204,11 +204,11 @@ impl SledEngine {
     /// Closes and reopens the store to free the memory of written leaves. All reads and writes wait meanwhile.
     fn reopen(&self) -> Result<()> {
         // Closing flushes while readers are blocked, so do as much of that work as possible beforehand.
-        for _ in 0..CALMING_FLUSHES {
+        for _ in 0..MAX_FLUSHES_BEFORE_REOPEN {
             let began = Instant::now();
             self.flush()?;
             self.write_mark()?;
-            if began.elapsed() < CALM {
+            if began.elapsed() < FAST_FLUSH {
                 break;
             }
         }
@@ -313,7 +313,7 @@ impl Engine for SledEngine {
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         self.with("get", |tree| match tree.get(key)? {
-            Some(stored) => whole(tree, key, &stored),
+            Some(stored) => read_value(tree, key, &stored),
             None => Ok(None),
         })
     }
@@ -394,7 +394,7 @@ impl Engine for SledEngine {
             let mut bytes = 0;
             // Adds a pair, and returns whether the chunk is still below its limit.
             let mut take = |(key, stored): (InlineArray, InlineArray)| -> io::Result<bool> {
-                if let Some(value) = whole(tree, &key, &stored)? {
+                if let Some(value) = read_value(tree, &key, &stored)? {
                     bytes += key.len() + value.len();
                     chunk.push((Bytes::copy_from_slice(&key), value));
                 }
@@ -473,7 +473,7 @@ fn try_open_db(config: &SledConfig, name: &str) -> Result<Db> {
     catch_unwind(|| sled_config.open::<LEAF_FANOUT>())
         .map_err(|panic| panicked(path, "sled panicked while opening", &*panic))?
         .map_err(|error| {
-            StorageError::of_kind(path, kind_of(&error), format!("cannot open: {}", without_places(&error)))
+            StorageError::of_kind(path, kind_of(&error), format!("cannot open: {}", without_locations(&error)))
         })
 }
 

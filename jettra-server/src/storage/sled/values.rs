@@ -15,7 +15,7 @@ const FEW_PIECES: u32 = 16;
 
 /// Decodes `stored`, and reassembles the value if it is large. If a concurrent write has removed its chunks, returns the
 /// newer value of `key`, or `None` if the key was deleted.
-pub(super) fn whole(tree: &Tree, key: &[u8], stored: &InlineArray) -> io::Result<Option<Bytes>> {
+pub(super) fn read_value(tree: &Tree, key: &[u8], stored: &InlineArray) -> io::Result<Option<Bytes>> {
     let broken = || io::Error::new(io::ErrorKind::InvalidData, format!("the value of {key:?} is corrupt"));
     let mut stored = stored.clone();
     for _ in 0..READ_ATTEMPTS {

@@ -50,7 +50,7 @@ const MAX_APPLY_DELAY: Duration = Duration::from_millis(500);
 const LONG_BUFFER_WAIT: Duration = Duration::from_secs(2);
 
 /// A hook that each checkpoint runs before it writes: see [`Store::write_after`].
-type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
+type CheckpointHook = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
 
 /// An ordered key-value store for one writer and any number of readers.
 pub struct Store {
@@ -68,7 +68,7 @@ pub struct Store {
     /// Serializes checkpoints.
     point: Mutex<()>,
     /// Set by [`Store::write_after`].
-    before: OnceLock<Before>,
+    before: OnceLock<CheckpointHook>,
     /// The first failure of the engine, after which every read and write fails.
     failure: OnceLock<StorageError>,
     /// Bytes of deleted data whose deletes are still in the buffer.
@@ -120,7 +120,7 @@ impl Store {
 
     /// The value of `key`.
     pub fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
-        self.works()?;
+        self.check_healthy()?;
         // A write leaves the buffer only after the engine has it, so a read in this order cannot miss it.
         {
             let buffer = self.buffer.read();
@@ -129,12 +129,12 @@ impl Store {
                 return Ok(write.value().cloned());
             }
         }
-        self.keep(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
+        self.record_failure(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
     }
 
     /// See [`Engine::gather`].
     pub fn gather(&self, keys: &[&[u8]]) -> Result<Gathered> {
-        self.works()?;
+        self.check_healthy()?;
         let mut all = Gathered::none(keys.len());
         let mut stored = Vec::with_capacity(keys.len());
 
@@ -149,7 +149,8 @@ impl Store {
         drop(buffer);
 
         let stored_keys: Vec<_> = stored.iter().map(|n| keys[*n]).collect();
-        let Gathered { values, blocks } = self.keep(self.cold_reads.run(false, || self.engine.gather(&stored_keys)))?;
+        let Gathered { values, blocks } =
+            self.record_failure(self.cold_reads.run(false, || self.engine.gather(&stored_keys)))?;
         stored.into_iter().zip(values).for_each(|(n, value)| all.values[n] = value);
         Ok(Gathered { blocks, ..all })
     }
@@ -167,7 +168,7 @@ impl Store {
     /// Applies a batch atomically: a reader that has seen one of its writes also sees the others. The batch is readable
     /// when this returns, and durable after the next checkpoint. Blocks if the buffer is full or compaction is behind.
     pub fn apply(&self, batch: Batch) -> Result<()> {
-        self.works()?;
+        self.check_healthy()?;
         let delay = self.backlog().delay_per_mib / APPLY_RATE_FACTOR;
         if !delay.is_zero() {
             #[allow(clippy::disallowed_methods, reason = "only an engine that compacts files asks for a delay")]
@@ -260,7 +261,7 @@ impl Store {
         if !self.probe.has(TreeBug::DropFilesBeforeCheckpoint) {
             self.durable_point()?;
         }
-        self.keep(self.engine.drop_files_under(prefixes))
+        self.record_failure(self.engine.drop_files_under(prefixes))
     }
 
     /// Notes that a batch which was just applied deleted `bytes` of keys and values.
@@ -271,11 +272,11 @@ impl Store {
     /// Does one bounded step of returning the space of deleted data to the file system, starting with a checkpoint if the deletes
     /// are still in the buffer. Returns whether there may be more to do. Blocks.
     pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
-        self.works()?;
+        self.check_healthy()?;
         if urgency == Urgency::Quiet {
-            return self.tidy();
+            return self.release_when_quiet();
         }
-        self.keep(self.engine.drop_tombstones(false))?;
+        self.record_failure(self.engine.drop_tombstones(false))?;
         let threshold = if urgency == Urgency::DiskLow { WORTH_RELEASING_IF_LOW } else { WORTH_RELEASING };
         if self.deleted_in_buffer.load(Ordering::Relaxed) >= threshold && self.can_write() {
             self.durable_point()?;
@@ -285,7 +286,7 @@ impl Store {
         if urgency == Urgency::Idle && deleted < threshold {
             return self.release_uncounted();
         }
-        let has_more = self.keep(self.engine.release_space(urgency))?;
+        let has_more = self.record_failure(self.engine.release_space(urgency))?;
         if !has_more {
             // A concurrent checkpoint may have added more.
             self.deleted_in_engine
@@ -297,11 +298,11 @@ impl Store {
 
     /// One step for an engine that estimates its garbage, and so finds work that the counts here miss.
     fn release_uncounted(&self) -> Result<bool> {
-        Ok(self.garbage().is_some() && self.keep(self.engine.release_space(Urgency::Idle))?)
+        Ok(self.garbage().is_some() && self.record_failure(self.engine.release_space(Urgency::Idle))?)
     }
 
     /// One step of [`Store::release_space`] while writes have paused.
-    fn tidy(&self) -> Result<bool> {
+    fn release_when_quiet(&self) -> Result<bool> {
         let needs_checkpoint = {
             let fresh = &self.buffer.read().fresh;
             fresh.size() as u64 + self.deleted_in_buffer.load(Ordering::Relaxed) >= WORTH_RELEASING_IF_QUIET
@@ -310,14 +311,14 @@ impl Store {
         if needs_checkpoint && self.can_write() {
             self.durable_point()?;
         }
-        if self.keep(self.engine.drop_tombstones(true))? {
+        if self.record_failure(self.engine.drop_tombstones(true))? {
             return Ok(true);
         }
         let churn = self.churn.load(Ordering::Relaxed);
         if churn < WORTH_RELEASING_IF_QUIET.max(self.backlog().stored_bytes / WORTH_SEARCHING_DIVISOR) {
             return self.release_uncounted();
         }
-        let has_more = self.keep(self.engine.release_space(Urgency::Quiet))?;
+        let has_more = self.record_failure(self.engine.release_space(Urgency::Quiet))?;
         if !has_more {
             self.churn.fetch_sub(churn, Ordering::Relaxed);
         }
@@ -326,14 +327,14 @@ impl Store {
 
     /// See [`Engine::compress_writes`].
     pub fn compress_writes(&self, is_enabled: bool) -> Result<()> {
-        self.works()?;
-        self.keep(self.engine.compress_writes(is_enabled))
+        self.check_healthy()?;
+        self.record_failure(self.engine.compress_writes(is_enabled))
     }
 
     /// See [`Engine::fit_cache`].
     pub fn fit_cache(&self, data_bytes: u64) -> Result<()> {
-        self.works()?;
-        self.keep(self.engine.fit_cache(data_bytes))
+        self.check_healthy()?;
+        self.record_failure(self.engine.fit_cache(data_bytes))
     }
 
     /// The size of all batches that were applied since the store was opened.
@@ -343,8 +344,8 @@ impl Store {
 
     /// See [`Engine::erase_deleted`]. It covers the deletes up to the last checkpoint. Blocks.
     pub fn erase_deleted(&self, from: &[u8], to: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.works()?;
-        self.keep(self.engine.erase_deleted(from, to))
+        self.check_healthy()?;
+        self.record_failure(self.engine.erase_deleted(from, to))
     }
 
     /// Whether enough file descriptors are available for a checkpoint.
@@ -356,7 +357,7 @@ impl Store {
     pub fn durable_point(&self) -> Result<()> {
         // Checkpoints run one at a time, so the engine receives the batches in the order in which they were frozen.
         let _one = self.point.lock();
-        self.works()?;
+        self.check_healthy()?;
         let deleted = self.deleted_in_buffer.swap(0, Ordering::Relaxed);
         // `apply` holds the same lock while it appends, so a checkpoint never contains a part of a batch.
         let frozen = {
@@ -375,8 +376,8 @@ impl Store {
             });
             // The hook runs after the freeze, so the log that it waits for includes every entry in this batch.
             let before = self.before.get().map_or(Ok(()), |before| before());
-            self.keep(before.map_err(|e| StorageError::io(self.engine.path(), &e)))?;
-            self.keep(self.engine.write(&frozen))?;
+            self.record_failure(before.map_err(|e| StorageError::io(self.engine.path(), &e)))?;
+            self.record_failure(self.engine.write(&frozen))?;
             dies.done();
             metrics::histogram!("jettra_store_write_seconds").record(began.elapsed().as_secs_f64());
             metrics::counter!("jettra_store_written_bytes_total").increment(frozen.size() as u64);
@@ -404,14 +405,14 @@ impl Store {
         order: Order,
         part_bytes: usize,
     ) -> Result<Vec<Vec<u8>>> {
-        self.works()?;
-        self.keep(self.engine.split_keys(from, to, order, part_bytes))
+        self.check_healthy()?;
+        self.record_failure(self.engine.split_keys(from, to, order, part_bytes))
     }
 
     /// See [`Engine::check_files`]. Blocks.
     pub fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {
-        self.works()?;
-        self.keep(self.engine.check_files(position, max_bytes))
+        self.check_healthy()?;
+        self.record_failure(self.engine.check_files(position, max_bytes))
     }
 
     /// An ascending scan between the bounds.
@@ -436,12 +437,12 @@ impl Store {
         self.failure.get()
     }
 
-    fn works(&self) -> Result<()> {
+    fn check_healthy(&self) -> Result<()> {
         self.failure.get().map_or(Ok(()), |failure| Err(failure.clone()))
     }
 
     /// Records the first failure, and returns it in place of any later one.
-    fn keep<T>(&self, done: Result<T>) -> Result<T> {
+    fn record_failure<T>(&self, done: Result<T>) -> Result<T> {
         done.map_err(|failure| self.failure.get_or_init(|| failure).clone())
     }
 }

@@ -10,7 +10,7 @@ use crate::storage::cold::MAX_OBSERVED_PAIRS;
 use crate::storage::{ChunkLimit, Order, Pair, Result, is_empty_range};
 
 /// The maximum number of buffered writes that one merge step copies, unless the caller requests more pairs.
-const LONGEST_STEP: usize = 4096;
+const MAX_STEP_WRITES: usize = 4096;
 
 /// Reads a chunk of the engine.
 type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Result<Vec<Pair>>;
@@ -51,7 +51,7 @@ impl Store {
         order: Order,
         limit: ChunkLimit,
     ) -> Result<Vec<Pair>> {
-        self.works()?;
+        self.check_healthy()?;
         let mut passed = None::<Vec<u8>>;
         let mut chunk = Vec::new();
         let mut left = limit;
@@ -68,7 +68,7 @@ impl Store {
             }
             let (reached, is_buffered) = self.merge(read, bounds, order, step, &mut left, &mut chunk)?;
             // The step grows only while it is the buffer, and not the engine's chunk, that ends each merge.
-            step = if is_buffered { step.saturating_mul(8).min(LONGEST_STEP).max(limit.pairs) } else { limit.pairs };
+            step = if is_buffered { step.saturating_mul(8).min(MAX_STEP_WRITES).max(limit.pairs) } else { limit.pairs };
             let is_full = left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty());
             if is_full || reached.is_none() {
                 return Ok(chunk);
@@ -117,7 +117,7 @@ impl Store {
     ) -> Result<(Option<Vec<u8>>, bool)> {
         let (stored, stored_end, fresh, frozen) = loop {
             let points = self.buffer.read().points;
-            let stored = self.keep(read(from, to, *left))?;
+            let stored = self.record_failure(read(from, to, *left))?;
             let end = stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec());
             // The engine is read first, so that only the buffered writes within the range of its chunk are copied.
             let (from, to) = match (end.as_deref(), order) {
