@@ -1,4 +1,4 @@
-//! From merged values to a checked [`Config`].
+//! Validates the merged values and builds a [`Config`].
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,7 +21,7 @@ const DEFAULT_PORT: u16 = 8080;
 const CLUSTER_DRAIN: Duration = Duration::from_secs(2);
 const MAX_ZONE_BYTES: usize = 63;
 const MIB: usize = 1 << 20;
-/// What a key wants that names a certificate or its key.
+/// The expected value in errors about the paths of certificates and keys.
 const PEM: &str = "a PEM file, such as certs/db1/cert.pem";
 
 impl Config {
@@ -29,8 +29,7 @@ impl Config {
     pub(crate) const DEFAULT_LOG_ENTRIES: u64 = 100_000;
     pub(crate) const DEFAULT_LOG_BYTES: u64 = 256 << 20;
 
-    /// The configuration that a file, an environment and a command line make together. Depends on
-    /// nothing else.
+    /// Merges and validates the given file, environment variables and flags, instead of those of this process.
     pub fn resolve(
         file: Option<&FileText>,
         env: &BTreeMap<String, String>,
@@ -276,8 +275,8 @@ fn path(values: &Values, key: &Key, wanted: &str) -> Result<Option<PathBuf>, Con
     }
 }
 
-/// What is configured, else `http://localhost:<Port>` where Host is a wildcard or loopback, else
-/// `http://<Host>:<Port>`; `https` with a certificate.
+/// Returns `AdvertiseUrl` if it is set. The default is `http://<Host>:<Port>`, with `localhost` for a wildcard or loopback
+/// `Host`, and with `https` if the node has a certificate.
 fn advertise_url(values: &Values, host: &str, port: u16, speaks_tls: bool) -> Result<NodeUrl, ConfigError> {
     if let Some(url) = parsed::<NodeUrl>(values, keys::ADVERTISE_URL)? {
         return match speaks_tls && !url.is_by_tls() {
@@ -299,7 +298,7 @@ fn advertise_url(values: &Values, host: &str, port: u16, speaks_tls: bool) -> Re
         .map_err(|_| values.wrong(keys::HOST, "a host name that is valid in a URL; otherwise set AdvertiseUrl"))
 }
 
-/// Whether the node is to vote: one that begins a cluster does, and one that is alone.
+/// Reads `Voter`, which must be true on a node that creates a cluster.
 fn voter(values: &Values) -> Result<bool, ConfigError> {
     let voter = values.switch(keys::VOTER)?.unwrap_or(true);
     if !voter && values.switch(keys::BOOTSTRAP)? == Some(true) {
@@ -334,8 +333,7 @@ fn bootstrap_expect(values: &Values, own: &NodeUrl) -> Result<usize, ConfigError
     Ok(expected)
 }
 
-/// The peers without this node itself and without repetitions, in the order given: the same list may
-/// stand in every node's file.
+/// Reads `Peers` in order, without duplicates and without this node, so that all nodes can use the same list.
 fn peers(values: &Values, own: &NodeUrl) -> Result<Vec<NodeUrl>, ConfigError> {
     let mut peers = Vec::new();
     for text in values.list(keys::PEERS)? {
@@ -387,7 +385,7 @@ fn secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigError> {
     }
 }
 
-/// Bytes below which a cluster's secret could be guessed.
+/// The minimum length of a cluster secret. A shorter secret could be guessed.
 const CLUSTER_SECRET_BYTES: usize = 16;
 
 fn cluster_secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigError> {
@@ -401,7 +399,7 @@ fn cluster_secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigEr
     }
 }
 
-/// Only of use beside the new one, and another than that.
+/// Reads `ClusterSecretBefore`, which requires a different value in `ClusterSecret`.
 fn cluster_secret_before(values: &Values) -> Result<Option<Secret>, ConfigError> {
     let Some(before) = cluster_secret(values, keys::CLUSTER_SECRET_BEFORE)? else { return Ok(None) };
     match secret(values, keys::CLUSTER_SECRET)? {
@@ -481,7 +479,7 @@ fn parsed<T: std::str::FromStr<Err = String>>(values: &Values, key: &Key) -> Res
     }
 }
 
-/// Settings that will not do what their author hoped for.
+/// Returns warnings about valid settings that probably do not have the intended effect.
 fn without_effect(config: &Config) -> Vec<String> {
     let mut warnings = Vec::new();
     if !config.distributed && (config.bootstrap || !config.peers.is_empty()) {

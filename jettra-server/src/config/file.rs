@@ -1,4 +1,4 @@
-//! Which `config.json` counts. All that reads files and the environment is here.
+//! Finds and reads `config.json`, the environment variables and the files that hold secrets.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -12,8 +12,10 @@ use crate::sys::secret_file;
 const FILE_NAME: &str = "config.json";
 
 impl Config {
-    /// The configuration of this process: the file `path` if given, else `config.json` in the working
-    /// directory, else the one in the data directory, else none; the environment; the flags.
+    /// Loads the configuration of this process from a file, the environment and `flags`.
+    ///
+    /// The file is `path`, or the one that `JETTRA_CONFIG` names. Without either, it is `config.json` in the working
+    /// directory, then in the data directory. A file is required only if it was named.
     pub fn load(path: Option<&Path>, flags: &Flags) -> Result<Loaded, ConfigError> {
         let mut env = environment()?;
         let secret_warnings = read_secret_files(&mut env)?;
@@ -39,7 +41,7 @@ impl Config {
 }
 
 fn look_up(env: &BTreeMap<String, String>, flags: &Flags) -> Result<Option<FileText>, ConfigError> {
-    // Before the file is read, only flags and environment can say where the data directory is.
+    // The file has not been read yet, so only the flags and the environment can locate the data directory.
     let data_dir = Config::resolve(None, &only_data_dir(env), flags)?.config.data_dir;
     for path in [PathBuf::from(FILE_NAME), data_dir.join(FILE_NAME)] {
         match read(&path) {

@@ -1,34 +1,34 @@
-//! The table of keys: the file, the environment, the flags and `--help` all come from here.
+//! The table of configuration keys, which defines the file's keys, the environment variables, the flags and `--help`.
 
 use std::ops::RangeInclusive;
 
-/// One thing that can be configured.
+/// A configuration setting.
 #[derive(Debug)]
 pub struct Key {
-    /// Its name in `config.json`; case counts.
+    /// The case-sensitive name in `config.json`.
     pub name: &'static str,
-    /// Its environment variable.
+    /// The environment variable.
     pub env: &'static str,
-    /// Its flag, without the dashes. Secrets have none: a command line shows in the list of processes.
+    /// The command-line flag, without the dashes. Secrets have no flag, because other users can see a process's arguments.
     pub flag: Option<&'static str>,
-    /// The values it takes.
+    /// The type of the value.
     pub kind: Kind,
-    /// What it is for, with its default.
+    /// The description for `--help`, including the default.
     pub help: &'static str,
 }
 
-/// The values a key takes.
+/// The type of a key's value.
 #[derive(Debug)]
 pub enum Kind {
     /// A string.
     Text,
-    /// A string that never shows.
+    /// A string that is masked in all output.
     Secret,
     /// `true` or `false`.
     Switch,
-    /// A whole number.
+    /// An integer in this range.
     Number(RangeInclusive<u64>),
-    /// A list of strings; separated by commas in the environment and in flags.
+    /// A list of strings. Environment variables and flags separate the items with commas.
     List,
 }
 
@@ -36,7 +36,7 @@ macro_rules! keys {
     ($($constant:ident = $name:literal, $env:literal, $flag:expr, $kind:expr, $help:literal;)*) => {
         $(pub(super) const $constant: &Key =
             &Key { name: $name, env: $env, flag: $flag, kind: $kind, help: $help };)*
-        /// Every key, in the order in which people should read them.
+        /// All keys, in the order in which `--help` lists them.
         pub const KEYS: &[&Key] = &[$($constant),*];
     };
 }
@@ -169,36 +169,36 @@ keys! {
 }
 
 impl Key {
-    /// The key of this name in `config.json`.
+    /// Finds a key by its exact name in `config.json`.
     pub(super) fn named(name: &str) -> Option<&'static Key> {
         KEYS.iter().copied().find(|key| key.name == name)
     }
 
-    /// The key that differs from `name` only in case.
+    /// Finds a key by its name, ignoring case.
     pub(super) fn resembling(name: &str) -> Option<&'static Key> {
         KEYS.iter().copied().find(|key| key.name.eq_ignore_ascii_case(name))
     }
 
-    /// The key of a secret that `name`, which is no key, is most likely meant to be: but for case and one letter it is its
-    /// name, or that of its variable.
+    /// Finds the secret of which the unknown key `name` is probably a misspelling: ignoring case, `name` is at most one edit
+    /// away from the secret's key or environment variable.
     pub(super) fn of_secret_meant_by(name: &str) -> Option<&'static Key> {
         let key = KEYS.iter().copied().find(|key| key.is_secret() && is_nearly(key.name, name));
         key.or_else(|| Key::of_variable_meant_by(name))
     }
 
-    /// The same for the name of a variable, which is no key's.
+    /// Finds the secret of whose environment variable `name` is probably a misspelling.
     pub(super) fn of_variable_meant_by(name: &str) -> Option<&'static Key> {
         KEYS.iter().copied().find(|key| key.is_secret() && is_nearly(key.env, name))
     }
 
-    /// Whether its value must not show.
+    /// Whether the value must be masked in output.
     pub(super) fn is_secret(&self) -> bool {
         matches!(self.kind, Kind::Secret)
     }
 }
 
 impl Kind {
-    /// What a value must be, in words.
+    /// Describes the valid values, for error messages.
     pub(super) fn expectation(&self) -> String {
         match self {
             Kind::Text | Kind::Secret => "a string".to_owned(),
@@ -213,7 +213,7 @@ fn is_nearly(known: &str, name: &str) -> bool {
     is_within_one_edit(&known.to_ascii_lowercase(), &name.to_ascii_lowercase())
 }
 
-/// Whether one letter put in, left out, replaced or swapped with the next one makes the same of both, or none.
+/// Whether `a` and `b` differ by at most one insertion, deletion, substitution or swap of adjacent bytes.
 fn is_within_one_edit(a: &str, b: &str) -> bool {
     let (a, b) = (a.as_bytes(), b.as_bytes());
     let (a, b) = if a.len() <= b.len() { (a, b) } else { (b, a) };

@@ -2,17 +2,16 @@
 //!
 //! # Layout
 //!
-//! - `keys`: the table of every key: its name in the file, in the environment and as a flag, what
-//!   values it takes, what it is for
-//! - `values`: the layers merged; each value remembers where it came from, so that an error can say it
-//! - `build`: from merged values to a checked [`Config`]
-//! - `file`: which `config.json` counts, and the only code here that touches files and environment
+//! - `keys`: the table of all keys, each with its environment variable, flag, type and help text
+//! - `values`: merges the layers, and records the source of each value for error messages
+//! - `build`: validates the merged values and builds a [`Config`]
+//! - `file`: finds and reads `config.json` and the environment
 //! - `variables`: warnings about unknown environment variables
-//! - `old_keys`: those of the product that this one replaces
+//! - `old_keys`: the obsolete keys of JettraDBVM, the predecessor of JettraDB
 //! - `types`: [`NodeName`], [`NodeUrl`], [`Secret`]; `mongo_version`: [`MongoVersion`]
 //!
-//! A flag counts more than the environment, the environment more than the file, the file more than
-//! the default. Only `file` has effects: [`Config::resolve`] is a function of its arguments.
+//! Flags override the environment, which overrides the file, which overrides the defaults. [`Config::load`] reads the
+//! file and the environment; [`Config::resolve`] takes them as arguments.
 
 mod build;
 mod file;
@@ -41,16 +40,15 @@ pub use mongo_version::MongoVersion;
 pub use types::{NodeName, NodeUrl, PASSWORD_BYTES, Secret};
 pub use values::{FileText, Flags, Source};
 
-/// Everything a node is told at its start, checked.
+/// The validated settings with which a node starts.
 ///
-/// It serialises with the keys of `config.json`, secrets masked: that is the answer to
-/// `GET /api/config` and what `--print-config` shows.
+/// It serializes with the keys of `config.json` and with secrets masked, for `GET /api/config` and `--print-config`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Config {
     /// The address or host name to listen on.
     pub host: String,
-    /// The one port for clients, nodes, the UI and probes.
+    /// The HTTP port, shared by clients, other nodes, the web UI and probes.
     pub port: u16,
     /// The port for MongoDB's wire protocol; `None` turns the protocol off.
     pub mongo_port: Option<u16>,
@@ -62,67 +60,68 @@ pub struct Config {
     pub mongo_version: MongoVersion,
     /// An additional port without TLS, for probes that have no client certificate.
     pub probe_port: Option<u16>,
-    /// Where everything is kept. Absolute once loaded by [`Config::load`].
+    /// The data directory. [`Config::load`] makes the path absolute.
     pub data_dir: PathBuf,
-    /// Directory of the node's backups; none: one in the data directory.
+    /// The directory for this node's backups; with `None`, `backups` in the data directory.
     pub backup_dir: Option<PathBuf>,
-    /// Whether the node is, or will be, a member of a cluster.
+    /// Whether the node runs as a member of a cluster instead of standalone.
     #[serde(rename = "distributed")]
     pub distributed: bool,
-    /// The node's name, where it is configured; else the node makes one at its first start and keeps it.
+    /// The node's unique name. With `None`, the node generates a name at its first start and stores it.
     #[serde(rename = "NodeID")]
     pub node_id: Option<NodeName>,
-    /// Whether this node begins a new cluster, if there is none yet.
+    /// Whether the node creates a cluster if its data directory is empty and no reachable peer has one.
     pub bootstrap: bool,
     /// The number of founders that must all be empty for a cluster to be created; 0 turns this off.
     pub bootstrap_expect: usize,
-    /// Whether it is to vote once its peers have registered it; else it is a read replica.
+    /// Whether the node joins through `peers` as a voter. Otherwise it joins as a read replica.
     pub voter: bool,
     /// The node's failure domain, such as a data center or a rack.
     pub zone: Option<String>,
-    /// Nodes to ask for registration, in this order; without this node's own URL.
+    /// The nodes through which this node joins the cluster, in the configured order and without its own URL.
     pub peers: Vec<NodeUrl>,
-    /// Where clients and other nodes reach this node.
+    /// The URL at which clients and other nodes reach this node.
     pub advertise_url: NodeUrl,
-    /// The administrator's password, for as long as no administrator exists.
+    /// The initial password of the user `admin`. It has no effect once an administrator exists.
     pub admin_password: Option<Secret>,
-    /// What nodes prove to each other. Without one the first node makes it.
+    /// The shared secret that authenticates nodes to each other. With `None`, the first node generates one.
     pub cluster_secret: Option<Secret>,
-    /// The secret before, which counts as well while not every node has the new one.
+    /// The previous cluster secret, which is still accepted during a rolling secret rotation.
     pub cluster_secret_before: Option<Secret>,
-    /// The certificate that this node shows, with those that lead to its authority; with it the port speaks TLS only.
+    /// The PEM file with this node's certificate chain. If it is set, the port accepts only TLS.
     pub tls_cert: Option<PathBuf>,
-    /// The certificate's key; none: `key.pem` beside it.
+    /// The PEM file with the private key; with `None`, `key.pem` in the certificate's directory.
     pub tls_key: Option<PathBuf>,
-    /// The authorities that other nodes' certificates must be of; none: `ca.pem` beside the certificate, else the system's.
+    /// The PEM file with the CA certificates that verify other nodes. With `None`, the node uses `ca.pem` in the
+    /// certificate's directory if it exists, and the system's CAs otherwise.
     pub tls_ca: Option<PathBuf>,
-    /// Whether who connects must show a certificate of these authorities.
+    /// Whether every client must present a certificate signed by a CA of `tls_ca` (mutual TLS).
     pub tls_client_auth: bool,
     /// Further values of the `Host` header to accept, as `name` or `name:port`.
     pub allowed_hosts: Vec<String>,
-    /// Proxies that are believed for whom they ask.
+    /// The addresses of proxies whose `X-Forwarded-For` header is trusted to identify the client.
     pub trusted_proxies: Vec<IpAddr>,
-    /// Whether the metrics can be read without credentials from other machines too.
+    /// Whether other machines may read the metrics without credentials.
     pub metrics_public: bool,
-    /// How often a leader is heard.
+    /// The interval between the Raft leader's heartbeats.
     #[serde(rename = "HeartbeatMs", serialize_with = "milliseconds")]
     pub heartbeat: Duration,
-    /// The shortest silence after which a follower stands for election.
+    /// The minimum election timeout: the time without contact with a leader after which a follower starts an election.
     #[serde(rename = "ElectionMinMs", serialize_with = "milliseconds")]
     pub election_min: Duration,
-    /// The longest such silence. Each node draws its own between the two.
+    /// The maximum election timeout. Each node chooses a random timeout between the minimum and this value.
     #[serde(rename = "ElectionMaxMs", serialize_with = "milliseconds")]
     pub election_max: Duration,
-    /// The silence after which a member counts as INACTIVE.
+    /// The time without contact after which a member is shown as `INACTIVE`.
     #[serde(rename = "InactiveAfterMs", serialize_with = "milliseconds")]
     pub inactive_after: Duration,
-    /// How long a request may take that names no `timeout=`.
+    /// The time limit for requests that have no `timeout` parameter.
     #[serde(rename = "RequestTimeoutMs", serialize_with = "milliseconds")]
     pub request_timeout: Duration,
     /// The default of a driver's `maxTimeMS`; zero for no limit.
     #[serde(rename = "MongoMaxTimeMs", serialize_with = "milliseconds")]
     pub mongo_max_time: Duration,
-    /// How long a client may take nothing of its answer before it is cut off.
+    /// The node closes a connection if the client reads no response data for this long.
     #[serde(rename = "SendTimeoutMs", serialize_with = "milliseconds")]
     pub send_timeout: Duration,
     /// The duration from which a query is recorded in the slow-query log.
@@ -131,33 +130,33 @@ pub struct Config {
     /// How long the node keeps serving after it was asked to stop, while it sends clients to other nodes.
     #[serde(rename = "DrainMs", serialize_with = "milliseconds")]
     pub drain: Duration,
-    /// The longest request body, in bytes.
+    /// The maximum size of a request body, in bytes.
     pub max_body_bytes: usize,
-    /// How many connections are served at once.
+    /// The maximum number of concurrent connections.
     pub max_connections: usize,
-    /// How many of them from one address, unless it is loopback; of IPv6 a network of 64 bits counts as one.
+    /// The maximum number of concurrent connections from one address. Loopback is exempt, and an IPv6 /64 is one address.
     pub max_connections_per_address: usize,
     /// The memory of the whole node, in bytes.
     pub memory_bytes: usize,
-    /// How many bytes of requests may be under way into Raft before writes get `busy`.
+    /// The maximum total size of in-flight requests, in bytes. Further writes wait, and then fail with `busy`.
     pub max_in_flight_bytes: usize,
-    /// How many bytes of answers may be under way before reads get `busy`.
+    /// The maximum total size of in-flight responses, in bytes. Further reads wait, and then fail with `busy`.
     pub max_answer_bytes: usize,
     /// Memory for all queries and cursors, in bytes.
     pub query_memory_bytes: usize,
-    /// What documents are stored with in a new data directory.
+    /// The storage engine of a new data directory. An existing directory keeps its engine.
     pub storage_engine: EngineKind,
     /// Memory for cached documents, in bytes.
     pub cache_bytes: usize,
     /// Memory for the quantized vectors of vector indexes, in bytes.
     pub vector_cache_bytes: usize,
-    /// Memory for what was written and waits for its turn on the disk, in bytes.
+    /// The size of the buffer that holds writes until the next checkpoint, in bytes.
     pub write_buffer_bytes: usize,
-    /// How many log entries are retained for followers that are behind.
+    /// The number of Raft log entries retained for followers that lag behind.
     pub log_retain_entries: u64,
-    /// How many bytes of log are retained for them. The smaller of the two bounds counts.
+    /// The size of the retained Raft log, in bytes. The stricter of this limit and `log_retain_entries` applies.
     pub log_retain_bytes: u64,
-    /// Free disk space below which writes get `storage_full`, in bytes.
+    /// The free disk space below which writes fail with `storage_full`, in bytes.
     pub disk_reserve_bytes: u64,
     /// Whether conversions accept only the dates and numbers in strings that release 0.3.0 did.
     pub strict_string_conversions: bool,
@@ -171,43 +170,43 @@ pub struct Config {
     pub mongo_vector_scores: bool,
     /// Whether a driver's lists include `admin`, `config`, `local` and `system.views` without naming them.
     pub mongo_list_system_names: bool,
-    /// How log lines look.
+    /// The format of log lines.
     pub log_format: LogFormat,
-    /// Which log lines are written: a level, or `tracing` directives such as `info,jettra_server::raft=debug`.
+    /// The log filter: a level, or `tracing` directives such as `info,jettra_server::raft=debug`.
     pub log_level: String,
     /// Whether SIGHUP makes `jettra-server` reload its configuration instead of stopping.
     pub reload_on_sighup: bool,
 }
 
-/// How log lines look.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// For a person at a terminal.
+    /// Human-readable text.
     Human,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// A configuration together with how it came about.
+/// A configuration, with the sources of its values and the warnings from loading it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Loaded {
     /// The effective configuration.
     pub config: Config,
-    /// What a person should know, one line each: unknown keys, settings without effect.
+    /// One-line warnings for the operator, for example about unknown keys or settings that have no effect.
     pub warnings: Vec<String>,
-    /// What may be known, and needs nothing to be done.
+    /// An informational message that requires no action: the list of obsolete keys that were ignored.
     pub note: Option<String>,
-    /// Where each key's value came from. Keys that are not listed have their default.
+    /// The source of each configured value, by key name. Keys with their default value are absent.
     pub sources: BTreeMap<&'static str, Source>,
-    /// The `config.json` that was read.
+    /// The path of the configuration file, if one was read.
     pub file: Option<PathBuf>,
 }
 
-/// A configuration that cannot be used. Displays as one line with what to do.
+/// An invalid configuration. It displays as one line that says how to fix the problem.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// A file that was asked for, or found, cannot be read.
+    /// The configuration file cannot be read.
     #[error("cannot read the configuration file {}: {error}: check the path and its permissions", .path.display())]
     Unreadable {
         /// The file.
@@ -215,62 +214,62 @@ pub enum ConfigError {
         /// The system's reason.
         error: std::io::Error,
     },
-    /// The file is no JSON object.
+    /// The file does not contain a JSON object.
     #[error("{} is not a valid configuration: {what}: it must be one JSON object such as {{\"Port\": 8080}}", .path.display())]
     Syntax {
         /// The file.
         path: PathBuf,
-        /// What is wrong, with line and column.
+        /// The error of the decoder or the JSON parser; the latter includes the line and column.
         what: String,
     },
-    /// One key's value cannot be used.
+    /// A key has an invalid value.
     #[error("{key} is {value} ({origin}), but must be {expected}")]
     Value {
-        /// The key, as in the file.
+        /// The key's name in `config.json`.
         key: &'static str,
-        /// The value that was given; masked for secrets.
+        /// The invalid value, which is masked if it is a secret.
         value: String,
-        /// Where it came from.
+        /// The source of the value.
         origin: Source,
-        /// What it must be, and what to do.
+        /// A description of the valid values, and possibly a fix.
         expected: String,
     },
-    /// A name that is not known, and most likely is meant to be a secret's.
+    /// An unknown name is probably a misspelling of a secret's name. Ignoring it could leave the node unprotected.
     #[error(
         "{name:?} ({origin}) is unknown but resembles {meant}, without which this node would be unprotected: rename \
          it to {meant}, or remove it"
     )]
     Misspelt {
-        /// The name that was given.
+        /// The unknown key or environment variable.
         name: String,
-        /// Where.
+        /// The source of the name.
         origin: Source,
-        /// What it is most likely meant to be.
+        /// The name that was probably intended.
         meant: &'static str,
     },
-    /// A key of the product that this one replaces, without which a node would do something else than was meant.
+    /// The file has an obsolete JettraDBVM key that cannot be ignored safely.
     #[error("{name:?} ({origin}) no longer configures a cluster: remove it and set {instead}")]
     Replaced {
-        /// The key that was given.
+        /// The obsolete key.
         name: String,
-        /// Where.
+        /// The source of the key.
         origin: Source,
-        /// What it is replaced by.
+        /// The settings to use instead.
         instead: &'static str,
     },
-    /// Something about the surroundings, such as a working directory that is gone.
+    /// The process's environment is unusable: for example, the working directory is gone or a secret's file is unreadable.
     #[error("{0}")]
     Surroundings(String),
 }
 
 impl Config {
-    /// The configuration as `GET /api/config` answers it: compact JSON, secrets masked.
+    /// Returns the configuration as compact JSON with secrets masked, for `GET /api/config`.
     pub fn masked_json(&self) -> String {
-        // Strings, numbers, booleans and lists of strings under fixed keys: none of that can fail.
+        // Serialization fails only for a path that is not UTF-8, which yields an empty string.
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// The same for people: one key a line.
+    /// Returns the configuration as indented JSON with secrets masked, for `--print-config`.
     pub fn masked_json_pretty(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default()
     }

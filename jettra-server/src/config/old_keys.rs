@@ -1,16 +1,16 @@
-//! Keys of the product that this one replaces, which its configuration files still have.
+//! Recognizes the keys of JettraDBVM, the predecessor of JettraDB, so that its configuration files can be reused.
 
 use serde_json::Value;
 
-/// The key that made a cluster there.
+/// The key that configured a JettraDBVM cluster.
 const FEDERATED_SERVERS: &str = "FederatedServers";
-/// Keys without a meaning here: what they said is decided by the cluster itself, or by the users' passwords.
+/// Obsolete keys that are ignored. The cluster itself and the stored users replace these settings.
 const WITHOUT_MEANING: [&str; 4] = ["Role", "SessionTimeout", "ClusterID", "Mode"];
-/// What the names of further such keys begin with.
+/// The prefixes of other obsolete keys.
 const PREFIXES: [&str; 2] = ["system_", "admin"];
 
-/// What is wrong with `FederatedServers`: a node that took no notice of it would begin a database of its own, beside
-/// those of the others.
+/// Returns the settings to use instead if the key is a non-empty `FederatedServers`. If that key were ignored, each node
+/// would silently create its own standalone database.
 pub(super) fn needs_another_cluster(name: &str, value: &Value) -> Option<&'static str> {
     let is_empty = match value {
         Value::Array(servers) => servers.is_empty(),
@@ -24,7 +24,7 @@ pub(super) fn needs_another_cluster(name: &str, value: &Value) -> Option<&'stati
     )
 }
 
-/// Whether it is known to have no meaning any more.
+/// Whether `name` is an obsolete key that can be ignored.
 pub(super) fn is_without_meaning(name: &str) -> bool {
     let known = WITHOUT_MEANING.iter().chain(&[FEDERATED_SERVERS]).any(|key| key.eq_ignore_ascii_case(name));
     known || PREFIXES.iter().any(|prefix| name.starts_with(prefix))

@@ -24,7 +24,7 @@ fn from_file(text: &str) -> Result<Loaded, ConfigError> {
     Config::resolve(Some(&file(text)), &env(&[]), &Flags::default())
 }
 
-/// The message of a file that is refused.
+/// Returns the error message for an invalid file.
 fn refusal(text: &str) -> String {
     let message = from_file(text).unwrap_err().to_string();
     assert!(!message.contains('\n'), "one line: {message}");
@@ -273,7 +273,7 @@ fn peers_are_normalised_and_leave_out_the_node_itself() {
     assert_eq!((peers[0].authority(), peers[0].host()), ("b:8081", "b"));
 }
 
-/// What a package installs as `/etc/jettra/jettra.env`: every key with what it is for, and none in effect.
+/// Generates the `/etc/jettra/jettra.env` of the packages, in which every key is described and commented out.
 fn environment_file() -> String {
     let mut text =
         "# Every setting of a JettraDB node, each with its default or an example: take the # away in front of one.\n\

@@ -1,4 +1,4 @@
-//! Values that cannot exist in a wrong form.
+//! The types of configuration values: validated node names and URLs, and masked secrets.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,18 +6,18 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use url::Url;
 
-/// How many bytes a user's password has: a shorter one is guessed, a longer one only costs time.
+/// The allowed length of a password, in bytes. Shorter passwords are easy to guess, and longer ones only slow hashing.
 pub const PASSWORD_BYTES: std::ops::RangeInclusive<usize> = 8..=1024;
 
 /// A node's `NodeID`: a name of `[A-Za-z0-9_.-]{1,120}` that does not start with a dot.
 ///
-/// It is not the node's number in Raft, which comes from its registration and is never reused.
+/// This differs from the numeric Raft id, which is assigned when the node registers and is never reused.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct NodeName(String);
 
 impl NodeName {
-    /// The longest name, in bytes.
+    /// The maximum length of a name, in bytes.
     pub const MAX_LEN: usize = 120;
 
     /// The name as text.
@@ -29,7 +29,7 @@ impl NodeName {
 impl FromStr for NodeName {
     type Err = String;
 
-    /// The error says what a name must be.
+    /// Parses a name. The error describes the valid names.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-');
         if (1..=Self::MAX_LEN).contains(&text.len()) && !text.starts_with('.') && text.bytes().all(allowed) {
@@ -52,8 +52,8 @@ impl<'de> Deserialize<'de> for NodeName {
     }
 }
 
-/// Where a node is reached: always `scheme://host:port`, so that two spellings of one address are
-/// equal. A trailing slash and upper case in the host are accepted and normalised away.
+/// The URL of a node, normalized to `scheme://host:port` so that different spellings of an address compare equal.
+/// Parsing removes a trailing slash and converts the host to lowercase.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct NodeUrl(String);
@@ -64,7 +64,7 @@ impl NodeUrl {
         NodeUrl(format!("http://localhost:{port}"))
     }
 
-    /// The same by `https`.
+    /// Returns this URL with the scheme `https`.
     #[must_use]
     pub fn by_tls(self) -> Self {
         match self.0.strip_prefix("http://") {
@@ -73,7 +73,7 @@ impl NodeUrl {
         }
     }
 
-    /// Whether it is called by `https`.
+    /// Whether the scheme is `https`.
     pub fn is_by_tls(&self) -> bool {
         self.0.starts_with("https://")
     }
@@ -83,17 +83,17 @@ impl NodeUrl {
         &self.0
     }
 
-    /// `host:port`, as the `Host` header has it; IPv6 addresses in brackets.
+    /// Returns `host:port`, as in a `Host` header. An IPv6 address is in brackets.
     pub fn authority(&self) -> &str {
         self.0.split_once("://").map_or(&*self.0, |(_, authority)| authority)
     }
 
-    /// The host alone; IPv6 addresses in brackets.
+    /// Returns the host without the port. An IPv6 address is in brackets.
     pub fn host(&self) -> &str {
         self.authority().rsplit_once(':').map_or(self.authority(), |(host, _)| host)
     }
 
-    /// Whether only this machine can reach it.
+    /// Whether the host is `localhost` or a loopback address.
     pub fn is_loopback(&self) -> bool {
         is_loopback(self.host())
     }
@@ -102,7 +102,7 @@ impl NodeUrl {
 impl FromStr for NodeUrl {
     type Err = String;
 
-    /// The error says what a node's URL must be.
+    /// Parses and normalizes a URL. The error describes the valid URLs.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let expected = || "a URL such as http://host:8080, without path, user or query".to_owned();
         let url = Url::parse(text.trim()).map_err(|_| expected())?;
@@ -131,26 +131,26 @@ impl<'de> Deserialize<'de> for NodeUrl {
     }
 }
 
-/// Whether a host, as configured or as part of a URL, names this machine only.
+/// Whether `host` is `localhost` or a loopback address, with or without brackets.
 pub(super) fn is_loopback(host: &str) -> bool {
     let address = host.trim_start_matches('[').trim_end_matches(']').parse::<std::net::IpAddr>();
     host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())
 }
 
-/// A value that never shows: neither in `Debug` nor when serialised.
+/// A string that is masked in `Debug` output and when it is serialized.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// What shows in place of a secret.
+    /// The text that replaces a secret in output.
     pub const MASK: &str = "********";
 
-    /// Keeps `text` from showing.
+    /// Wraps `text` as a secret.
     pub fn new(text: impl Into<String>) -> Self {
         Secret(text.into())
     }
 
-    /// The secret itself.
+    /// Returns the unmasked text.
     pub fn expose(&self) -> &str {
         &self.0
     }

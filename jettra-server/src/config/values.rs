@@ -1,4 +1,4 @@
-//! The layers, merged: each key's value with where it came from.
+//! Merges the file, the environment and the flags, and records the source of each value.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,18 +12,18 @@ use super::keys::{KEYS, Key, Kind};
 use super::types::Secret;
 use super::{old_keys, variables};
 
-/// Where a value came from.
+/// The source of a configuration value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
-    /// Nobody said anything.
+    /// The key was not set.
     Default,
     /// A `config.json`.
     File(PathBuf),
     /// An environment variable.
     Env(&'static str),
-    /// The environment, under a name that is no key's.
+    /// An environment variable that does not belong to any key.
     Environment,
-    /// A flag, without the dashes.
+    /// A command-line flag, named without the dashes.
     Flag(&'static str),
 }
 
@@ -39,21 +39,21 @@ impl fmt::Display for Source {
     }
 }
 
-/// A configuration file that was read.
+/// The path and content of a configuration file.
 #[derive(Debug, Clone)]
 pub struct FileText {
-    /// Where it was.
+    /// The file's path, for messages.
     pub path: PathBuf,
-    /// What it says.
+    /// The file's content.
     pub text: String,
 }
 
-/// What the command line says: key name → text.
+/// The unparsed values of command-line flags, by key name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Flags(BTreeMap<&'static str, String>);
 
 impl Flags {
-    /// Notes that `key` was given as `text`.
+    /// Sets the value of `key` to `text`.
     pub fn set(&mut self, key: &'static Key, text: impl Into<String>) {
         self.0.insert(key.name, text.into());
     }
@@ -63,13 +63,12 @@ impl Flags {
     }
 }
 
-/// The merged layers. Later layers are added over earlier ones.
+/// The merged values. Each `add_` call overrides the values of earlier calls.
 #[derive(Debug, Default)]
 pub(super) struct Values(BTreeMap<&'static str, (Value, Source)>);
 
 impl Values {
-    /// Adds what the file says; returns a warning for each key that does not exist, and a note about those of the
-    /// product that this one replaces.
+    /// Adds the values of the file. Returns a warning for each unknown key, and a note that lists obsolete JettraDBVM keys.
     pub(super) fn add_file(&mut self, file: &FileText) -> Result<(Vec<String>, Option<String>), ConfigError> {
         let text = file.text.trim_start_matches('\u{feff}');
         let object: Map<String, Value> = serde_json::from_str(text)
@@ -77,7 +76,7 @@ impl Values {
         let (mut warnings, mut old) = (Vec::new(), Vec::new());
         for (name, value) in object {
             match Key::named(&name) {
-                // As printed by --print-config for a key without value.
+                // `--print-config` prints null for an unset key, and its output must be a valid file.
                 Some(_) if value.is_null() => {}
                 Some(key) => {
                     self.0.insert(key.name, (value, Source::File(file.path.clone())));
@@ -130,7 +129,7 @@ impl Values {
         Ok(warnings)
     }
 
-    /// Adds what the command line says.
+    /// Adds the values of the command-line flags.
     pub(super) fn add_flags(&mut self, flags: &Flags) {
         for key in KEYS {
             if let (Some(flag), Some(text)) = (key.flag, flags.get(key)) {
@@ -139,7 +138,7 @@ impl Values {
         }
     }
 
-    /// Where each given key's value came from.
+    /// Returns the source of each key that was set.
     pub(super) fn sources(&self) -> BTreeMap<&'static str, Source> {
         self.0.iter().map(|(name, (_, source))| (*name, source.clone())).collect()
     }
@@ -163,7 +162,7 @@ impl Values {
         Ok(self.read(key, strings)?.unwrap_or_default())
     }
 
-    /// A number within the key's range, or `default`.
+    /// Returns the key's number, or `default` if it is unset. A number outside the key's range is an error.
     pub(super) fn number<T: TryFrom<u64>>(&self, key: &Key, default: T) -> Result<T, ConfigError> {
         let in_range = |value: &Value| {
             let number = value.as_u64()?;
@@ -173,7 +172,7 @@ impl Values {
         Ok(self.read(key, in_range)?.unwrap_or(default))
     }
 
-    /// The error for a value that has the right type and yet cannot be used.
+    /// Builds the error for an invalid or missing value of `key`, with secrets masked.
     pub(super) fn wrong(&self, key: &Key, expected: impl Into<String>) -> ConfigError {
         let (value, origin) = match self.0.get(key.name) {
             Some((_, source)) if key.is_secret() => (Secret::MASK.to_owned(), source.clone()),
@@ -183,7 +182,7 @@ impl Values {
         ConfigError::Value { key: key.name, value, origin, expected: expected.into() }
     }
 
-    /// The error for a timing that is wrong beside another one; it may itself be the default.
+    /// Builds the error for a timing that conflicts with another. `value` is passed in because it may be a default.
     pub(super) fn wrong_beside(&self, key: &Key, value: Duration, expected: impl Into<String>) -> ConfigError {
         let origin = self.0.get(key.name).map_or(Source::Default, |(_, source)| source.clone());
         ConfigError::Value { key: key.name, value: value.as_millis().to_string(), origin, expected: expected.into() }
@@ -200,8 +199,8 @@ impl Values {
     }
 }
 
-/// The value that a text of the environment or the command line stands for. Text that fits the key
-/// not at all stays text, and is refused where the key is read.
+/// Converts the text of an environment variable or a flag to the key's type. Text that does not parse stays a string, and
+/// is rejected when the key is read.
 fn from_text(key: &Key, text: &str) -> Value {
     let as_text = || Value::from(text);
     match key.kind {

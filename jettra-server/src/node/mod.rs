@@ -25,19 +25,19 @@ use crate::sys::log_level::LogControl;
 use crate::sys::supervise::DropGuard;
 use crate::tls::Tls;
 
-/// Why a node did not start, or could not go on. Displays as one line with what to do.
+/// The reason why a node failed to start or to keep running. It displays as one line that says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// Port, data directory or format do not allow a start.
+    /// The node could not start, for example because its port is in use or its data directory is unusable.
     #[error("{0}")]
     Start(String),
-    /// The node was running and had to halt.
+    /// A fatal error stopped the running node.
     #[error("{0}")]
     Halted(String),
 }
 
 impl StartError {
-    /// The program's exit code: 2 before the node served, 1 after.
+    /// Returns the process exit code: 2 if the node did not start, and 1 if it failed later.
     pub fn exit_code(&self) -> u8 {
         match self {
             StartError::Start(_) => 2,
@@ -46,7 +46,7 @@ impl StartError {
     }
 }
 
-/// Runs a node until `shutdown`, or until it is stopped through the cluster.
+/// Runs a node until `shutdown` completes, or until the node is stopped through the cluster's API.
 ///
 /// Several nodes can run in one process, and share its metrics. A node's storage stays open until the process exits, so
 /// its data directory cannot be used again by the same process. After corruption, this function therefore fails, and the
@@ -204,7 +204,7 @@ async fn stop(cluster: &Arc<Cluster>, servers: Servers) {
     tracing::info!("stopping");
 
     let stop = async {
-        // Leadership first, so that the requests under way can be finished by the new leader.
+        // Transfer leadership first, so that the new leader can complete the requests in flight.
         cluster.hand_over_before_stop().await;
         servers.stop().await;
         cluster.status.access_log.collect_all();

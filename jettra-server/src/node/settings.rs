@@ -27,7 +27,7 @@ pub(super) fn check_admin_password(config: &mut Config, disk: &dyn Disk) -> Resu
     Ok(())
 }
 
-/// Lowers `MaxConnections` to what the limit of open files leaves beside the node's own files.
+/// Lowers `MaxConnections` to fit the open file limit, leaving enough descriptors for the node's own files.
 pub(super) fn fit_connections(config: &mut Config, limit: usize) -> Result<(), String> {
     let allowed = fd_limit::fit(config.max_connections, limit)?;
     if allowed < config.max_connections {
