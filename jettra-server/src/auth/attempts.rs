@@ -26,7 +26,7 @@ const MAX_BUCKETS: usize = 20_000;
 /// The addresses that count as one client: a /24, a /64 or this machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Network {
-    /// All of its loopback addresses.
+    /// Any loopback address.
     ThisMachine,
     /// A /24.
     V4([u8; 3]),
@@ -63,7 +63,7 @@ impl fmt::Display for Network {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Bucket {
-    /// One user, by the keyed hash of the name, from one network.
+    /// The attempts for one user from one network. The user is identified by a keyed hash of the name.
     User([u8; 16], Network),
     Network(Network),
     /// Shared by all for which the table has no space.
@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(taken(100, "admin", here), 10);
         assert_eq!(attempts.take_at(seconds(102), "admin", here), Err(seconds(4)));
         assert_eq!(taken(106, "admin", here), 1);
-        // Another user, and the same one from elsewhere, are not held up.
+        // Other users, and the same user from another network, are not throttled.
         assert_eq!(taken(106, "ann", here), 10);
         assert_eq!(taken(106, "admin", there), 10);
         // A successful attempt does not count.

@@ -29,7 +29,7 @@ impl Auth {
     /// during an outage; a later use records it.
     ///
     /// # Errors
-    /// `busy`: there are too many logins.
+    /// `busy` if there are too many active logins.
     pub(super) async fn record_login(&self, state: &State, user: &str, record: Op) -> Result<()> {
         if record.feature_level() > state.feature_level() {
             return Ok(());
@@ -54,7 +54,7 @@ impl Auth {
     /// Up to `limit` valid logins, newest first. The caller's own is marked.
     ///
     /// # Errors
-    /// `unavailable` before this node has a state; `internal`.
+    /// `unavailable` until this node has opened its state.
     pub async fn logins(&self, caller: &Principal, limit: usize) -> Result<Vec<Login>> {
         let (state, now) = (self.cluster.state()?, self.cluster.time_ms());
         let users = state.users();
@@ -99,9 +99,6 @@ impl Auth {
     }
 
     /// Replaces the signing key, which revokes all tokens.
-    ///
-    /// # Errors
-    /// The errors of a write.
     pub async fn rotate_token_key(&self, call: &Call) -> Result<()> {
         let token_key = self.cluster.environment().random.bytes::<32>().to_vec();
         self.run((call, None), Op::RotateTokenKey { token_key }).await

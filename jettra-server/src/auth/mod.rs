@@ -92,7 +92,7 @@ pub enum Basis {
     Cluster,
 }
 
-/// Checks credentials on one node.
+/// Authenticates the clients of one node.
 pub struct Auth {
     cluster: Opaque<Arc<Cluster>>,
     /// `AdminPassword`. Until it is stored, local connections are not trusted without it.
@@ -110,11 +110,11 @@ pub struct Auth {
 
 /// The time limit for catching up with the leader to learn of newer credentials.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a request waits for the configured password to be set.
+/// The time limit for a request that waits until `AdminPassword` is stored.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Auth {
-    /// Checks against the users in the cluster's state.
+    /// Creates an authenticator for the cluster's users. `configured` is the value of `AdminPassword`.
     pub fn new(cluster: Arc<Cluster>, configured: Option<String>) -> Arc<Self> {
         let verifier = Verifier::new(cluster.wrong_passwords.clone(), cluster.environment());
         let logins = UserRateLimit::new(
@@ -139,7 +139,7 @@ impl Auth {
         self.cluster.running().map(|c| c.state())
     }
 
-    /// Whether no administrator has a password yet.
+    /// Whether the node is in protected mode, in which no administrator has a password yet.
     pub fn is_protected_mode(&self) -> bool {
         self.state().is_none_or(|state| !state.has_admin())
     }
@@ -152,12 +152,12 @@ impl Auth {
         Ok(())
     }
 
-    /// Whether this node was given an administrator's password that is not in force yet.
+    /// Whether `AdminPassword` is configured but not stored in the cluster yet.
     pub fn is_being_set(&self) -> bool {
         self.configured.is_some() && self.is_protected_mode()
     }
 
-    /// Waits until the configured password is in force.
+    /// Waits until `AdminPassword` is stored, for at most `SETUP_TIMEOUT`.
     async fn wait_until_set(&self) -> Result<()> {
         let deadline = tokio::time::Instant::now() + SETUP_TIMEOUT;
         while self.is_being_set() {
@@ -188,8 +188,8 @@ impl Auth {
     /// Authenticates a request by its `Authorization` header.
     ///
     /// # Errors
-    /// `unauthorized`, `forbidden` (protected mode), `busy` (too many wrong passwords), `no_leader` where the cluster
-    /// must be asked whether there is a password, `unavailable` while a member's state is not open.
+    /// `unauthorized`; `forbidden` in protected mode; `busy` after too many wrong passwords; `no_leader` if only the leader
+    /// can tell whether a password is set; `unavailable` while a member's state is not open.
     pub async fn principal(
         self: &Arc<Self>,
         authorization: Option<&str>,
@@ -393,7 +393,7 @@ impl Auth {
     /// `POST /api/login`.
     ///
     /// # Errors
-    /// `unauthorized` for wrong credentials; `busy` where there are too many logins.
+    /// `unauthorized` for wrong credentials; `busy` if there are too many logins.
     pub async fn login(self: &Arc<Self>, name: &str, password: &str, origin: &Origin) -> Result<LoginAnswer> {
         self.check_mode_is_known()?;
         self.wait_until_set().await?;
@@ -519,7 +519,7 @@ impl Auth {
         Ok(())
     }
 
-    /// Sets the configured administrator password, where no administrator has one yet.
+    /// Stores `AdminPassword` unless an administrator already has a password. Retries until it succeeds.
     pub async fn set_configured_password(self: Arc<Self>) {
         let Some(password) = self.configured.clone() else { return };
         loop {

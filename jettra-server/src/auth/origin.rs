@@ -42,10 +42,10 @@ impl FarEnd {
     }
 }
 
-/// Where a request comes from.
+/// The network origin of a request.
 #[derive(Debug, Clone)]
 pub struct Origin {
-    /// The address at the other end of the connection.
+    /// The client's address: the connection's peer, or the address that a trusted proxy reported.
     pub address: IpAddr,
     /// Whether a header shows that a proxy forwarded the request.
     is_forwarded: bool,

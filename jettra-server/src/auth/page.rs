@@ -51,7 +51,7 @@ pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
 /// names in lower case.
 ///
 /// # Errors
-/// `forbidden`, naming the header's value and the setting that allows it.
+/// `forbidden`, with the header's value and the settings that would allow it.
 pub fn check_host(
     headers: &HeaderMap,
     authority: Option<&str>,
@@ -62,7 +62,7 @@ pub fn check_host(
     let name = host_of(host).to_ascii_lowercase_smolstr();
     let ip = name.trim_matches(['[', ']']).parse::<IpAddr>().map(|ip| ip.to_canonical());
     let allowed = match ip {
-        // A literal address cannot be rebound: it must be one that this connection really has.
+        // DNS rebinding needs a name, so a literal address is safe if it is one of this node's.
         Ok(ip) => ip.is_loopback() || ip == local.ip().to_canonical() || is_own(&name),
         Err(_) => name == "localhost" || name.ends_with(".localhost") || is_own(&name),
     };
@@ -76,7 +76,7 @@ pub fn check_host(
     )))
 }
 
-/// The `Host` that was called.
+/// Returns the `Host` header, or the URI's authority if the header is absent.
 fn called<'a>(headers: &'a HeaderMap, authority: Option<&'a str>) -> Result<&'a str> {
     match headers.get(HOST) {
         Some(value) => value.to_str().map_err(|_| Error::forbidden("the Host header is not valid ASCII")),

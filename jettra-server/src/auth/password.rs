@@ -107,7 +107,7 @@ pub struct Verifier {
     wrong: Arc<WindowCounter>,
     /// For the log.
     told: LogLimiter,
-    /// A hash to check against when there is no such user, so that both take the same time.
+    /// The hash that is verified for an unknown user, so that timing does not reveal which users exist.
     decoy: tokio::sync::OnceCell<String>,
 }
 
@@ -127,10 +127,10 @@ impl Verifier {
         }
     }
 
-    /// The hash of a password as a PHC string.
+    /// Hashes a password with Argon2 and returns a PHC string.
     ///
     /// # Errors
-    /// `busy` when too many are being hashed.
+    /// `busy` if too many passwords are being hashed.
     pub async fn hash(&self, password: &str) -> Result<String> {
         let password = password.to_owned();
         let salt = self.environment.random.bytes::<SALT_BYTES>();
@@ -150,7 +150,7 @@ impl Verifier {
     /// Checks `password` against `user`'s hash.
     ///
     /// # Errors
-    /// `unauthorized`, or `busy` where too many wrong ones came before.
+    /// `unauthorized`, or `busy` after too many wrong passwords.
     pub async fn verify(&self, name: &str, password: &str, user: Option<&User>, from: IpAddr) -> Result<()> {
         let keyed = self.keyed(name, password, user.map_or("", |user| &user.password_hash));
         if self.was_right(&keyed, CACHE_LIFETIME) {
@@ -222,7 +222,7 @@ impl Verifier {
     /// Checks HTTP Basic credentials against `AdminPassword`, before the cluster has stored it.
     ///
     /// # Errors
-    /// `unauthorized`, or `busy` where too many wrong ones came before.
+    /// `unauthorized`, or `busy` after too many wrong passwords.
     pub fn verify_configured(&self, header: Option<&str>, password: &str, from: IpAddr) -> Result<Principal> {
         let basic = header.and_then(|h| h.split_once(' ')).filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"));
         let (name, given) = match basic {
@@ -356,7 +356,7 @@ mod tests {
         let (admin, ann) = (user("correct horse", 1).await, user("battery staple", 2).await);
         let here = "127.0.0.1".parse().unwrap();
         verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
-        // Each check takes its time, so there may be more than ten before the next one is refused.
+        // The bucket drains while each check runs, so more than ten guesses may pass before one is throttled.
         let mut wrong = 0;
         while wrong < 40 {
             let from = format!("127.0.{wrong}.1").parse().unwrap();
@@ -372,7 +372,7 @@ mod tests {
         assert!((10..40).contains(&wrong), "{wrong}");
         verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
         verifier.verify("ann", "battery staple", Some(&ann), here).await.unwrap();
-        // It is looked at again after minutes, and then goes before the guesses.
+        // Once its cache entry expires, the correct password is hashed again, but is exempt from throttling.
         for at in verifier.right.lock().values_mut() {
             *at -= CACHE_LIFETIME;
         }

@@ -7,7 +7,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::{ALL_DATABASES, BuiltInRole, RoleGrant, Roles};
 
-/// Databases that one user may be given by name.
+/// The maximum number of databases that one user can be granted by name.
 const MAX_DATABASES: usize = 1_000;
 const MAX_GRANTS: usize = 4_000;
 

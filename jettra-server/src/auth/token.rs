@@ -43,11 +43,11 @@ impl Content {
 
 /// A token that is correctly signed, and neither expired nor revoked by a logout.
 pub struct Valid {
-    /// Its own id.
+    /// The token's id.
     pub id: String,
-    /// The user it was issued to.
+    /// The name of the token's user.
     pub user: String,
-    /// The user's revision at that time.
+    /// The user's revision when the token was issued.
     pub user_rev: u64,
     /// Whether the login's record is in this node's state.
     pub listed: bool,
@@ -83,7 +83,7 @@ fn mac(state: &State, content: &[u8]) -> Result<[u8; 32]> {
 /// Issues a token for `user`, and returns it with the command that records the login.
 ///
 /// # Errors
-/// `unavailable` before the cluster has a key.
+/// `unavailable` until the cluster has a signing key.
 pub fn issue(state: &State, user: &str, rev: u64, now: u64, random: &Random) -> Result<(String, Op)> {
     let content =
         Content { id: random.hex::<8>(), user: user.to_owned(), rev, issued: now, time: Some(state.time_ms()) };
@@ -103,10 +103,7 @@ pub fn remembered_until(state: &State, now: u64) -> u64 {
     now.max(state.time_ms()) + limits::TOKEN_MS + 2 * MAX_CLOCK_SKEW_MS
 }
 
-/// Checks a token's signature and age.
-///
-/// # Errors
-/// `unauthorized`.
+/// Checks a token's signature, expiry and revocation. An invalid token fails with `unauthorized`.
 pub fn check(state: &State, token: &str, now: u64) -> Result<Valid> {
     let wrong = || Error::unauthorized("the token is not valid: log in again");
     let (content, signature) = token.split_once('.').ok_or_else(wrong)?;
@@ -133,14 +130,14 @@ pub fn check(state: &State, token: &str, now: u64) -> Result<Valid> {
     Ok(Valid { id: content.id, user: content.user, user_rev: content.rev, listed, issued: content.issued, ends })
 }
 
-/// Which tokens this node is renewing, so that each is renewed once.
+/// The tokens that this node has recently begun to renew, so that concurrent requests renew a token only once.
 #[derive(Default)]
 pub struct Renewals {
     begun: Mutex<HashMap<String, u64>>,
 }
 
 impl Renewals {
-    /// Whether the caller should renew the token `id` now.
+    /// Claims the renewal of the token `id`. Returns false if it was claimed recently, or if the table is full.
     pub fn begin(&self, id: &str, now: u64) -> bool {
         const AGAIN_MS: u64 = 30_000;
         let mut begun = self.begun.lock();
@@ -210,7 +207,7 @@ mod tests {
         let ended = || Op::TokenEnd { id: id(&token), user: "ann".into(), until_ms: NOW + limits::TOKEN_LONGEST_MS };
         assert!(check(&state(vec![set(), ended()]), &token, NOW).is_err());
 
-        // The record that a node sends late ends nothing and revives nothing.
+        // A late login record neither shortens a renewed token nor revives a revoked one.
         let in_time = check(&fresh, &token, NOW + 6_000).unwrap().record(NOW + 6_000);
         assert_eq!(in_time, Some(record.clone()));
         let until = NOW + 20 * MINUTE;
@@ -219,7 +216,7 @@ mod tests {
         assert_eq!(check(&late, &token, NOW + 6_000).unwrap().record(NOW + 6_000), None);
         let gone = state(vec![set(), record.clone(), ended(), record.clone()]);
         assert!(check(&gone, &token, NOW).is_err() && gone.logins(NOW).unwrap().is_empty());
-        // Renewed it is the login that it was; a changed user ends it.
+        // A renewal keeps the login's issue time. A change to the user revokes the login.
         let known = state(vec![set(), record.clone(), renewal_of(&token, until)]);
         let listed = known.logins(NOW).unwrap();
         assert_eq!((listed.len(), listed[0].expires_ms, listed[0].issued.unwrap().at_ms), (1, until, NOW));
@@ -249,7 +246,7 @@ mod tests {
         };
         let login = |index: u64, now: u64| apply(index, record(&format!("t{index}"), "ann", 2, now), now);
         let kept = Answer::Done { changed: true };
-        // The oldest ones live on.
+        // Renew the oldest logins, so that they outlive the others.
         for index in 4..24 {
             assert_eq!(login(index, NOW), kept);
         }
@@ -262,12 +259,12 @@ mod tests {
         }
         assert_eq!(login(924, NOW), Answer::Done { changed: false }, "there are too many");
         assert_eq!(state.logins(NOW).unwrap().len(), 900);
-        // A login that is refused has looked for room all the same, and so the next ones find some.
+        // A rejected login still evicts expired records, so later logins succeed.
         let later = NOW + 15 * MINUTE;
         let refused = (925..1025).filter(|index| login(*index, later) != kept).count();
         assert!((1..=2).contains(&refused), "{refused}");
         assert_eq!(state.logins(later).unwrap().len(), 20 + 100 - refused);
-        // Ending one is possible however many there are.
+        // A revocation succeeds regardless of the number of logins.
         apply(1025, Op::TokenEnd { id: "t4".into(), user: "ann".into(), until_ms: later + MINUTE }, later);
         assert_eq!(state.logins(later).unwrap().len(), 20 + 99 - refused);
     }

@@ -1,4 +1,4 @@
-//! The command line: `jettra-server [flags]` runs a node, `jettra-server demo` a cluster to try.
+//! The command line: `jettra-server [flags]` runs a node, and subcommands run the demo and the offline tools.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -29,7 +29,7 @@ pub struct Cli {
 }
 
 impl Cli {
-    /// What to do, `run` being the default.
+    /// Returns the subcommand, which defaults to `run`.
     pub fn into_task(self) -> Task {
         self.task.unwrap_or(Task::Run(self.run))
     }
@@ -109,7 +109,7 @@ pub struct DemoArgs {
     pub tls: Option<PathBuf>,
 }
 
-/// A mistyped task is no path.
+/// Accepts only text that looks like a path, so that a mistyped subcommand is not taken for a file.
 fn path_of_a_file(text: &str) -> Result<PathBuf, String> {
     if text.contains(['/', '\\', '.']) {
         return Ok(PathBuf::from(text));
@@ -117,7 +117,7 @@ fn path_of_a_file(text: &str) -> Result<PathBuf, String> {
     Err(format!("expected a command (see --help) or the path of a configuration file, such as ./{text} or {text}.json"))
 }
 
-/// One flag a key, from the table of keys.
+/// Generates a flag for each key in [`KEYS`] that has one.
 impl Args for Flags {
     fn augment_args(command: Command) -> Command {
         KEYS.iter().filter_map(|key| argument(key)).fold(command, Command::arg)

@@ -1,5 +1,5 @@
-//! `jettra-server import-jettradbvm`: a data directory of the old product, written into a running cluster, or into an empty
-//! directory with which a node begins later.
+//! `jettra-server import-jettradbvm`: imports a JettraDBVM data directory into a running cluster or into an empty data
+//! directory.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,12 +15,12 @@ use crate::legacy::walk::{self, OldCollection};
 use crate::node;
 use crate::state::RULES;
 
-/// Documents and bytes in one request.
+/// The maximum number of documents in one request.
 const BATCH: usize = 500;
 const BATCH_BYTES: usize = 4 << 20;
-/// Between two lines that say how far a collection is.
+/// The interval between progress lines for a collection.
 const PROGRESS: Duration = Duration::from_secs(2);
-/// The database in which the old product kept its users.
+/// The database in which JettraDBVM stores its users.
 const SYSTEM: &str = "_system";
 /// The fields of a user that are imported, in addition to the name.
 const USER_FIELDS: [&str; 3] = ["password", "role", "allowed_dbs"];
@@ -68,12 +68,12 @@ impl Report {
 struct Importer<'a> {
     args: &'a ImportArgs,
     http: reqwest::Client,
-    /// As whom it asks; nobody before there is a password.
+    /// The user name and password for requests; `None` if `JETTRA_PASSWORD` is not set.
     login: Option<(String, String)>,
     report: Report,
 }
 
-/// Brings it over; returns the program's exit code: 0 where all came, 1 where something did not, 2 where nothing could be done.
+/// Runs the import. Returns the exit code: 0 if everything was imported, 1 if items were skipped, 2 if the import failed.
 pub async fn run(args: ImportArgs) -> u8 {
     let Some(dir) = args.data_dir.clone() else { return bring_over(args).await };
     into_directory(args, &dir).await.unwrap_or_else(|why| {
@@ -82,7 +82,7 @@ pub async fn run(args: ImportArgs) -> u8 {
     })
 }
 
-/// Has a node run with the directory for as long as it takes.
+/// Imports into `dir` through an embedded node that runs for the duration of the import.
 async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
     if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         let dir = dir.display();
@@ -91,7 +91,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
         ));
     }
     databases(&args)?;
-    // To try it takes a node too.
+    // A dry run also needs a node, which gets a temporary directory.
     let tried = std::env::temp_dir().join(format!("jettra-import-{}", crate::sys::random::hex::<8>()));
     let data = if args.dry_run { &tried } else { dir };
     let free = std::net::TcpListener::bind(("127.0.0.1", 0)).and_then(|listener| listener.local_addr());
@@ -126,7 +126,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
     Ok(code)
 }
 
-/// What there is to bring over.
+/// Lists the databases and collections to import. Fails if there are none.
 fn databases(args: &ImportArgs) -> Result<BTreeMap<String, BTreeMap<String, OldCollection>>, String> {
     let databases = walk::databases(&args.dir).map_err(|e| format!("{}: {e}", args.dir.display()))?;
     if databases.is_empty() {
@@ -154,7 +154,7 @@ async fn bring_over(args: ImportArgs) -> u8 {
         for (db, collections) in databases.iter().filter(|(db, _)| *db != SYSTEM) {
             importer.database(db, collections).await?;
         }
-        // With the first administrator everybody needs a password: so they come last.
+        // Import users last: once an administrator exists, every request needs a password.
         if let Some(collections) = databases.get(SYSTEM) {
             importer.users(collections).await?;
         }
@@ -188,7 +188,7 @@ fn tell(args: &ImportArgs, report: &Report) -> u8 {
 }
 
 impl Importer<'_> {
-    /// Sends a request; an error of the cluster is text, with its code in front.
+    /// Sends a request. An error response is returned as the text `code: message`.
     async fn ask(&self, method: &str, path: &str, body: Option<Vec<u8>>) -> Result<Value, String> {
         let method = reqwest::Method::from_bytes(method.as_bytes()).map_err(|e| e.to_string())?;
         let mut request = self.http.request(method, format!("{}{path}", self.args.url.trim_end_matches('/')));
@@ -210,7 +210,7 @@ impl Importer<'_> {
         Err(format!("{}: {}", text("code"), text("message")))
     }
 
-    /// The same for what changes something: nothing in a dry run.
+    /// Sends a request that writes, unless this is a dry run.
     async fn change(&self, method: &str, path: &str, body: Vec<u8>) -> Result<Value, String> {
         if self.args.dry_run { Ok(Value::Null) } else { self.ask(method, path, Some(body)).await }
     }
@@ -225,7 +225,7 @@ impl Importer<'_> {
             self.report.problem(db, why);
             return Ok(());
         }
-        // The rules come last: what they refer to is there then.
+        // Import the rules last, so that the collections they refer to exist.
         let last = collections.iter().filter(|(col, _)| *col == RULES);
         for (col, collection) in
             collections.iter().filter(|(col, _)| !matches!(col.as_str(), "_engine" | RULES)).chain(last)
@@ -255,7 +255,7 @@ impl Importer<'_> {
         }
     }
 
-    /// Tells of documents that have come over although they break a rule: their next write will have to mend that.
+    /// Reports imported documents that violate a rule. The next write to each must satisfy the rule.
     async fn check_rules(&self, db: &str) {
         let told = match self.ask("POST", &format!("/api/rules/check?db={}", encoded(db)), None).await {
             Ok(told) => told,
@@ -318,17 +318,17 @@ impl Importer<'_> {
                 };
                 let versions: Vec<_> = collection.versions.get(*id).into_iter().flatten().collect();
                 let missing = match known.get(*id) {
-                    // So that it can be repeated: what is there as it was is not written again.
+                    // Skipping identical documents makes the import safe to repeat.
                     Some(there) if same(there, &document) => {
                         self.report.unchanged += 1;
                         continue;
                     }
-                    // What a run that broke off has left is an older state of it; else somebody has changed it here.
+                    // An interrupted import leaves a previous version. Any other content is another client's write.
                     Some(there) => {
                         let is_there =
                             |path: &&PathBuf| read_document(col, id, path).is_ok_and(|version| same(there, &version));
                         let same: Vec<usize> = (0..versions.len()).filter(|n| is_there(&versions[*n])).collect();
-                        // Where it was so more than once, the states that are there already say which it is.
+                        // If several versions match, the number of stored versions identifies the right one.
                         let written = if same.len() > 1 { self.states(db, col, id).await } else { 0 };
                         let Some(place) = same.iter().find(|place| **place >= written).or(same.last()) else {
                             self.report.problem(
@@ -359,13 +359,13 @@ impl Importer<'_> {
         }
     }
 
-    /// How many older states of a document are there.
+    /// Returns the number of previous versions that the cluster has of a document.
     async fn states(&self, db: &str, col: &str, id: &str) -> usize {
         let path = format!("/api/versions?db={}&col={}&id={}", encoded(db), encoded(col), encoded(id));
         self.ask("GET", &path, None).await.ok().and_then(|states| Some(states.as_array()?.len())).unwrap_or(0)
     }
 
-    /// What is there of these documents.
+    /// Fetches the documents with these ids that already exist in the cluster.
     async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, Value>, String> {
         let body = json!({ "db": db, "col": col, "filter": { "_id": { "$in": ids } }, "limit": 0 });
         let found = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
@@ -373,8 +373,8 @@ impl Importer<'_> {
         Ok(found.filter_map(|document| Some((document["_id"].as_str()?.to_owned(), document))).collect())
     }
 
-    /// Writes documents together; where that is refused, one by one, so that only those that are wrong stay behind.
-    /// Says how many were written.
+    /// Writes documents in batches and returns the number written. A rejected batch is retried one document at a time, so
+    /// that only the invalid documents are skipped.
     async fn write(&mut self, db: &str, col: &str, documents: Vec<Vec<u8>>) -> u64 {
         let path = format!("/api/docs?db={}&col={}", encoded(db), encoded(col));
         let mut batches: Vec<Vec<Vec<u8>>> = vec![Vec::new()];
@@ -487,7 +487,7 @@ fn without_duplicates(mut users: Vec<(Value, &PathBuf)>) -> Vec<Value> {
     unique.into_values().map(|(user, _)| user).collect()
 }
 
-/// The document in a file. Rules are looked at here, so that a dry run finds what is wrong with them too.
+/// Reads the document in a file. Rules are validated here, so that a dry run also reports invalid ones.
 fn read_document(col: &str, id: &str, path: &Path) -> Result<Vec<u8>, String> {
     let document = walk::document(id, walk::read(path)?).and_then(|document| {
         if col == RULES {

@@ -1,5 +1,7 @@
-//! The program `jettra-server` from its arguments to its exit code. Exit codes: 0 stopped as asked, 1 failed while running, 2 could not
-//! start as told, 130 stopped at once by a second signal.
+//! The entry point of `jettra-server`: parses the arguments and runs the subcommand.
+//!
+//! The exit code is 0 after a requested stop, 1 after a failure at run time, 2 if the program could not start, and 130 if
+//! a second signal forced the exit.
 
 use std::io::Read;
 use std::os::unix::process::CommandExt as _;
@@ -22,17 +24,17 @@ use crate::{node, planted, raft, tls};
 use clap::{CommandFactory, Parser};
 use tokio::sync::oneshot;
 
-/// How long the end waits for standard error to take the last lines.
+/// The time limit for flushing standard error before the process exits.
 const LAST_LINES: Duration = Duration::from_millis(200);
 
-/// The exit code of programs that an interrupt ended: 128 + SIGINT.
+/// The conventional exit code after an interrupt: 128 + SIGINT.
 const INTERRUPTED: u8 = 130;
 
-/// Runs the program with this process's arguments; it ends the process itself.
+/// Runs the program with the arguments of this process. It exits the process instead of returning.
 pub fn main() -> ExitCode {
     permissions::from_now_on();
     stdio::tell_of_panics();
-    // Huge pages make 34 MiB more of an idle node and nothing faster.
+    // Huge pages add 34 MiB to the memory of an idle node, without making it faster.
     if let Err(error) = platform::disable_huge_pages() {
         stdio::complain(format_args!("jettra-server: warning: cannot disable transparent huge pages: {error}"));
     }
@@ -40,7 +42,7 @@ pub fn main() -> ExitCode {
         stdio::complain(format_args!("jettra-server: warning: cannot raise the open file limit: {error}"));
     }
     let task = Cli::parse().into_task();
-    // Where a command writes for a node that does not run.
+    // The data directory that an offline command writes to. Its owner must be able to open the new files.
     let dir = match &task {
         Task::Repair(args) => Some(args.data_dir.clone()),
         Task::Salvage(args) => Some(args.into.clone()),
@@ -73,14 +75,14 @@ pub fn main() -> ExitCode {
         Task::Certs(args) => tls::certs::run(&args),
         Task::Restore(args) => recover::backup::restore(&args),
     };
-    // What was refused has written nothing, and may have been somebody else's directory.
+    // Leave the directory alone after exit code 2: the command was rejected, and the directory may be another user's.
     if let Some(dir) = dir.filter(|dir| code != 2 && identity::path(dir).exists())
         && let Err(e) = permissions::keep_owner(&dir)
     {
         let dir = dir.display();
         stdio::complain(format_args!("jettra-server: warning: {dir} has files that its owner cannot open: {e}"));
     }
-    // Not a return: that would wait for threads that still block, such as one reading standard input.
+    // Exit without waiting for threads that are still blocked, such as the one that reads standard input.
     exit_now(code)
 }
 
@@ -151,7 +153,7 @@ fn listen_for_signals(reloader: Reloader) -> std::io::Result<Signals> {
     Ok(signals)
 }
 
-/// Runs the node until it ends by itself or is asked to stop.
+/// Runs the node until it stops or is asked to stop, and returns the exit code.
 async fn serve(config: Config, reloader: Reloader, exit_with_stdin: bool) -> u8 {
     let log = reloader.log.clone();
     let mut signals = match listen_for_signals(reloader) {
@@ -187,7 +189,7 @@ async fn serve(config: Config, reloader: Reloader, exit_with_stdin: bool) -> u8 
     tokio::select! {
         outcome = &mut node => exit_code(outcome),
         () = tokio::time::sleep(exit_limit) => {
-            // Acknowledged writes are on disk, so this end is as good as any; only answers are missing.
+            // Exiting is safe because acknowledged writes are on disk. Only pending responses are lost.
             tracing::warn!(after = ?exit_limit, "stopped without finishing every request");
             exit_now(0)
         }
@@ -198,8 +200,7 @@ async fn serve(config: Config, reloader: Reloader, exit_with_stdin: bool) -> u8 
     }
 }
 
-/// Ends the process without dropping the node, whose stores would take their time over it. A store
-/// that is not closed is opened again as after a crash.
+/// Exits without dropping the node, because closing its stores can be slow. The next start recovers them as after a crash.
 fn exit_now(code: u8) -> ! {
     stdio::flush(LAST_LINES);
     std::process::exit(code.into())
@@ -244,7 +245,7 @@ fn on_runtime(task: impl Future<Output = u8>) -> Result<u8, u8> {
     Ok(code)
 }
 
-/// Ends when standard input does. The thread that reads it is left behind at the exit.
+/// Returns a receiver that completes at the end of standard input. The reading thread is never joined.
 fn stdin_ended() -> oneshot::Receiver<()> {
     let (sender, receiver) = oneshot::channel();
     std::thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! Log lines: `tracing` events to standard error, for a person or as JSON.
+//! Writes `tracing` events to standard error, as human-readable text or as JSON.
 
 use std::io::IsTerminal as _;
 
@@ -10,9 +10,10 @@ use crate::config::LogFormat;
 use crate::sys::log_level::LogControl;
 use crate::sys::stdio;
 
-/// What is quieter than the configured level unless it is named there: the libraries under us tell
-/// of every heartbeat. What ends raft is told by us; openraft's own words for it are for its makers, once for each request.
-/// So is a merge that fails: to its library, one that is broken off at a stop is an error too.
+/// The default filters for libraries, some of which log every heartbeat. `LogLevel` overrides a filter by naming its target.
+///
+/// Two targets are off because the node reports their failures itself: openraft repeats a fatal error for every request,
+/// and `lsm_tree` logs an error even for a compaction that a shutdown cancels.
 const QUIET: &str = "openraft=off,raft_log=warn,chunked_wal=warn,sled=warn,lsm_tree=warn,lsm_tree::compaction=off,hyper=warn,hyper_util=warn,reqwest=warn,object_store=warn,h2=warn,rustls=warn";
 
 /// The start of the target of every event that this crate logs.
@@ -96,10 +97,10 @@ fn filter(level: &str) -> Result<EnvFilter, String> {
     EnvFilter::try_new(directives.join(",")).map_err(|error| error.to_string())
 }
 
-/// Sends this process's events to standard error. `level` is a level or a list of directives; a
-/// directive for a library counts more than our quiet default for it.
+/// Installs the global subscriber, which writes to standard error. `level` is a level or a list of directives, and
+/// overrides the defaults in [`QUIET`].
 ///
-/// Fails when directives are malformed (a checked configuration has none) or events go elsewhere already.
+/// Fails if a subscriber is already installed, or if `level` is malformed, which a validated configuration rules out.
 pub fn start(format: LogFormat, level: &str) -> Result<LogControl, String> {
     let (reloadable, handle) = reload::Layer::new(filter(level)?);
     let registry = tracing_subscriber::registry().with(reloadable);

@@ -1,4 +1,4 @@
-//! The public error: a code of the closed table, and a message that says what to do next.
+//! The error that clients receive: a code from a fixed set, and a message that says what to do next.
 
 use jettra_client::wire::{ErrorBody, ErrorCode, ErrorDetail};
 use serde::{Deserialize, Serialize};
@@ -6,8 +6,8 @@ use serde_json::{Map, Value};
 
 use super::rejection::KeyRejection;
 
-/// What a caller is told. The same value on every replica, so it may be kept in the state and
-/// travel between nodes.
+/// An error for a client. It is plain, serializable data, so it can be stored in the replicated state and sent between
+/// nodes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, thiserror::Error)]
 #[error("{}: {}", .0.detail.code, .0.detail.message)]
 #[serde(transparent)]
@@ -33,17 +33,17 @@ impl From<ErrorDetail> for Inner {
     }
 }
 
-/// A result whose error is for the caller.
+/// A result whose error can be returned to a client.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
-    /// An error with `code`; `message` says what is wrong, which value, and what to do next.
+    /// Creates an error. `message` should say what is wrong, with which value, and what to do next.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         let detail = ErrorDetail { code, message: message.into(), details: Map::new() };
         Error(Box::new(Inner { detail, key_rejection: None }))
     }
 
-    /// The same error with a further field beside the message.
+    /// Adds the detail field `name` to the error.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.0.detail.details.insert(name.to_owned(), value.into());
@@ -85,7 +85,7 @@ impl Error {
         self.0.detail.details.get(name)
     }
 
-    /// The body that carries the error over HTTP.
+    /// Converts the error to the body of an HTTP response.
     pub fn into_body(self) -> ErrorBody {
         ErrorBody { error: self.0.detail }
     }
@@ -97,19 +97,19 @@ impl From<ErrorBody> for Error {
     }
 }
 
-/// Around the reason why nobody was found who leads.
+/// The text before and after the reason in a `no_leader` message.
 const NO_LEADER: (&str, &str) = ("no leader within the time limit (", "): try again");
-/// Around the reason why nobody knows what became of a write.
+/// The text before and after the reason in the message for a write whose outcome is unknown.
 const IN_DOUBT: (&str, &str) = (
     "the write may or may not have happened (",
     "): read before you repeat it, or repeat it with the same Idempotency-Key",
 );
 
-/// What messages say last where a repetition may help.
+/// The start of the advice at the end of a retryable error's message.
 const ADVICE: &str = ": try again";
 
-/// The reason in `why`, which may be the message of an error that another node, or an earlier attempt, ended with; without
-/// its advice, since there is other advice around it.
+/// Extracts the bare reason from `why`, which may be the message of an error from another node or an earlier attempt. This
+/// keeps the caller from nesting the same wording and advice.
 fn reason(why: &str) -> &str {
     let inner = |(begin, end)| why.strip_prefix(begin).and_then(|text: &str| text.strip_suffix(end));
     match inner(NO_LEADER).or_else(|| inner(IN_DOUBT)) {
@@ -119,15 +119,13 @@ fn reason(why: &str) -> &str {
 }
 
 impl Error {
-    /// `no_leader`: within the time limit nobody was found who leads, because of `why`. What `why` says itself already is
-    /// not said again.
+    /// Creates a `no_leader` error: no leader was found within the time limit because of `why`.
     pub fn no_leader_in_time(why: &str) -> Self {
         let (begin, end) = NO_LEADER;
         Self::no_leader(format!("{begin}{}{end}", reason(why)))
     }
 
-    /// `timeout`: a write may have been carried out or not, because of `why`. What `why` says itself already is not said
-    /// again.
+    /// Creates a `timeout` error: the outcome of a write is unknown because of `why`.
     pub fn in_doubt(why: &str) -> Self {
         let (begin, end) = IN_DOUBT;
         Self::timeout(format!("{begin}{}{end}", reason(why)))
@@ -145,25 +143,25 @@ macro_rules! constructors {
 }
 
 constructors! {
-    /// Malformed JSON, a missing or a wrong parameter.
+    /// The JSON is malformed, or a parameter is missing or invalid.
     bad_request = BadRequest;
-    /// A name that may not be used.
+    /// A name is not allowed.
     invalid_name = InvalidName;
-    /// No or wrong credentials.
+    /// The credentials are missing or wrong.
     unauthorized = Unauthorized;
-    /// The role is too low, or protected mode.
+    /// The user lacks the permission, or protected mode forbids the request.
     forbidden = Forbidden;
-    /// No such thing.
+    /// The target does not exist.
     not_found = NotFound;
-    /// It exists, or a precondition does not hold.
+    /// The target already exists, or a precondition failed.
     conflict = Conflict;
-    /// Beyond a limit of size.
+    /// A size limit was exceeded.
     too_large = TooLarge;
     /// Back-pressure.
     busy = Busy;
-    /// This node cannot serve now.
+    /// This node is temporarily unable to serve the request.
     unavailable = Unavailable;
-    /// No leader within the time limit.
+    /// No leader was found within the time limit.
     no_leader = NoLeader;
     /// The outcome is unknown.
     timeout = Timeout;

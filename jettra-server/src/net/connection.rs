@@ -1,4 +1,4 @@
-//! One connection: its bytes, what its client has shown, and what it has to take.
+//! The state of one client connection: its authentication level, its activity and its send timeout.
 
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, IoSlice, Result};
@@ -22,45 +22,45 @@ use crate::service::budgets::quotas::{Quota, QuotaPermit};
 /// The parts of a write up to this size are copied into one buffer.
 const MAX_JOINED_BYTES: usize = 2048;
 
-/// What the client of a connection has shown of itself.
+/// How the client of a connection has authenticated, from the lowest priority to the highest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AuthLevel {
-    /// Nothing that anybody else could not.
+    /// The client has not authenticated.
     Nothing,
-    /// A user's credentials, or that it is on this machine while no password is set.
+    /// A user's credentials, or a local client in protected mode.
     User,
     /// An administrator's credentials.
     Admin,
-    /// Another node's proof.
+    /// Another node's proof of the cluster secret.
     Node,
 }
 
-/// What is known of a connection while it lasts.
+/// The state of a connection, shared by its task, its requests and the slot table.
 pub struct Connection {
     pub peer: SocketAddr,
-    /// A [`AuthLevel`]; it only rises.
+    /// An [`AuthLevel`], which never decreases.
     shown: AtomicU8,
-    /// Whether it has one of the places that are kept for few.
+    /// Whether the connection occupies a reserved slot beyond `MaxConnections`.
     is_extra: AtomicBool,
     began: Instant,
-    /// Whether there was a request.
+    /// Whether any request has arrived.
     has_asked: AtomicBool,
-    /// Requests that are being answered.
+    /// The number of requests in progress.
     asking: AtomicU32,
-    /// How many there were.
+    /// The total number of requests.
     asked: AtomicU64,
-    /// How many bytes the last one has behind its head; the highest number where that is not told.
+    /// The body length of the latest request, or `u64::MAX` if it is unknown.
     length: AtomicU64,
     /// When the last byte came or went, in microseconds since `began`.
     last_byte: AtomicU64,
     cut: Notify,
-    /// Whether it carries several requests at once, each as a stream (HTTP/2).
+    /// Whether the connection multiplexes requests as HTTP/2 streams.
     has_streams: AtomicBool,
-    /// Whether it is HTTP/1.0, where the end of an answer and of its connection are one.
+    /// Whether the client uses HTTP/1.0, in which closing the connection marks the end of a streamed response.
     is_old: AtomicBool,
-    /// Whose it is, with its place among his.
+    /// The authenticated user's name, and the permit from that user's connection quota.
     owner: Mutex<Option<(String, QuotaPermit)>>,
-    /// What waits for the client, by number, and since when. Only where there are streams.
+    /// The HTTP/2 responses that wait for the client to read, by id, with the time at which each began to wait.
     waiting: Mutex<BTreeMap<u64, Instant>>,
     numbers: AtomicU64,
 }
@@ -86,15 +86,15 @@ impl Connection {
         }
     }
 
-    /// Notes what the client has shown.
+    /// Raises the authentication level to at least `shown`.
     pub fn shows(&self, shown: AuthLevel) {
         self.shown.fetch_max(shown as u8, Ordering::Relaxed);
     }
 
-    /// Counts it among those of a user, unless it is one already.
+    /// Counts the connection against the quota of `user`, unless it already counts for that user.
     ///
     /// # Errors
-    /// `busy` where he has too many.
+    /// `busy` if the user has too many connections.
     pub fn belongs_to(&self, user: &Principal, all: &Quota) -> error::Result<()> {
         let mut owner = self.owner.lock();
         if owner.as_ref().is_none_or(|(known, _)| *known != user.name) {
@@ -122,7 +122,7 @@ impl Connection {
         self.owner.lock().as_ref().map(|(name, _)| name.clone())
     }
 
-    /// The most that the client has shown.
+    /// The highest authentication level that the client has reached.
     pub fn shown(&self) -> AuthLevel {
         match self.shown.load(Ordering::Relaxed) {
             0 => AuthLevel::Nothing,
@@ -132,17 +132,17 @@ impl Connection {
         }
     }
 
-    /// Whether it has one of the places that are kept for nodes, administrators and probes.
+    /// Whether the connection occupies one of the slots reserved for nodes, administrators and probes.
     pub fn is_extra(&self) -> bool {
         self.is_extra.load(Ordering::Relaxed)
     }
 
-    /// Gives it a place like any other.
+    /// Moves the connection from a reserved slot to an ordinary one.
     pub fn is_no_longer_extra(&self) {
         self.is_extra.store(false, Ordering::Relaxed);
     }
 
-    /// Notes a request, until what this returns is dropped. `length`: of its body, where that is known.
+    /// Counts a request as in progress until the guard is dropped. `length` is the size of its body, if known.
     pub fn asks(self: &Arc<Self>, length: Option<u64>) -> Asking {
         self.has_asked.store(true, Ordering::Relaxed);
         self.length.store(length.unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -151,19 +151,19 @@ impl Connection {
         Asking(self.clone())
     }
 
-    /// Whether a request is being answered; its answer may still be on its way when it no longer is.
+    /// Whether a request is in progress. A response may still be in transit after this becomes false.
     pub fn is_asking(&self) -> bool {
         self.asking.load(Ordering::Relaxed) > 0
     }
 
-    /// Whether this many requests are answered, and `came` is the whole body of the last one.
+    /// Whether exactly `requests` requests have been handled, and the body length of the last one was `came` bytes.
     pub fn has_whole(&self, requests: u64, came: u64) -> bool {
         !self.is_asking()
             && self.asked.load(Ordering::Relaxed) == requests
             && self.length.load(Ordering::Relaxed) == came
     }
 
-    /// Notes that a byte came or went.
+    /// Records read or write activity.
     pub fn touch(&self) {
         let elapsed_us = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
         self.last_byte.store(elapsed_us, Ordering::Relaxed);
@@ -174,32 +174,32 @@ impl Connection {
         self.began + Duration::from_micros(self.last_byte.load(Ordering::Relaxed))
     }
 
-    /// How long no byte has come or gone.
+    /// The time since the last read or write.
     pub fn idle(&self) -> Duration {
         self.last_byte().elapsed()
     }
 
-    /// Ends it.
+    /// Signals the connection's task to close it.
     pub fn cut(&self) {
         self.cut.notify_one();
     }
 
-    /// Returns when it has to end.
+    /// Waits until [`Self::cut`] is called.
     pub async fn is_cut(&self) {
         self.cut.notified().await;
     }
 
-    /// Says that it is HTTP/2.
+    /// Marks the connection as HTTP/2.
     pub fn carries_streams(&self) {
         self.has_streams.store(true, Ordering::Relaxed);
     }
 
-    /// Notes whether it is HTTP/1.0.
+    /// Records whether the client uses HTTP/1.0.
     pub fn is_of_old(&self, is_old: bool) {
         self.is_old.store(is_old, Ordering::Relaxed);
     }
 
-    /// Whether a long answer that breaks off shows: not over HTTP/1.0.
+    /// Whether the client can detect that a streamed response was truncated. HTTP/1.0 clients cannot.
     pub fn shows_breaks(&self) -> bool {
         !self.is_old.load(Ordering::Relaxed)
     }
@@ -209,20 +209,20 @@ impl Connection {
         self.has_streams.load(Ordering::Relaxed)
     }
 
-    /// Notes that something waits for the client from now on: what has this number already, or gets one.
+    /// Starts or restarts the stall timer of the response `number`. Returns that id, or a new one for `None`.
     pub fn waits_for_client(&self, number: Option<u64>) -> u64 {
         let number = number.unwrap_or_else(|| self.numbers.fetch_add(1, Ordering::Relaxed));
         self.waiting.lock().insert(number, Instant::now());
         number
     }
 
-    /// Notes that this no longer waits for the client.
+    /// Stops the stall timer of the response `number`.
     pub fn does_not_wait(&self, number: u64) {
         self.waiting.lock().remove(&number);
     }
 
-    /// Why it should not last any longer: no request arrived within `head` since it began, or nothing of a stream was
-    /// taken for `send`.
+    /// Returns a reason to close the connection: its first request did not arrive within `head`, or the client has not read
+    /// from one of its streams for `send`.
     pub fn is_overdue(&self, head: Duration, send: Duration) -> Option<&'static str> {
         if !self.has_asked.load(Ordering::Relaxed) && self.began.elapsed() >= head {
             return Some("no request arrived");
@@ -232,7 +232,7 @@ impl Connection {
     }
 }
 
-/// A request that is being answered.
+/// A guard that counts a request as in progress.
 pub struct Asking(Arc<Connection>);
 
 impl Drop for Asking {
@@ -241,27 +241,27 @@ impl Drop for Asking {
     }
 }
 
-/// A connection's bytes. Fails where the other end takes nothing for too long of what is written.
+/// A socket wrapper that records activity, and fails a write if the peer stops reading for too long.
 pub struct Wire<S> {
     stream: S,
     connection: Arc<Connection>,
     limit: Duration,
-    /// Runs while there is something to write that nobody takes.
+    /// The timer that runs while a write is blocked.
     stands_still: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S> Wire<S> {
-    /// `limit` is how long the other end may take nothing.
+    /// Wraps `stream`. A write fails after it has been blocked for `limit`.
     pub fn new(stream: S, connection: Arc<Connection>, limit: Duration) -> Self {
         Wire { stream, connection, limit, stands_still: None }
     }
 
-    /// The stream itself, which nobody watches over any more.
+    /// Returns the underlying stream, without the send timeout and the activity tracking.
     pub fn into_stream(self) -> S {
         self.stream
     }
 
-    /// What a try to write came to, and whether it was the last one.
+    /// Passes on the result of a write attempt, or fails if writes have been blocked for the time limit.
     fn written<T>(&mut self, context: &mut Context<'_>, written: Poll<Result<T>>) -> Poll<Result<T>> {
         if written.is_ready() {
             self.stands_still = None;

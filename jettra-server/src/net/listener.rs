@@ -1,8 +1,8 @@
-//! The port of a node, on every address that its `Host` means.
+//! Binds a node's port on every address that its `Host` stands for.
 //!
-//! `localhost` is two addresses, 127.0.0.1 and ::1, and clients take the one or the other. A node that held only one
-//! would leave the other to whoever binds it first, who is then sent the passwords. So a loopback `Host` holds both
-//! loopback addresses and a wildcard holds the port in both families, or the node does not start.
+//! `localhost` resolves to both 127.0.0.1 and ::1, and a client may use either. If the node bound only one, another
+//! process could bind the other and receive the clients' passwords. For a loopback or wildcard `Host`, the node therefore
+//! binds both address families if the machine has them, and does not start if either is taken.
 
 use std::io::{Error, ErrorKind, Result};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -15,22 +15,22 @@ use crate::sys::environment::{BoxSocket, ListeningSocket, Network};
 /// One socket for each address.
 type Sockets = Vec<Box<dyn ListeningSocket>>;
 
-/// Tries to find a port that is free in both families, where any port will do.
+/// The number of attempts to find a port that is free in both address families, if port 0 is requested.
 const TRIES: usize = 16;
 
-/// The sockets that a node accepts connections on.
+/// The listening sockets of one port.
 #[derive(Debug)]
 pub struct Listener {
     sockets: Sockets,
-    /// The socket that is asked first next time, so that none waits behind another.
+    /// The socket to poll first. It rotates, so that a busy socket cannot starve the others.
     first: AtomicUsize,
 }
 
 impl Listener {
-    /// Listens at `host`:`port`; port 0 is any that is free.
+    /// Listens on `host`:`port`. Port 0 selects any free port.
     ///
     /// # Errors
-    /// One line: the address, why not, and what to do.
+    /// A one-line message with the address, the cause and a fix.
     pub async fn bind(host: &str, port: u16, network: &dyn Network) -> std::result::Result<Self, String> {
         let addresses = addresses(host, network).await.map_err(|e| {
             format!("cannot listen on {host}:{port}: {e}: give an address of this machine as Host, such as 0.0.0.0")
@@ -52,10 +52,10 @@ impl Listener {
         self.sockets.first().and_then(|socket| socket.local_addr().ok()).map_or(0, |address| address.port())
     }
 
-    /// The next connection, whichever address it came to.
+    /// Accepts the next connection on any of the addresses.
     ///
     /// # Errors
-    /// What the system says: out of descriptors, or a connection that is gone already.
+    /// The operating system's error, for example if no file descriptor is free or the client has already disconnected.
     pub async fn accept(&self) -> Result<(BoxSocket, SocketAddr)> {
         std::future::poll_fn(|context| {
             let first = self.first.fetch_add(1, Ordering::Relaxed);
@@ -71,8 +71,7 @@ impl Listener {
     }
 }
 
-/// Every address that `host` means. The flag says that the address must be held where this machine has it, and else
-/// may be missing.
+/// Resolves `host`. An address whose flag is true is required; the others are skipped if this machine does not have them.
 async fn addresses(host: &str, network: &dyn Network) -> Result<Vec<(IpAddr, bool)>> {
     let both = |v4, v6| Ok(vec![(IpAddr::V4(v4), true), (IpAddr::V6(v6), false)]);
     let literal = host.parse::<IpAddr>().ok();
@@ -85,7 +84,7 @@ async fn addresses(host: &str, network: &dyn Network) -> Result<Vec<(IpAddr, boo
             both(Ipv4Addr::LOCALHOST, Ipv6Addr::LOCALHOST)
         }
         Some(ip) => Ok(vec![(ip, true)]),
-        // A name may have several addresses as well.
+        // A host name may also resolve to several addresses.
         None => {
             let mut found: Vec<_> = network.resolve(host).await?.into_iter().map(|ip| (ip, false)).collect();
             found.sort_unstable();
@@ -98,7 +97,7 @@ async fn addresses(host: &str, network: &dyn Network) -> Result<Vec<(IpAddr, boo
     }
 }
 
-/// Listens at all `addresses`, or at none.
+/// Binds all `addresses`. If one fails, the sockets that are already bound are closed.
 fn hold(
     addresses: &[(IpAddr, bool)],
     mut port: u16,
@@ -113,7 +112,7 @@ fn hold(
                 port = socket.local_addr().map_or(port, |bound| bound.port());
                 sockets.push(socket);
             }
-            // The machine has no such address, so nobody else can be there either.
+            // Skipping is safe: no other process can bind an address that the machine does not have.
             Err(e) if !must && is_absent(&e) => {
                 tracing::info!(%address, error = %e, "skipping an address that this machine does not have");
                 missing = Some((address, e));
@@ -138,7 +137,7 @@ fn cannot_listen(address: SocketAddr, e: &Error) -> String {
     format!("cannot listen on {address}: {e}{who}: stop the program that uses the port, or choose another with --port")
 }
 
-/// Who holds a port, as far as the system tells: that it is another user matters most.
+/// Describes the processes that listen on `address`, if known. A listener of another user may be intercepting passwords.
 fn who_listens(address: SocketAddr) -> String {
     let found: Vec<String> = listeners_at(address.port())
         .into_iter()
@@ -157,7 +156,7 @@ mod tests {
     use super::*;
     use crate::sys::environment::SystemNetwork;
 
-    /// Whether this machine has IPv6 at all.
+    /// Whether this machine has the IPv6 loopback address.
     fn has_v6() -> bool {
         std::net::TcpListener::bind("[::1]:0").is_ok()
     }

@@ -1,10 +1,11 @@
-//! Who has a connection, and who has to give it up when there are too many.
+//! Limits the number of connections, and chooses which one to evict at the limit.
 //!
-//! Connections are bounded, and anybody who reaches the port can take them. So that strangers cannot keep others out,
-//! a new one takes the place of the weakest when all are taken: of one that has shown nothing yet, the longest silent
-//! first; else of a user's that has long been idle. Nodes that have proved the secret and administrators keep theirs.
-//! Where nobody can go, a few places more are there for newcomers, who may be asked for the node's health, are another
-//! node or an administrator; others are told to come back.
+//! Anyone who can reach the port can occupy slots. To keep unauthenticated clients from locking others out, a new
+//! connection evicts an existing one when all slots are taken. Unauthenticated connections go first, then idle ones of
+//! users, then idle ones of administrators; within each class, the longest idle goes first. Nodes are never evicted.
+//!
+//! If no connection can be evicted, a few reserved slots admit new ones, which may be probes, nodes or administrators.
+//! Other users get `busy` on those slots.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
@@ -17,20 +18,20 @@ use tokio::time::Instant;
 
 use crate::net::connection::{AuthLevel, Connection};
 
-/// Places beyond the bound.
+/// The number of reserved slots beyond the limit.
 const EXTRA: usize = 16;
-/// A user's connection without a request and without a byte for so long may be given to somebody else.
+/// An authenticated client's connection can be evicted after this long without a request in progress or any traffic.
 const IDLE: Duration = Duration::from_secs(10);
-/// How often it is looked whether somebody can go, where nobody could.
+/// How often to check for an evictable connection while all slots are taken.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// Where connections come from: an address, or what one customer of IPv6 usually has.
+/// The unit of the per-address limit: an IPv4 address, or an IPv6 /64, which is the usual allocation to one customer.
 type Network = [u8; 16];
 
-/// The connections of a node.
+/// The table of a node's open connections.
 pub struct ConnectionSlots {
     most: usize,
-    /// From one address, unless it is this machine's.
+    /// The limit per remote address. Loopback is exempt.
     most_of_one: usize,
     inner: Mutex<Inner>,
     freed: Notify,
@@ -44,7 +45,7 @@ struct Inner {
     extra: usize,
 }
 
-/// A connection's place, until dropped.
+/// A connection's slot, which is released on drop.
 pub struct Slot {
     places: Arc<ConnectionSlots>,
     number: u64,
@@ -61,7 +62,7 @@ impl ConnectionSlots {
         self.inner.lock().all.values().filter(|connection| connection.shown() != AuthLevel::Node).count()
     }
 
-    /// Returns when one more may come.
+    /// Waits until a slot is free or a connection can be evicted.
     pub async fn room(&self) {
         loop {
             {
@@ -70,12 +71,12 @@ impl ConnectionSlots {
                     return;
                 }
             }
-            // Looked at again in any case.
+            // A connection can become evictable by being idle, which sends no notification.
             tokio::time::timeout(LOOK, self.freed.notified()).await.ok();
         }
     }
 
-    /// A place for who comes from `peer`; none where that address has its share.
+    /// Allocates a slot for `peer`. Returns `None` if its address is at its limit and has no evictable connection.
     pub fn take(self: &Arc<Self>, peer: SocketAddr) -> Option<Slot> {
         let mut inner = self.inner.lock();
         let network = network(peer.ip());
@@ -86,7 +87,7 @@ impl ConnectionSlots {
             inner.cut(weakest);
         }
         if inner.all.len() >= self.most {
-            // Newcomers on the further places get their time to say who they are.
+            // Spare the reserved slots until they are all taken, so that their clients have time to authenticate.
             let usual = inner.weakest(|one| !one.is_extra());
             let any = || inner.weakest(|_| true).filter(|_| inner.all.len() >= self.most + EXTRA);
             if let Some(weakest) = usual.or_else(any) {
@@ -106,7 +107,7 @@ impl ConnectionSlots {
         Some(Slot { places: self.clone(), number, connection })
     }
 
-    /// Cuts off who asks nothing and whose streams stand still, as long as it is polled.
+    /// Periodically closes connections that send no first request or have a stalled stream. Never returns.
     pub async fn cut_overdue(self: Arc<Self>, head: Duration, send: Duration) {
         let mut tick = tokio::time::interval((send / 4).min(Duration::from_secs(1)));
         loop {
@@ -120,7 +121,7 @@ impl ConnectionSlots {
         }
     }
 
-    /// Cuts off the weakest, where something else than places is short.
+    /// Evicts the lowest-priority connection, to free another resource such as a file descriptor.
     pub fn cut_one(&self) {
         let mut inner = self.inner.lock();
         if let Some(weakest) = inner.weakest(|_| true) {
@@ -130,7 +131,7 @@ impl ConnectionSlots {
 }
 
 impl Inner {
-    /// Who of these has to go first.
+    /// Returns the first connection to evict among those that match `of`.
     fn weakest(&self, of: impl Fn(&Connection) -> bool) -> Option<u64> {
         self.all
             .iter()
@@ -140,7 +141,7 @@ impl Inner {
             .map(|(_, number)| number)
     }
 
-    /// Ends a connection, whose place is free at once.
+    /// Evicts a connection. Its slot is free immediately, although its task closes the socket later.
     fn cut(&mut self, number: u64) {
         if let Some(connection) = self.remove(number) {
             metrics::counter!("jettra_connections_cut_total").increment(1);
@@ -184,20 +185,20 @@ impl Drop for Slot {
     }
 }
 
-/// The less, the sooner it has to go; none where it stays.
+/// Returns the eviction order of a connection, lowest first, or `None` if it must not be evicted.
 fn weakness(connection: &Connection) -> Option<(u8, Instant)> {
     let rank = match (connection.shown(), connection.is_asking()) {
         (AuthLevel::Nothing, false) => 0,
         (AuthLevel::Nothing, true) => 1,
         (AuthLevel::User, false) if connection.idle() >= IDLE => 2,
-        // Places for probes and nodes are kept free of programs that only might ask.
+        // Idle administrators are evictable too, or their connection pools could fill the slots of probes and nodes.
         (AuthLevel::Admin, false) if connection.idle() >= IDLE => 3,
         (AuthLevel::User | AuthLevel::Admin | AuthLevel::Node, _) => return None,
     };
     Some((rank, connection.last_byte()))
 }
 
-/// None for this machine, which has no share of its own.
+/// Returns the key for the per-address limit, or `None` for a loopback address, which is exempt.
 fn network(ip: IpAddr) -> Option<Network> {
     let ip = ip.to_canonical();
     if ip.is_loopback() {

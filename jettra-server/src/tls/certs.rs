@@ -1,9 +1,9 @@
-//! `jettra-server certs`: a small authority of one's own, and a certificate for each node.
+//! `jettra-server certs`: creates a private certificate authority (CA) and a certificate for each node.
 //!
 //! ```text
-//! certs/ca.pem        whom clients and nodes believe
-//! certs/ca-key.pem    signs further certificates; on no node
-//! certs/<host>/       cert.pem, key.pem and ca.pem: what the node of that host is given
+//! certs/ca.pem        the CA certificate, which clients and nodes trust
+//! certs/ca-key.pem    the CA's key, which signs more certificates and belongs on no node
+//! certs/<host>/       cert.pem, key.pem and ca.pem for the node on that host
 //! ```
 
 use std::path::{Path, PathBuf};
@@ -18,13 +18,13 @@ use rcgen::{
 use super::{CA, CERT, KEY};
 use crate::sys::stdio;
 
-/// The key of the authority.
+/// The file name of the CA's private key.
 const CA_KEY: &str = "ca-key.pem";
-/// How long the authority is good, which every client would have to be given anew.
+/// The validity of the CA. It is long because a new CA must be distributed to every client.
 const CA_DAYS: u64 = 3650;
-/// Clocks of other machines may be behind.
+/// Certificates are backdated by this much, because the clocks of other machines may be behind.
 const EARLIER: Duration = Duration::from_secs(86_400);
-/// Every node is asked on its own machine too.
+/// Every certificate includes these names, so that clients on the node's own machine can verify it.
 const ALSO: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// Which certificates to make.
@@ -41,7 +41,7 @@ pub struct CertsArgs {
     pub days: u16,
 }
 
-/// A name of a certificate, which is that of its folder as well.
+/// Validates a host name, which also becomes the name of a directory.
 fn host(text: &str) -> Result<String, String> {
     let may_be = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b':');
     match !text.starts_with(['.', '-']) && text.len() <= 253 && text.bytes().all(may_be) {
@@ -50,7 +50,7 @@ fn host(text: &str) -> Result<String, String> {
     }
 }
 
-/// Makes them; returns the program's exit code.
+/// Creates the certificates and returns the process exit code.
 pub fn run(args: &CertsArgs) -> u8 {
     match make(args) {
         Ok(said) => {
@@ -74,7 +74,7 @@ fn make(args: &CertsArgs) -> Result<String, String> {
         let key = KeyPair::generate().map_err(|e| e.to_string())?;
         let certificate = node(host, args.days).and_then(|params| params.signed_by(&key, &issuer));
         let certificate = certificate.map_err(|e| format!("{host}: {e}"))?;
-        // The certificate last: a node that runs with the ones from before takes both then.
+        // Write the certificate last. A running node rejects a key that does not match, and reloads once both are new.
         write(&folder.join(CA), &ca)?;
         write(&folder.join(KEY), &key.serialize_pem())?;
         write(&folder.join(CERT), &certificate.pem())?;
@@ -95,7 +95,7 @@ fn make(args: &CertsArgs) -> Result<String, String> {
     ))
 }
 
-/// The authority of `dir`, made where there is none.
+/// Loads the CA in `dir`, or creates one if there is none.
 fn authority(dir: &Path) -> Result<(String, Issuer<'static, KeyPair>), String> {
     let (path, key_path) = (dir.join(CA), dir.join(CA_KEY));
     if path.exists() || key_path.exists() {
@@ -114,7 +114,7 @@ fn authority(dir: &Path) -> Result<(String, Issuer<'static, KeyPair>), String> {
         return Ok((pem, issuer));
     }
     let made = || {
-        // Another authority has another name: who meets a certificate of the wrong one is told so.
+        // With a unique name, a certificate of another CA fails as an unknown issuer instead of a bad signature.
         let name = format!("JettraDB certificate authority {}", crate::sys::random::hex::<4>());
         let mut params = params(&name, CA_DAYS)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -128,7 +128,7 @@ fn authority(dir: &Path) -> Result<(String, Issuer<'static, KeyPair>), String> {
     Ok((pem, Issuer::new(params, key)))
 }
 
-/// A node shows it to whoever connects, and to other nodes that ask who connects.
+/// Returns the parameters of a node's certificate, which serves as both a server and a client certificate.
 fn node(host: &str, days: u16) -> Result<CertificateParams, rcgen::Error> {
     let mut names = vec![host.to_owned()];
     names.extend(ALSO.iter().filter(|name| **name != host).map(|name| (*name).to_owned()));

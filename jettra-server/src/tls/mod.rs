@@ -1,12 +1,12 @@
 //! TLS configuration: the certificate of a node and the certificate authorities that it trusts.
 //!
-//! - [`Tls`]: what the files say now. They are read again when they change; one that cannot be used changes nothing and
-//!   is told by the doctor.
+//! - [`Tls`]: the loaded certificates, which are reloaded when their files change. If the new files are unusable, the
+//!   node keeps the previous certificates and the doctor reports the problem.
 //! - `check`: faults of the node's certificate that make others reject it; `chain`: its issuers and their expiry
-//! - `certs`: the small authority of `jettra-server certs`
+//! - `certs`: the private CA that `jettra-server certs` creates
 //!
-//! Between nodes TLS is no proof of who calls: each call is sealed within the cluster's secret all the same, so a
-//! certificate of the same authority makes nobody a node.
+//! TLS does not authenticate nodes to each other. The cluster secret protects every call between nodes even over TLS,
+//! so a certificate from the same CA is not enough to act as a node.
 
 pub mod certs;
 mod chain;
@@ -29,59 +29,60 @@ use self::chain::{MAX_NOTICE_MS, TrustPath};
 use crate::config::Config;
 use crate::sys::task;
 
-/// How often the files are looked at.
+/// How often the files are checked for changes.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// What the certificate of a node is called in its folder, and what is looked for beside it.
+/// The file name of a node's certificate in the directory that `jettra-server certs` creates.
 pub const CERT: &str = "cert.pem";
-/// Its key.
+/// The default file name of the private key, in the certificate's directory.
 pub const KEY: &str = "key.pem";
-/// The authority that has signed it.
+/// The default file name of the CA certificate, in the certificate's directory.
 pub const CA: &str = "ca.pem";
 
 /// The client of a node without TLS settings. The nodes of a process share it, because parsing the system's CA
 /// certificates is a large part of a start.
 static SYSTEM_CLIENT: LazyLock<Result<ClientConfig, String>> = LazyLock::new(|| client_of(None));
 
-/// The files that a node is configured with.
+/// The TLS settings of a node.
 #[derive(Debug, Clone)]
 struct Files {
-    /// Certificate and key; a node without them speaks no TLS.
+    /// The paths of the certificate and its key. Without them, the node does not accept TLS.
     own: Option<(PathBuf, PathBuf)>,
-    /// Whom to believe in place of the system's authorities.
+    /// The CA certificates to trust instead of the system's.
     ca: Option<PathBuf>,
-    /// Whether who connects must show a certificate of `ca`.
+    /// Whether clients must present a certificate signed by `ca`.
     client_auth: bool,
     /// Whether the node connects to other nodes.
     distributed: bool,
-    /// The host under which the node is reached.
+    /// The advertised host, for which the certificate must be valid.
     host: String,
 }
 
-/// What the files say.
+/// The parsed content of the files.
 struct Read {
-    /// When the files were written that it is of: taken before they were read.
+    /// Taken before the files were read, so that a concurrent change causes another reload.
     stamps: Stamps,
     server: Option<Arc<ServerConfig>>,
     client: Arc<ClientConfig>,
     path: TrustPath,
-    /// The certificate with those that lead to its authority, and the authorities of `TlsCa`.
+    /// The node's certificate, followed by its intermediate certificates.
     chain: Vec<CertificateDer<'static>>,
+    /// The CA certificates of `TlsCa`.
     roots: RootCertStore,
 }
 
-/// When each file was written last, and how long it is.
+/// The modification time and size of each file.
 type Stamps = Vec<Option<(SystemTime, u64)>>;
 
-/// A node's TLS.
+/// A node's current TLS configuration.
 pub struct Tls {
     files: Files,
     now: RwLock<Read>,
-    /// Why the files that are there now are not used.
+    /// The error of the last reload, if the files on disk are not the ones in use.
     problem: Mutex<Option<String>>,
 }
 
-/// What a node tells of its certificate.
+/// The status of a node's certificate, as the node reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Standing {
@@ -96,7 +97,7 @@ pub struct Standing {
     /// Why other nodes reject the certificate in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejection: Option<String>,
-    /// Why newer files are not used.
+    /// The reason why changed certificate files were not loaded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }
@@ -109,10 +110,10 @@ impl Standing {
 }
 
 impl Tls {
-    /// Reads the files that `config` names. Blocks.
+    /// Loads the files that `config` names, with blocking I/O.
     ///
     /// # Errors
-    /// One line: the key of the configuration, the file, and what is wrong with it.
+    /// A one-line message with the configuration key, the file and the problem.
     pub fn load(config: &Config) -> Result<Arc<Self>, String> {
         let beside = |name: &str| Some(config.tls_cert.as_ref()?.with_file_name(name));
         let own = config.tls_cert.clone().map(|cert| {
@@ -131,17 +132,17 @@ impl Tls {
         Ok(Arc::new(Tls { files, now: RwLock::new(now), problem: Mutex::default() }))
     }
 
-    /// What connections are accepted with; nothing where the node speaks no TLS.
+    /// Returns the configuration for incoming connections, or `None` if the node does not accept TLS.
     pub fn server(&self) -> Option<Arc<ServerConfig>> {
         self.now.read().server.clone()
     }
 
-    /// What other nodes are called with.
+    /// Returns the configuration for connections to other nodes.
     pub fn client(&self) -> Arc<ClientConfig> {
         self.now.read().client.clone()
     }
 
-    /// What there is to tell of the certificate; nothing where there is none.
+    /// Returns the status of the node's certificate, or `None` if it has none.
     pub fn standing(&self) -> Option<Standing> {
         let now = self.now.read();
         let expiry = now.path.most_urgent(crate::sys::clock::now_ms())?;
@@ -159,7 +160,7 @@ impl Tls {
         self.now.read().path.expiries.iter().map(|expiry| expiry.at).min()
     }
 
-    /// Reads the files again whenever they change, and says so by `changed`.
+    /// Reloads the files whenever they change, and calls `changed` after each successful reload.
     pub async fn follow(self: Arc<Self>, changed: impl Fn(&Self) + Send + Sync + 'static) {
         if self.files.own.is_none() && self.files.ca.is_none() {
             return;
@@ -169,7 +170,7 @@ impl Tls {
         loop {
             tick.tick().await;
             let (files, before) = (self.files.clone(), self.now.read().stamps.clone());
-            // Those that could not be used are read each time: it may be the mode that changes, and not the time.
+            // Unusable files are retried at every tick, because fixing their permissions does not change their stamps.
             let looked = task::spawn_blocking(move || (files.stamps() != before).then(|| files.read()));
             let Ok(Some(read)) = looked.await else {
                 *self.problem.lock() = None;
@@ -292,7 +293,7 @@ impl Files {
             }
             e => wrong(&e),
         })?;
-        // HTTP/2 only for who speaks nothing else: it takes no query as people write it, {"a":1}, without escapes.
+        // Prefer HTTP/1.1: over HTTP/2, a query string with unescaped JSON such as {"a":1} is rejected.
         server.alpn_protocols = vec![b"http/1.1".to_vec(), b"h2".to_vec()];
         let tls = tls.identity(&cert_pem, &key_pem).map_err(|e| wrong(&e))?;
         let client = tls.client_config().map_err(|e| wrong(&e))?;
@@ -300,11 +301,10 @@ impl Files {
     }
 }
 
-/// What a program calls a cluster with whose certificates are of the authority in the file `ca`; the system's count without
-/// one. Blocks.
+/// Builds a client configuration that trusts the CAs in the file `ca`, or the system's CAs for `None`. Uses blocking I/O.
 ///
 /// # Errors
-/// One line: the file, and what is wrong with it.
+/// A one-line message with the file and the problem.
 pub fn client_of(ca: Option<&Path>) -> Result<ClientConfig, String> {
     let mut tls = jettra_client::Tls::default();
     if let Some(path) = ca {

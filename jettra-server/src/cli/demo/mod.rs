@@ -1,8 +1,7 @@
-//! A cluster on one machine to try things out: `jettra-server demo`.
+//! `jettra-server demo`: runs a local cluster for evaluation.
 //!
-//! Each node is a process of its own, with a directory of its own that holds its `config.json`, its
-//! data and its log. A node's standard input is a pipe from here: it stops when the pipe closes, so
-//! no node outlives the demo, however that ends.
+//! Each node is a child process with its own directory for its `config.json`, data and log. Its standard input is a
+//! pipe from the demo, and it stops when that pipe closes. No node therefore outlives the demo, even if the demo is killed.
 
 mod registration;
 mod shell;
@@ -26,38 +25,38 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use registration::MemberInfo;
 use site::{NodeSite, Site};
 
-/// How long nodes may take to answer, and then to become members.
+/// The time limit for all nodes to start and join the cluster.
 const START_LIMIT: Duration = Duration::from_secs(60);
 
-/// How long nodes may take to stop: more than the 5 s that they promise.
+/// The time limit for the nodes to stop. It exceeds the 5 s that a node's shutdown may take.
 const STOP_LIMIT: Duration = Duration::from_secs(6);
 
-/// How often something is looked at again while waiting for it.
+/// The polling interval while the cluster starts.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Why the demo did not start or go on. Displays as a line with what to do.
+/// The reason why the demo failed. It displays as a message that says what to do.
 #[derive(Debug, thiserror::Error)]
 enum DemoError {
-    /// It cannot start as told.
+    /// The demo cannot start with these arguments.
     #[error("{0}")]
     Refused(String),
     /// It started and failed.
     #[error("{0}")]
     Failed(String),
-    /// A signal came before everything was up.
+    /// A signal arrived during startup.
     #[error("stopped before every node was up")]
     Interrupted,
 }
 
-/// A node of the demo that was started.
+/// The child process of one node.
 struct RunningNode {
     site: NodeSite,
     child: Child,
-    /// The pipe whose end asks the node to stop. Not left in `child`: waiting for a child closes it.
+    /// The node's standard input; closing it stops the node. It is taken out of `child`, whose `wait` would close it.
     pipe: Option<ChildStdin>,
 }
 
-/// Runs the demo until Ctrl-C, SIGTERM, or the end of its last node; returns the exit code.
+/// Runs the demo until Ctrl-C, SIGTERM or the exit of its last node. Returns the process exit code.
 pub async fn run(args: DemoArgs) -> u8 {
     match start_and_watch(args).await {
         Ok(code) => code,
@@ -75,7 +74,7 @@ pub async fn run(args: DemoArgs) -> u8 {
 async fn start_and_watch(args: DemoArgs) -> Result<u8, DemoError> {
     let mut signals =
         Signals::listen().map_err(|error| DemoError::Failed(format!("cannot listen for signals: {error}")))?;
-    // Dropped last: a temporary directory goes when all nodes are gone.
+    // `site` is dropped after `nodes`, so a temporary directory is removed only after they have exited.
     let site = Site::prepare(&args)?;
     let mut nodes = Vec::new();
     for node in &site.nodes {
@@ -98,8 +97,7 @@ async fn start_and_watch(args: DemoArgs) -> Result<u8, DemoError> {
     outcome
 }
 
-/// Starts one node's process. It gets a process group of its own, so that a Ctrl-C at the terminal
-/// reaches it through us only, once.
+/// Starts a node in its own process group, so that Ctrl-C reaches only the demo, which then stops the nodes.
 fn spawn(site: &NodeSite) -> Result<Child, DemoError> {
     let failed =
         |what: &str, error: std::io::Error| DemoError::Failed(format!("cannot {what} for {}: {error}", site.id));
@@ -107,7 +105,7 @@ fn spawn(site: &NodeSite) -> Result<Child, DemoError> {
     let log = site.open_log().map_err(|error| failed("write the log", error))?;
     let mut command = Command::new(program);
     command.arg("run").arg("--config").arg(site.config_path()).arg("--exit-with-stdin");
-    // What is the same for all nodes may come from our environment; what tells them apart may not.
+    // The nodes inherit shared settings from the environment, but not the settings that must differ between them.
     for name in site::PER_NODE_ENV {
         command.env_remove(name);
     }
@@ -122,7 +120,7 @@ fn spawn(site: &NodeSite) -> Result<Child, DemoError> {
     command.spawn().map_err(|error| failed("start a process", error))
 }
 
-/// Waits until every node answers and is a member.
+/// Waits until every node has joined the cluster. Fails if a node exits first.
 async fn bring_up(nodes: &mut [RunningNode], ca: Option<&Path>) -> Result<Vec<MemberInfo>, DemoError> {
     let sites: Vec<NodeSite> = nodes.iter().map(|node| node.site.clone()).collect();
     tokio::select! {
@@ -137,7 +135,7 @@ async fn bring_up(nodes: &mut [RunningNode], ca: Option<&Path>) -> Result<Vec<Me
     }
 }
 
-/// Reports nodes that end, until a signal comes or none is left.
+/// Reports each node that exits, until a signal arrives or no node is left. Returns the process exit code.
 async fn watch(nodes: &mut Vec<RunningNode>, signals: &mut Signals) -> u8 {
     let mut code = 0;
     let started = nodes.len();
@@ -172,12 +170,12 @@ async fn first_to_end(nodes: &mut [RunningNode]) -> (usize, ExitStatus) {
     let waits = nodes.iter_mut().map(|node| node.child.wait().boxed());
     match select_all(waits).await {
         (Ok(status), place, _) => (place, status),
-        // A child that we started can always be waited for; what cannot is as good as dead.
+        // Waiting for our own child should not fail. If it does, treat the child as exited.
         (Err(_), place, _) => (place, ExitStatus::default()),
     }
 }
 
-/// Closes the pipe to every node, which asks it to stop, and kills those that do not in time.
+/// Asks each node to stop by closing its pipe. Kills the nodes after the time limit or another signal.
 async fn stop(mut nodes: Vec<RunningNode>, signals: &mut Signals) {
     for node in &mut nodes {
         node.pipe.take();
@@ -199,7 +197,7 @@ async fn stop(mut nodes: Vec<RunningNode>, signals: &mut Signals) {
 const UNOPTIMIZED_NOTICE: &str = "build   partly unoptimized; for full speed: cargo install --locked --path jettra-server, \
                                   and the same for jettra-shell\n";
 
-/// What a person needs to go on.
+/// Formats the table of nodes and the instructions for connecting.
 fn welcome(site: &Site, members: &[MemberInfo]) -> String {
     let mut table = comfy_table::Table::new();
     table.load_style(comfy_table::presets::UTF8_FULL_CONDENSED).set_header(["id", "URL", "role", "log"]);
@@ -216,7 +214,6 @@ fn welcome(site: &Site, members: &[MemberInfo]) -> String {
     if shell.is_none() {
         text.push_str("        jettra-shell is not installed: install it the same way as jettra-server\n");
     }
-    // Writing to a string cannot fail.
     let hosts: Vec<_> = site.nodes.iter().map(|node| format!("localhost:{}", node.mongo_port)).collect();
     let encoded = |path: &Path| utf8_percent_encode(&path.display().to_string(), NON_ALPHANUMERIC).to_string();
     let tls = site.ca.as_deref().map(|ca| format!("?tls=true&tlsCAFile={}", encoded(ca))).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Making one cluster out of the demo's nodes, over HTTP as a person would do it with curl.
+//! Joins the demo's nodes into one cluster through the public HTTP API.
 
 use std::future::Future;
 use std::path::Path;
@@ -12,10 +12,10 @@ use super::{DemoError, POLL};
 use crate::sys::secret_file;
 use crate::tls;
 
-/// The longest wait for one answer. Registering waits until the node votes, 30 s at most.
+/// The timeout of one request. A registration waits up to 30 s for the node to become a voter.
 const ANSWER_LIMIT: Duration = Duration::from_secs(35);
 
-/// A member, as `GET /api/cluster` lists it.
+/// A member in the response of `GET /api/cluster`.
 #[derive(Debug, Clone, Deserialize)]
 pub(super) struct MemberInfo {
     pub id: String,
@@ -23,8 +23,8 @@ pub(super) struct MemberInfo {
     voter: bool,
 }
 
-/// Waits until every node answers, registers those that are no members yet, and waits until all vote, or are read replicas, and
-/// one leads. A node of a kept demo that was removed from its cluster is left out.
+/// Waits until every node responds, registers the nodes that are not members, and waits until there is a leader and each
+/// node is a voter or a read replica. A node that was removed from the cluster in an earlier run is skipped.
 pub(super) async fn join_all(
     nodes: &[NodeSite],
     ca: Option<&Path>,
@@ -62,17 +62,17 @@ pub(super) async fn join_all(
     .await
 }
 
-/// Why something is not so yet.
+/// The reason why an attempt failed.
 enum Wait {
-    /// It may be so later; the text says what was seen.
+    /// A retry may succeed. The text describes the current state.
     Again(String),
-    /// It will not.
+    /// The failure is permanent.
     Never(String),
-    /// A conflict with what is there.
+    /// The cluster rejected the request with a conflict.
     Refused(String),
 }
 
-/// Repeats `attempt` until it succeeds, fails for good, or the deadline has passed.
+/// Retries `attempt` until it succeeds, fails permanently or reaches the deadline.
 async fn until<T, F>(deadline: Instant, mut attempt: impl FnMut() -> F) -> Result<T, DemoError>
 where
     F: Future<Output = Result<T, Wait>>,
@@ -99,7 +99,7 @@ async fn answers(client: &reqwest::Client, node: &NodeSite) -> Result<(), Wait> 
     }
 }
 
-/// The members, once there is a leader.
+/// Returns the members if the cluster has a leader.
 async fn led_members(client: &reqwest::Client, node: &NodeSite) -> Result<Vec<MemberInfo>, Wait> {
     let cluster = answer(authorized(client.get(format!("{}/api/cluster", node.url)))).await?;
     if cluster["leaderId"].is_null() {
@@ -109,7 +109,7 @@ async fn led_members(client: &reqwest::Client, node: &NodeSite) -> Result<Vec<Me
         .map_err(|error| Wait::Never(format!("{} returned an invalid member list: {error}", node.url)))
 }
 
-/// Why the cluster does not take it, if it does not.
+/// Registers `node` through `first`. Returns the reason if the cluster rejects it with a conflict.
 async fn register(client: &reqwest::Client, first: &NodeSite, node: &NodeSite) -> Result<Option<String>, Wait> {
     let request =
         client.post(format!("{}/api/cluster/register", first.url)).body(json!({ "url": node.url }).to_string());
@@ -120,7 +120,7 @@ async fn register(client: &reqwest::Client, first: &NodeSite, node: &NodeSite) -
     }
 }
 
-/// In protected mode no credentials are needed. A directory that was kept may have an administrator.
+/// Adds the administrator's credentials, if configured. A reused directory may no longer be in protected mode.
 fn authorized(request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
     // The nodes read the same file, and report an unusable one before they listen.
     match secret_file::variable("JETTRA_ADMIN_PASSWORD") {

@@ -1,4 +1,4 @@
-//! Where the demo's nodes live: directories, configuration files, ports.
+//! Prepares the directories, configuration files and ports of the demo's nodes.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -13,7 +13,7 @@ use crate::cli::args::DemoArgs;
 use crate::config::{Config, FileText, Flags, NodeUrl};
 use crate::tls;
 
-/// The variables that would make two nodes of the demo the same.
+/// The environment variables that the nodes must not inherit, because they would override each node's own configuration.
 pub(super) const PER_NODE_ENV: [&str; 10] = [
     "JETTRA_CONFIG",
     "JETTRA_HOST",
@@ -27,21 +27,21 @@ pub(super) const PER_NODE_ENV: [&str; 10] = [
     "JETTRA_ADVERTISE_URL",
 ];
 
-/// All nodes' places.
+/// The directories and addresses of all nodes.
 pub(super) struct Site {
     pub nodes: Vec<NodeSite>,
-    /// Whom to believe when the nodes are called by https.
+    /// The CA certificate that verifies the nodes, if they use TLS.
     pub ca: Option<PathBuf>,
     dir: Dir,
 }
 
 enum Dir {
-    /// Removed with everything in it when dropped.
+    /// The directory and its content are removed on drop.
     Temporary(TempDir),
     Kept(PathBuf),
 }
 
-/// One node's place.
+/// The directory and addresses of one node.
 #[derive(Debug, Clone)]
 pub(super) struct NodeSite {
     pub id: String,
@@ -52,8 +52,8 @@ pub(super) struct NodeSite {
 }
 
 impl Site {
-    /// Directories and configuration files for every node, with every port free. What an earlier demo
-    /// left in `--dir` is taken up again, never changed.
+    /// Creates each node's directory and configuration file, and checks that its port is free. Configuration files from an
+    /// earlier run in `--dir` are reused unchanged.
     pub fn prepare(args: &DemoArgs) -> Result<Site, DemoError> {
         let dir = match &args.dir {
             None => Dir::Temporary(temporary()?),
@@ -85,12 +85,12 @@ impl Site {
         Ok(Site { nodes, ca, dir })
     }
 
-    /// Where everything is.
+    /// The root directory of the demo.
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    /// Whether it goes when the demo ends.
+    /// Whether the directory is removed when the demo exits.
     pub fn is_temporary(&self) -> bool {
         matches!(self.dir, Dir::Temporary(_))
     }
@@ -116,12 +116,12 @@ impl NodeSite {
         self.dir.join("config.json")
     }
 
-    /// The file that gets the node's log lines.
+    /// The node's log file.
     pub fn log_path(&self) -> PathBuf {
         self.dir.join("log")
     }
 
-    /// Opens the log for what follows.
+    /// Opens the log file for appending.
     pub fn open_log(&self) -> io::Result<File> {
         OpenOptions::new().create(true).append(true).open(self.log_path())
     }
@@ -134,7 +134,7 @@ impl NodeSite {
         all[all.len().saturating_sub(lines)..].join("\n")
     }
 
-    /// Configuration, data and log of a node are its user's only, also in a folder that an earlier demo left open.
+    /// Restricts the node's directory to its owner, even if an earlier run left it accessible to other users.
     fn close(&self) -> Result<(), DemoError> {
         crate::sys::permissions::closed(&self.dir).map_err(|error| unusable(&self.dir, &error))
     }
@@ -163,8 +163,8 @@ impl NodeSite {
         self.url.authority().rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or_default()
     }
 
-    /// What an earlier demo made of this node. Members know each other by URL, so a cluster that was made with other ports
-    /// stays with them.
+    /// Reads the configuration that an earlier run wrote for this node. Members know each other by URL, so a different port
+    /// is an error.
     fn made_before(&self, args: &DemoArgs) -> Result<Option<Config>, DemoError> {
         let path = self.config_path();
         if !path.exists() {
@@ -187,7 +187,7 @@ impl NodeSite {
     }
 }
 
-/// With fewer nodes than the cluster in the directory has, it could lack its majority.
+/// Rejects a `--nodes` below the size of the existing cluster, which could then lack a majority.
 fn refuse_more_nodes_than_asked_for(root: &Path, args: &DemoArgs) -> Result<(), DemoError> {
     let there = (1..=9).filter(|number| root.join(format!("node{number}")).join("config.json").exists()).count();
     if there <= args.nodes.into() {
@@ -200,7 +200,7 @@ fn refuse_more_nodes_than_asked_for(root: &Path, args: &DemoArgs) -> Result<(), 
 }
 
 fn refuse_port_in_use(port: u16) -> Result<(), DemoError> {
-    // A node holds both addresses that localhost means.
+    // A node binds both the IPv4 and the IPv6 loopback address.
     let taken = |ip| TcpListener::bind((ip, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
     match taken("127.0.0.1").or_else(|| taken("::1")) {
         None => Ok(()),
@@ -267,7 +267,7 @@ mod tests {
         }
     }
 
-    /// A port with free neighbours, below those that outgoing connections get.
+    /// Finds three consecutive free ports below the ephemeral range, and returns the first.
     fn free_port() -> u16 {
         (17_000..30_000)
             .step_by(10)
