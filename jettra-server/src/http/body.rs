@@ -1,4 +1,4 @@
-//! The bodies of requests: read whole, within what all of them together may take of the memory.
+//! Reads request bodies into memory, within the budget that all requests share.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::service::budgets::permit::{Payer, Permit};
 use crate::service::budgets::upload::{Upload, too_large};
 
-/// A rejected body is read on and thrown away up to here, so that the client reads our answer.
+/// Up to this many bytes of a rejected body are read and discarded, so that the client gets to read the error.
 const DISCARD: u64 = 256 << 20;
 /// Clients such as reqwest drop a connection whose data is not read for 30 s, and would then not see the error.
 const MAX_UNREAD_WAIT: Duration = Duration::from_secs(20);
@@ -67,11 +67,11 @@ pub(super) async fn discard(stream: &mut axum::body::BodyDataStream) {
             }
         }
     };
-    // Whoever sends slower than this gets a closed connection instead of the answer.
+    // A client that takes longer sees a closed connection instead of the response.
     drop(tokio::time::timeout(Duration::from_secs(10), drain).await);
 }
 
-/// A body without the mark of UTF-8 that some editors and programs put before a text.
+/// Strips the UTF-8 byte order mark that some editors and programs add.
 pub(super) fn without_mark(body: &Bytes) -> Bytes {
     if body.starts_with("\u{feff}".as_bytes()) { body.slice('\u{feff}'.len_utf8()..) } else { body.clone() }
 }

@@ -1,8 +1,8 @@
 //! The status of the cluster, collected once for all clients of `GET /api/cluster/stream`.
 //!
-//! One task a node looks, and only while somebody reads; what it sees stands in cells that hold the newest state and no
-//! more. A reader that is slow misses states in between, never the newest; one that takes nothing is cut off.
-//! The figures come from [`crate::cluster::Samples`], which every node keeps at all times.
+//! One task per node polls the cluster, and only while there are subscribers. It publishes to `watch` channels, which hold
+//! only the latest value, so a slow client may skip states but always gets the newest. A stalled client is disconnected.
+//! The statistics come from [`crate::cluster::Samples`], which every node collects continuously.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,37 +18,37 @@ use crate::cluster::{Cluster, EventQuery, Stop};
 use crate::limits;
 use crate::storage::Order;
 
-/// Between two looks at the cluster, when nothing calls for one earlier.
+/// The interval between two reads of the cluster status, unless a change triggers one earlier.
 const LOOK: Duration = Duration::from_millis(250);
-/// And never sooner than this after the last one.
+/// The minimum interval between two reads of the cluster status.
 const REST: Duration = Duration::from_millis(50);
-/// What moves all the time, such as indexes and the machines' figures, is told so often.
+/// The interval at which values that change constantly, such as log indexes and machine metrics, are published.
 const FIGURES: Duration = Duration::from_millis(750);
-/// Between two looks at the journal.
+/// The interval between two reads of the cluster event log.
 const READ_JOURNAL: Duration = Duration::from_millis(500);
-/// Events of the journal that a reader gets at the start, and that are kept for those who read on.
+/// The number of recent cluster events that are retained, and sent to a new subscriber.
 const JOURNAL: usize = 200;
-/// Between two questions to the doctor.
+/// The interval between two health reports from the doctor.
 const EXAMINE: Duration = Duration::from_secs(2);
 /// The interval between two reads of the faults.
 const FAULTS_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between two requests for the autopilot's status.
 const AUTOPILOT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What all readers of a node share.
+/// The channels that all subscribers of a node share.
 pub struct ClusterFeed {
     pub permits: Arc<Semaphore>,
-    /// Counts those who came, so that those who look wake up.
+    /// Incremented for each new subscriber, to wake the polling loops.
     pub arrivals: watch::Sender<u64>,
-    /// The event `cluster`, written out; empty before the first look.
+    /// The encoded event `cluster`; empty while it is unknown.
     pub cluster: watch::Sender<Bytes>,
     /// The encoded event `faults`; empty while it is unknown.
     pub faults: watch::Sender<Bytes>,
     /// The encoded event `autopilot`; empty while it is unknown.
     pub autopilot: watch::Sender<Bytes>,
-    /// What the doctor said last.
+    /// The doctor's latest report.
     pub doctor: watch::Sender<Option<HealthReport>>,
-    /// The newest events of the journal, oldest first, with their revisions.
+    /// The latest cluster events, oldest first, with their revisions.
     pub journal: watch::Sender<Arc<Vec<(u64, Bytes)>>>,
 }
 
@@ -69,7 +69,7 @@ impl Default for ClusterFeed {
 }
 
 impl ClusterFeed {
-    /// Looks at the cluster while somebody reads, until the node stops.
+    /// Polls the cluster while there are subscribers, until the node stops.
     pub async fn run(self: Arc<Self>, cluster: Arc<Cluster>) {
         let mut stop = cluster.stopped();
         tokio::select! {
@@ -82,14 +82,15 @@ impl ClusterFeed {
         }
     }
 
-    /// Whether somebody reads; else forgets what is old by the time that somebody does, waits for that, and says so.
+    /// Returns true if there is a subscriber. Otherwise calls `forget` to drop data that would go stale, waits for a
+    /// subscriber and returns false.
     async fn is_read(&self, arrivals: &mut watch::Receiver<u64>, forget: impl Fn()) -> bool {
         arrivals.mark_unchanged();
         if self.cluster.receiver_count() > 0 {
             return true;
         }
         forget();
-        // The sender lives as long as this.
+        // This cannot fail, because `self` owns the sender.
         arrivals.changed().await.ok();
         false
     }
@@ -194,7 +195,7 @@ async fn autopilot_event(cluster: &Cluster) -> Option<Bytes> {
     Some(event("autopilot", None, &status))
 }
 
-/// A picture without what moves all the time.
+/// Returns `view` without the values that change constantly.
 fn outline(view: &ClusterView) -> ClusterView {
     let mut outline = ClusterView { applied_index: None, commit_index: None, uptime_ms: None, ..view.clone() };
     for node in &mut outline.nodes {

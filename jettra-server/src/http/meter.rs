@@ -1,4 +1,4 @@
-//! What is counted of the requests to a route.
+//! The request count and latency metrics of each route.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -8,8 +8,8 @@ use metrics::{Counter, Histogram};
 
 use crate::http::route::Route;
 
-/// The metrics of one route. They are looked up by name and labels once, at its first request: that takes longer than
-/// counting, and routes that nobody uses are not shown.
+/// The metrics of one route. They are registered at its first request, so that unused routes are not exported, and then
+/// cached, because a lookup by name and labels costs more than an update.
 pub(super) struct Meter {
     pub route: &'static Route,
     seconds: OnceLock<Histogram>,
@@ -21,7 +21,7 @@ impl Meter {
         Meter { route, seconds: OnceLock::new(), successes: OnceLock::new() }
     }
 
-    /// Counts a request that was answered.
+    /// Records the status and the duration of a completed request.
     pub fn record(&self, status: StatusCode, took: Duration) {
         let (method, path) = (self.route.method.as_str(), self.route.path);
         let seconds = || metrics::histogram!("jettra_request_seconds", "method" => method, "path" => path);

@@ -1,4 +1,4 @@
-//! The one layer that every request passes: Host and Origin, principal, role, bounds, headers.
+//! The request middleware: checks `Host` and `Origin`, authenticates, authorizes, applies limits and adds headers.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -259,8 +259,8 @@ pub(super) fn authority(parts: &Parts) -> Option<&str> {
     parts.uri.authority().map(|authority| authority.as_str())
 }
 
-/// Where the request comes from. The name that this node was called by is looked at where somebody may be let in without
-/// credentials: until there is a password, and where the route `is_open` to this machine.
+/// Determines the origin of a request. `Host` is checked only if the request may be admitted without credentials: in
+/// protected mode, or if the route `is_open` to local clients.
 pub(super) fn origin(app: &App, info: &ConnectionInfo, parts: &Parts, is_open: bool) -> Origin {
     let origin = Origin::of(&info.far_end, &parts.headers).through(&app.service.config.trusted_proxies, &parts.headers);
     if !is_open && !app.service.auth.is_protected_mode() {
@@ -272,7 +272,7 @@ pub(super) fn origin(app: &App, info: &ConnectionInfo, parts: &Parts, is_open: b
     origin.with_host(check_host(&parts.headers, authority(parts), info.ends.local, is_own))
 }
 
-/// Whether the sender of a request to no route would be let in. Strangers are told nothing of the node.
+/// Whether a request that matches no route is authenticated. If not, the response must reveal nothing about the node.
 pub(super) async fn is_known(app: &App, parts: &Parts) -> bool {
     let Ok(info) = ConnectionInfo::of(parts) else { return false };
     let origin = origin(app, info, parts, false);
@@ -280,7 +280,7 @@ pub(super) async fn is_known(app: &App, parts: &Parts) -> bool {
     app.service.auth.principal(header, &origin, Basis::ThisNode).await.is_ok()
 }
 
-/// What the request is answered from, as its handler will see it.
+/// Decides whether the local copy of the users is enough to authenticate the request, matching the handler's consistency.
 fn basis(route: &Route, query: &Query) -> Basis {
     let is_own = route.method == Method::GET
         && match query.get("consistency") {
@@ -321,10 +321,10 @@ fn authorize(access: Access, principal: Principal) -> Result<Principal> {
     Ok(principal)
 }
 
-/// Adds what every answer carries, and what those are told of the node who were let in.
+/// Adds the security headers, and for an authenticated (`known`) client the headers that describe the node.
 pub(super) fn finish(app: &App, mut response: HttpResponse, known: bool) -> HttpResponse {
     let headers = response.headers_mut();
-    // An answer is what its type says, and for pages of this node alone.
+    // Forbid browsers to sniff the content type, and other origins to embed the response.
     headers.insert(X_CONTENT_TYPE_OPTIONS, const { HeaderValue::from_static("nosniff") });
     headers.insert(RESOURCE_POLICY, const { HeaderValue::from_static("same-origin") });
     if !known {

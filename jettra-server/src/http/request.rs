@@ -1,4 +1,4 @@
-//! A request, parsed once at the edge.
+//! The parsed request that handlers receive.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -41,7 +41,7 @@ pub struct Request {
     pub headers: HeaderMap,
     /// The body.
     pub body: Bytes,
-    /// The same where the route reads it by itself.
+    /// The unread body, for routes that stream it.
     pub upload: Mutex<Option<Body>>,
     /// The client's address.
     pub origin: Origin,
@@ -64,10 +64,10 @@ pub struct Query {
 }
 
 impl Query {
-    /// Parses `a=1&b=2`; `+` and `%20` are blanks.
+    /// Parses a query string such as `a=1&b=2`. Both `+` and `%20` decode to a space.
     ///
     /// # Errors
-    /// `bad_request` for a parameter given twice or one that is not UTF-8.
+    /// `bad_request` if a parameter is repeated or is not UTF-8.
     pub fn parse(text: &str) -> Result<Self> {
         let mut values = BTreeMap::new();
         for pair in text.split('&').filter(|pair| !pair.is_empty()) {
@@ -109,18 +109,12 @@ impl Query {
         self.values.get(name).map(SmolStr::as_str)
     }
 
-    /// A parameter that must be there.
-    ///
-    /// # Errors
-    /// `bad_request`, naming it.
+    /// Returns a required parameter, or `bad_request` if it is missing.
     pub fn required(&self, name: &str) -> Result<&str> {
         self.get(name).ok_or_else(|| Error::bad_request(format!("the parameter {name} is missing")))
     }
 
-    /// A parameter of some other type than text.
-    ///
-    /// # Errors
-    /// `bad_request`, naming it, its value and what was expected.
+    /// Parses an optional parameter. An invalid value is a `bad_request` whose message says that it is not `expected`.
     pub fn parsed<T: FromStr>(&self, name: &str, expected: &str) -> Result<Option<T>> {
         self.get(name)
             .map(|text| {
@@ -129,7 +123,7 @@ impl Query {
             .transpose()
     }
 
-    /// `db`.
+    /// Parses the parameter `db`.
     ///
     /// # Errors
     /// `bad_request` or `invalid_name`.
@@ -137,7 +131,7 @@ impl Query {
         DatabaseName::parse(self.required("db")?)
     }
 
-    /// `col`.
+    /// Parses the parameter `col`.
     ///
     /// # Errors
     /// `bad_request` or `invalid_name`.
@@ -220,15 +214,12 @@ impl Request {
         Request::new(head, Bytes::new(), self.origin.clone(), self.context.principal.clone(), self.context.call.clone())
     }
 
-    /// The body as JSON of a known shape, whatever its Content-Type.
-    ///
-    /// # Errors
-    /// `bad_request`, with what is wrong and where.
+    /// Deserializes the body as JSON, regardless of its `Content-Type`. An invalid body is a `bad_request`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T> {
         if self.body.is_empty() {
             return Err(Error::bad_request("the body is missing: send a JSON object"));
         }
-        // Its elements would be taken for members, by their places.
+        // serde would accept an array for a struct, and assign its elements to the fields by position.
         if self.body.trim_ascii_start().starts_with(b"[") {
             return Err(Error::bad_request("the body is an array: send a JSON object"));
         }
@@ -236,10 +227,10 @@ impl Request {
         serde_json::from_slice(&self.body).map_err(|e| Error::bad_request(format!("the body: {}", without_value(&e))))
     }
 
-    /// The precondition of `If-Match` or `If-None-Match`.
+    /// Parses the precondition in `If-Match` or `If-None-Match`.
     ///
     /// # Errors
-    /// `bad_request` for other values than `"<rev>"` and `*`.
+    /// `bad_request` if both are present, if `If-Match` is not a revision, or if `If-None-Match` is not `*`.
     pub fn precondition(&self) -> Result<Option<Condition>> {
         if self.headers.contains_key(IF_MATCH) && self.headers.contains_key(IF_NONE_MATCH) {
             return Err(Error::bad_request("send If-Match or If-None-Match, not both"));
@@ -263,10 +254,7 @@ impl Request {
         }
     }
 
-    /// Refuses what would tell a repeat, where a repeat cannot be told.
-    ///
-    /// # Errors
-    /// `bad_request`.
+    /// Rejects the idempotency headers with `bad_request`, for routes that cannot deduplicate retries.
     pub fn reject_idempotency_key(&self) -> Result<()> {
         match [IDEMPOTENCY_KEY, SESSION].into_iter().find(|name| self.headers.contains_key(name)) {
             Some(name) => Err(Error::bad_request(format!(
@@ -276,10 +264,10 @@ impl Request {
         }
     }
 
-    /// What tells this write from a repeat of it: `Idempotency-Key` or `Jettra-Session`.
+    /// Parses the key that identifies retries of this write, from `Idempotency-Key` or `Jettra-Session`.
     ///
     /// # Errors
-    /// `bad_request` for a malformed header or both.
+    /// `bad_request` if the header is malformed, or if both are present.
     fn key(&self, level: u64) -> Result<Option<RequestKey>> {
         let key = self.header(IDEMPOTENCY_KEY)?;
         let session = self.header(SESSION)?;
@@ -334,7 +322,7 @@ impl Request {
     /// A header's value.
     ///
     /// # Errors
-    /// `bad_request` where it is not text, or given twice.
+    /// `bad_request` if the header is repeated or is not ASCII text.
     pub fn header(&self, name: impl AsHeaderName + Clone + Display) -> Result<Option<&str>> {
         let mut values = self.headers.get_all(name.clone()).iter();
         let first = values.next();
@@ -356,10 +344,10 @@ pub fn not_one_of(name: &str, value: &str, allowed: &str) -> Error {
     Error::bad_request(format!("{name}: {} is not one of {allowed}", shown(value)))
 }
 
-/// Until when a request runs and whether it may be forwarded, from its parameters and headers.
+/// Builds the [`Call`] of a request, whose parameters and headers set its deadline and whether it may be forwarded.
 ///
 /// # Errors
-/// `bad_request` for a malformed time limit.
+/// `bad_request` if `timeout` or `forward` is malformed.
 pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str, default: Duration) -> Result<Call> {
     let limit = match query.get("timeout") {
         None => default,
@@ -410,7 +398,7 @@ fn without_value(error: &serde_json::Error) -> String {
     }
 }
 
-/// Percent-encoded UTF-8, with `+` for blanks.
+/// Decodes percent-encoded UTF-8, in which `+` is a space.
 fn decoded(text: &str) -> Option<SmolStr> {
     if !text.bytes().any(|byte| matches!(byte, b'+' | b'%')) {
         return Some(text.into());
@@ -446,7 +434,7 @@ mod tests {
         assert!(Query::parse("a=1&a=2").is_err());
         assert!(Query::parse("a=%FF").is_err());
         assert!(Query::parse("%FF=a").is_err());
-        // The replacement character is a character like others, however it is written.
+        // A literal U+FFFD is valid in any encoding, and must not be mistaken for a decoding error.
         for text in ["a=%ef%bf%bd", "a=%EF%BF%BD", "a=\u{fffd}", "a=%ef%BF%bd&b=%ef%bf%bd"] {
             assert_eq!(Query::parse(text).unwrap().get("a"), Some("\u{fffd}"), "{text}");
         }

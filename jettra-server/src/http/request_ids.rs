@@ -8,7 +8,7 @@ use smol_str::{SmolStr, format_smolstr};
 use crate::http::header_names::REQUEST_ID;
 use crate::sys::environment::Random;
 
-/// Bytes in the longest id that is taken from a client.
+/// The maximum length of a request id that a client supplies.
 const MAX_ID_BYTES: usize = 64;
 
 /// Assigns the ids of one node's requests.

@@ -25,41 +25,38 @@ use crate::sys::environment::Random;
 /// A response as the HTTP library takes it.
 pub type HttpResponse = axum::http::Response<Body>;
 
-/// Headers that an answer has, with those of the gate and of HTTP itself.
+/// The typical number of headers in a response, including those that the middleware and hyper add.
 const USUAL_HEADERS: usize = 12;
 
-/// What a handler answers: with status 200, unless it is a page that the client has already.
+/// The response of a handler. Its status is 200 unless the handler sets another.
 pub struct Response {
     status: StatusCode,
     pub(super) content_type: &'static str,
     content: Content,
-    /// Its share of what answers may take, where it has one already.
+    /// The body's charge against the response memory budget, if the handler has already acquired it.
     permit: Option<Permit>,
     pub(super) etag: Option<u64>,
-    /// The log index that the answer reflects; applied now, where absent.
+    /// The log index that the response reflects. The default is the node's applied index.
     pub(super) index: Option<u64>,
     pub(super) headers: Vec<(&'static str, String)>,
 }
 
-/// What an answer says.
+/// The body of a response.
 enum Content {
     Whole(Bytes),
-    /// Written while it is sent.
+    /// A body that is produced while it is sent.
     Stream(Body),
 }
 
 impl Response {
-    /// A value as compact JSON.
-    ///
-    /// # Errors
-    /// `internal` when it cannot be written.
+    /// Serializes `value` as compact JSON.
     pub fn json(value: &impl Serialize) -> Result<Self> {
         let body =
             serde_json::to_vec(value).map_err(|e| Error::internal(format!("failed to serialize the response: {e}")))?;
         Ok(Self::raw("application/json", body.into()))
     }
 
-    /// JSON that stands written already.
+    /// Wraps JSON that is already serialized.
     pub fn raw_json(body: Bytes) -> Self {
         Self::raw("application/json", body)
     }
@@ -104,10 +101,7 @@ impl Response {
         Response { status, content_type, content, permit: None, etag: None, index: None, headers }
     }
 
-    /// That what was asked for is not there, as of `index`: who watches on from it is told when it comes.
-    ///
-    /// # Errors
-    /// `internal` when it cannot be written.
+    /// A 404 response as of the log index `index`. A client that watches from that index sees the item's creation.
     pub fn missing(why: Error, index: u64) -> Result<Self> {
         Ok(Self::json(&why.into_body())?.status(StatusCode::NOT_FOUND).index(index))
     }
@@ -116,7 +110,7 @@ impl Response {
         self.status.is_success()
     }
 
-    /// Its body, where it is all there.
+    /// Returns the body, unless it is streamed.
     pub(super) fn whole(&self) -> Option<&Bytes> {
         if let Content::Whole(body) = &self.content { Some(body) } else { None }
     }
@@ -139,42 +133,42 @@ impl Response {
             .header("x-accel-buffering", "no")
     }
 
-    /// The same, whose bytes are counted already.
+    /// Attaches the permit that already covers the body's memory.
     #[must_use]
     pub(super) fn permit(mut self, permit: Option<Permit>) -> Self {
         self.permit = permit;
         self
     }
 
-    /// The same with `ETag: "<rev>"`.
+    /// Sets `ETag: "<rev>"`.
     #[must_use]
     pub fn etag(mut self, rev: u64) -> Self {
         self.etag = Some(rev);
         self
     }
 
-    /// The same with the log index that it reflects.
+    /// Sets the log index that the response reflects.
     #[must_use]
     pub fn index(mut self, index: u64) -> Self {
         self.index = Some(index);
         self
     }
 
-    /// The same with another status.
+    /// Sets the status code.
     #[must_use]
     pub fn status(mut self, status: StatusCode) -> Self {
         self.status = status;
         self
     }
 
-    /// The same with a further header.
+    /// Adds a header.
     #[must_use]
     pub fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
         self.headers.push((name, value.into()));
         self
     }
 
-    /// The same with the header `X-Jettra-Warning`, if there are warnings.
+    /// Adds the header `X-Jettra-Warning` if there are warnings.
     #[must_use]
     pub fn warning<'a>(mut self, warnings: impl IntoIterator<Item = &'a str>) -> Self {
         self.headers.extend(super::warning_header::encode(warnings.into_iter()).map(|text| ("x-jettra-warning", text)));
@@ -193,7 +187,7 @@ impl Response {
     ) -> Result<HttpResponse> {
         let body = match std::mem::replace(&mut self.content, Content::Whole(Bytes::new())) {
             Content::Whole(bytes) => response_body::whole(bytes, self.permit.take(), service, by),
-            // A part of it would look whole, unless its length is told.
+            // Without `Content-Length`, an HTTP/1.0 client would take a truncated body for a complete one.
             Content::Stream(_)
                 if !by.shows_breaks() && !self.headers.iter().any(|(name, _)| *name == "content-length") =>
             {
@@ -250,7 +244,7 @@ fn body(chunks: ChunkStream) -> Body {
     }))
 }
 
-/// Adds a header whose value may come from configuration; one that cannot be a header is left out.
+/// Inserts a header, or skips it if the value is not valid in HTTP, as may happen with configured values.
 pub fn insert(headers: &mut HeaderMap, name: impl IntoHeaderName, value: impl Into<Bytes>) {
     if let Ok(value) = HeaderValue::from_maybe_shared(value.into()) {
         headers.insert(name, value);

@@ -16,7 +16,7 @@ use crate::auth::Permission;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
-/// Who may use a route.
+/// The authorization that a route requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
     /// Everybody.
@@ -28,27 +28,27 @@ pub enum Access {
     Role(Permission),
 }
 
-/// What a route does, and with it the query parameters that it takes beside its own.
+/// The kind of a route, which determines the standard query parameters that it accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// Files and probes: whatever parameters a browser or a load balancer adds are left alone.
+    /// Static files and probes. Any parameters that a browser or a load balancer adds are ignored.
     Page,
-    /// Answers from this node alone.
+    /// Responds from this node, without a consistency level.
     Plain,
-    /// Reads the replicated state, as new as is asked for.
+    /// Reads the replicated state at the requested consistency level.
     Read,
     /// Changes the replicated state.
     Write,
-    /// The same, from a body that is read piece by piece, however long it is.
+    /// Changes the replicated state from a streamed body of any length.
     Upload,
-    /// Changes one document; takes a condition in `If-Match` or `If-None-Match`.
+    /// Changes one document, with an optional precondition in `If-Match` or `If-None-Match`.
     WriteOne,
-    /// Changes who belongs to the cluster; may be asked what it would do.
+    /// Changes the cluster's membership, and supports `dry_run`.
     Membership,
 }
 
 impl Kind {
-    /// The parameters that every route of this kind takes.
+    /// The query parameters that every route of this kind accepts.
     pub fn parameters(self) -> &'static [&'static str] {
         match self {
             Kind::Page => &[],
@@ -61,21 +61,21 @@ impl Kind {
 
 pub type Handler = for<'a> fn(&'a Arc<App>, &'a Request) -> Pin<Box<dyn Future<Output = Result<Response>> + Send + 'a>>;
 
-/// One row of an area's table.
+/// An entry of the route table.
 pub struct Route {
     pub method: Method,
     pub path: &'static str,
     pub access: Access,
     pub kind: Kind,
-    /// The query parameters beside those of its kind; a trailing `?` marks an optional one. Others are refused.
+    /// The query parameters in addition to those of `kind`. A trailing `?` marks an optional one. Others are rejected.
     pub own_parameters: &'static [&'static str],
-    /// The member of its body that names the database that it touches; empty where none does.
+    /// The body field that names the target database, or an empty string if there is none.
     pub body_database: &'static str,
     pub body: BodyKind,
     pub handler: Handler,
 }
 
-/// Where a request says which database it touches.
+/// The part of a request that names its target database.
 pub enum Database {
     None,
     Path,
@@ -84,7 +84,7 @@ pub enum Database {
 }
 
 impl Route {
-    /// All query parameters that it takes; a trailing `?` marks an optional one.
+    /// All query parameters that the route accepts. A trailing `?` marks an optional one.
     pub fn parameters(&self) -> impl Iterator<Item = &'static str> {
         self.own_parameters.iter().chain(self.kind.parameters()).copied()
     }
@@ -94,7 +94,7 @@ impl Route {
         self.parameters().map(|name| name.trim_end_matches('?'))
     }
 
-    /// Where it is said which database a request touches: for that one its user needs the right.
+    /// Returns the part of a request that names the database on which the user needs permission.
     pub fn database(&self) -> Database {
         let in_query = self.own_parameters.iter().map(|name| name.trim_end_matches('?'));
         match in_query.clone().find(|name| matches!(*name, "db" | "database")) {
@@ -105,7 +105,7 @@ impl Route {
         }
     }
 
-    /// Refuses what the route does not know, so that nothing is ignored that a client asks for.
+    /// Rejects unsupported parameters, preconditions and encodings, so that no part of a request is silently ignored.
     pub fn check(&self, query: &Query, headers: &HeaderMap) -> Result<()> {
         if self.kind == Kind::Page {
             return Ok(());

@@ -25,7 +25,7 @@ use crate::sys::task;
 /// The routes of each path.
 type Table = HashMap<&'static str, Vec<Arc<Meter>>>;
 
-/// The router of all routes.
+/// Dispatches each request to its route.
 pub struct Router {
     app: Arc<App>,
     table: Table,

@@ -1,8 +1,8 @@
-//! What a request is called in the log, on every node that it reaches.
+//! The tracing spans that identify a request in the logs of every node that it reaches.
 //!
-//! Each request has an id: the client's own `X-Request-Id`, or a fresh one. The answer carries it, work that is forwarded
-//! takes it along, and every line that is logged on the way stands in a span with it. So one search for an id shows the
-//! request on all nodes.
+//! Each request has an id, which is the client's `X-Request-Id` or a generated one. The response and any forwarded work
+//! carry the id, and log lines are written in a span that includes it. A search for the id therefore finds the request on
+//! all nodes.
 
 use std::net::SocketAddr;
 
@@ -12,8 +12,8 @@ use tracing::field::Empty;
 use crate::auth::Principal;
 use crate::http::route::{Kind, Route};
 
-/// The span of a request. Reads and writes of one document are many and log little: theirs is there where the log is for
-/// debugging.
+/// Creates the span of a request. Reads and single-document writes are frequent and rarely log, so their spans exist only
+/// at the debug level.
 pub(super) fn of(route: &Route, id: &str, peer: SocketAddr) -> Span {
     let (method, path) = (route.method.as_str(), route.path);
     match route.kind {
@@ -26,7 +26,7 @@ pub(super) fn of(route: &Route, id: &str, peer: SocketAddr) -> Span {
     }
 }
 
-/// The span in which a request's failure is told, where it has none yet.
+/// Creates a span in which to log a request's failure, unless the request already has one.
 pub(super) fn of_failure(route: &Route, id: &str) -> Span {
     if !Span::current().is_none() {
         return Span::none();
@@ -34,7 +34,7 @@ pub(super) fn of_failure(route: &Route, id: &str) -> Span {
     tracing::info_span!("request", id, method = route.method.as_str(), path = route.path)
 }
 
-/// Notes in the request's span who asks.
+/// Records the user's name in the current span.
 pub(super) fn note_user(principal: &Principal) {
     Span::current().record("user", principal.name.as_str());
 }

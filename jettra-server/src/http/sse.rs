@@ -33,7 +33,7 @@ fn undecided(position: Position, change: &[u8], error: &Error) -> Bytes {
     event("undecided", Some(position), &data)
 }
 
-/// A change as an event.
+/// Encodes a change as an SSE event.
 fn change(changed: &Changed) -> Bytes {
     // A `bson` database stores a document under a key, and records its `_id` in the detail.
     let exact_id = changed.detail.as_ref().and_then(|detail| ValueModel::Json.value(detail).member("_id"));
@@ -57,7 +57,7 @@ fn change(changed: &Changed) -> Bytes {
     out.extend_from_slice(&fields);
     for (name, doc) in [(",\"doc\":", &changed.doc), (",\"before\":", &changed.before)] {
         let Some(doc) = doc else { continue };
-        // Documents are JSON without blanks between tokens, so there is no line end in them.
+        // Documents are compact JSON, so they contain no newline that would end the `data` field.
         out.pop();
         out.extend_from_slice(name.as_bytes());
         out.extend_from_slice(doc);
@@ -67,14 +67,14 @@ fn change(changed: &Changed) -> Bytes {
     out.into()
 }
 
-/// An event of another kind than a change.
+/// Encodes a named SSE event.
 pub fn event(kind: &str, id: Option<Position>, data: &impl Serialize) -> Bytes {
     let id = id.map_or(String::new(), |id| format!("id: {id}\n"));
     let data = String::from_utf8(json(data)).unwrap_or_default();
     format!("{id}event: {kind}\ndata: {data}\n\n").into()
 }
 
-/// These types are always JSON.
+/// Serializes event data, which cannot fail for the types used here.
 fn json(data: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(data).unwrap_or_default()
 }

@@ -14,24 +14,24 @@ use tokio::time::Instant;
 use super::request::Request;
 use crate::error::{Error, Result};
 
-/// Bytes that have to come of a file within a minute, since it has one of few places.
+/// The minimum upload rate. An upload holds one of a few slots, which a slow client must not occupy indefinitely.
 const MIN_BYTES_PER_MINUTE: usize = 64 << 10;
 
-/// A body as a file that is read, on a thread that may block.
+/// A blocking reader over a streamed request body.
 pub struct Upload {
     stream: BodyDataStream,
     left: Bytes,
     runtime: Handle,
-    /// How long it was waited for, and what came in that time.
+    /// The time spent waiting for the client in the current measurement period, during which `came` bytes arrived.
     waited: Duration,
     came: usize,
 }
 
 impl Upload {
-    /// What a client sends.
+    /// Takes the streamed body of `request`.
     ///
     /// # Errors
-    /// `internal` where it was read already.
+    /// `internal` if the body was already taken.
     pub fn of(request: &Request) -> Result<Upload> {
         let body = request.upload.lock().take();
         let body = body.ok_or_else(|| Error::internal("the request body was already read"))?;

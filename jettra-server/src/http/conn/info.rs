@@ -11,12 +11,12 @@ use crate::error::{Error, Result};
 use crate::net::connection::Connection;
 use crate::peers::Pace;
 
-/// The two ends of a request's connection.
+/// The socket addresses of a connection.
 #[derive(Debug, Clone, Copy)]
 pub struct Ends {
-    /// The client's.
+    /// The client's address.
     pub peer: SocketAddr,
-    /// Ours.
+    /// This node's address.
     pub local: SocketAddr,
 }
 
@@ -39,7 +39,7 @@ impl ConnectionInfo {
     }
 }
 
-/// The ends of the connection that a request came over.
+/// Returns the socket addresses of a request's connection.
 pub fn ends(parts: &Parts) -> Result<Ends> {
     Ok(ConnectionInfo::of(parts)?.ends)
 }

@@ -1,8 +1,8 @@
-//! The first lines of requests, as clients write them: many put JSON into a query as it is (`?filter={"total":1}`), and what
-//! reads URLs takes no quotes, no `<`, no `>` and no blanks there. They are percent-encoded on their way.
+//! Percent-encodes the characters in HTTP/1 request lines that the URI parser would reject.
 //!
-//! A first line is looked for only where one can begin: at the beginning of a connection, and behind a request whose whole
-//! body has come and which is answered. What is sent ahead of that goes on as it is.
+//! Many clients put unescaped JSON into the query string (`?filter={"total":1}`), so this filter encodes quotes, `<`, `>`
+//! and spaces before hyper sees them. It expects a request line only at the start of a connection, and after a request
+//! that was fully received and handled. Bodies and pipelined requests pass through unchanged.
 
 use std::io::{IoSlice, Result};
 use std::pin::Pin;
@@ -14,31 +14,31 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::net::connection::{AuthLevel, Connection};
 
-/// Bytes of the longest first line that is looked at.
+/// The maximum length of a buffered request line. After a longer one, the rest of the connection passes through unchanged.
 const LONGEST: usize = 64 << 10;
-/// Bytes that are read at once while one is looked for.
+/// The size of each read while a request line is expected.
 const STEP: usize = 8 << 10;
 
-/// The bytes of a connection, with first lines that can be read.
+/// A stream wrapper that encodes request lines as they are read.
 pub struct RequestLineFilter<S> {
     stream: S,
     connection: Arc<Connection>,
     place: Place,
-    /// How many heads have begun.
+    /// The number of request lines so far.
     heads: u64,
-    /// What was read and not given on yet.
+    /// The bytes that were read from `stream` but not returned yet.
     ready: BytesMut,
 }
 
-/// Where in a request the bytes are that come next.
+/// The part of a request that the next bytes belong to.
 enum Place {
-    /// In its first line, of which this has come.
+    /// The request line, with the bytes received so far.
     First(Vec<u8>),
-    /// In a later line of its head; whether nothing of that has come.
+    /// The headers. The flag is true while the current line is empty.
     Head(bool),
-    /// So many bytes behind the head.
+    /// After the headers, with the number of bytes received since.
     Body(u64),
-    /// Where no requests begin that way: HTTP/2, or other nodes.
+    /// Filtering has ended, for example because the connection uses HTTP/2 or comes from another node.
     Other,
 }
 
@@ -47,12 +47,12 @@ impl<S> RequestLineFilter<S> {
         RequestLineFilter { stream, connection, place: Place::First(Vec::new()), heads: 0, ready: BytesMut::new() }
     }
 
-    /// The stream itself, and what was read of it and not given on.
+    /// Returns the underlying stream and the buffered bytes.
     pub fn into_parts(self) -> (S, BytesMut) {
         (self.stream, self.ready)
     }
 
-    /// Looks whether another request can begin.
+    /// Starts to expect a request line if the previous request is complete.
     fn turn(&mut self) {
         let Place::Body(came) = self.place else { return };
         if self.connection.shown() == AuthLevel::Node {
@@ -62,7 +62,7 @@ impl<S> RequestLineFilter<S> {
         }
     }
 
-    /// Takes bytes of a first line, and what came with them.
+    /// Consumes part of a request line. If the line is complete, encodes it and buffers the bytes after it.
     fn begin(&mut self, read: &[u8]) {
         let Place::First(line) = &mut self.place else { return };
         let Some(end) = read.iter().position(|byte| *byte == b'\n') else {
@@ -90,7 +90,7 @@ impl<S> RequestLineFilter<S> {
         self.pass(rest);
     }
 
-    /// Follows bytes behind a first line.
+    /// Tracks the end of the headers and the length of the body.
     fn pass(&mut self, read: &[u8]) {
         match &mut self.place {
             Place::Head(is_empty) => {
@@ -112,7 +112,7 @@ impl<S> RequestLineFilter<S> {
     }
 }
 
-/// Writes a first line, `GET /path?query HTTP/1.1`, with its target encoded.
+/// Appends a request line such as `GET /path?query HTTP/1.1` to `out`, with its target encoded.
 fn encode(line: &[u8], out: &mut BytesMut) {
     let begin = line.iter().position(|byte| *byte == b' ').map_or(line.len(), |at| at + 1);
     let end = line.windows(6).rposition(|part| part == b" HTTP/").filter(|end| *end >= begin).unwrap_or(begin);
@@ -153,7 +153,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for RequestLineFilter<S> {
             let mut read = ReadBuf::uninit(&mut space);
             ready!(Pin::new(&mut this.stream).poll_read(context, &mut read))?;
             if read.filled().is_empty() {
-                // The end. What is no whole line is for others to refuse.
+                // At the end of the stream, pass on the incomplete line for hyper to reject.
                 this.ready.extend_from_slice(line);
                 this.place = Place::Other;
                 if this.ready.is_empty() {
@@ -206,7 +206,7 @@ mod tests {
         (RequestLineFilter::new(near, connection.clone()), far, connection)
     }
 
-    /// Sends `sent` in pieces, and reads what becomes of it.
+    /// Writes `sent` in small chunks and asserts that the filter yields `wanted`.
     async fn read(lines: &mut RequestLineFilter<DuplexStream>, far: &mut DuplexStream, sent: &str, wanted: &str) {
         for piece in sent.as_bytes().chunks(7) {
             far.write_all(piece).await.unwrap();
@@ -223,12 +223,12 @@ mod tests {
         let (raw, encoded) = (r#"/q?f={"a": {"$gt":1}}&s=<>"#, "/q?f={%22a%22:%20{%22$gt%22:1}}&s=%3C%3E");
         read(&mut lines, &mut far, &format!("GET {raw}{head}"), &format!("GET {encoded}{head}")).await;
         drop(connection.asks(Some(0)));
-        // The next request, with a body that looks like one.
+        // A body that looks like a request line is not encoded.
         let post = "POST /d HTTP/1.1\r\nContent-Length: 21\r\n\r\nGET /\"x\" HTTP/1.1\r\n\r\n";
         read(&mut lines, &mut far, post, post).await;
         drop(connection.asks(Some(21)));
         read(&mut lines, &mut far, &format!("GET {raw}{head}"), &format!("GET {encoded}{head}")).await;
-        // While one is answered, and behind a body whose end nobody knows, all goes on as it is.
+        // Bytes pass through unchanged while a request is in progress, and after a body of unknown length.
         let asking = connection.asks(Some(0));
         read(&mut lines, &mut far, post, post).await;
         drop(asking);

@@ -37,12 +37,12 @@ pub fn whole(bytes: Bytes, permit: Option<Permit>, service: Option<&Service>, by
     written(Body::new(body), by)
 }
 
-/// The body of an answer that is written while it is sent.
+/// Wraps a streamed response body. On HTTP/2, the wrapper detects a client that stops reading it.
 pub fn written(body: Body, by: &Arc<Connection>) -> Body {
     if by.has_streams() { Body::new(Watched::new(body, by)) } else { body }
 }
 
-/// Bytes that count until the last of them is gone.
+/// Bytes with a guard that lives until the last reference to them is dropped.
 struct Counted<H> {
     bytes: Bytes,
     _held: H,
@@ -94,8 +94,8 @@ impl HttpBody for Chunks {
     }
 }
 
-/// A body of HTTP/2, where a connection may go on while one of its streams stands still: tells the connection since
-/// when the client has to take something of it.
+/// An HTTP/2 response body that records how long it has waited for the client. The socket's send timeout is not enough,
+/// because one stream can stall while the connection stays active.
 struct Watched<B> {
     body: B,
     by: Arc<Connection>,
@@ -121,7 +121,7 @@ impl<B: HttpBody<Data = Bytes, Error = axum::Error> + Unpin> HttpBody for Watche
         match polled {
             Poll::Ready(Some(Ok(frame))) => {
                 self.by.waits_for_client(Some(self.number));
-                // Its bytes wait in HTTP/2's own buffer, also when this body is gone.
+                // The frame can outlive this body in HTTP/2's send buffer, so it needs its own stall timer.
                 let piece = |bytes| {
                     let (by, number) = (self.by.clone(), self.by.waits_for_client(None));
                     Bytes::from_owner(Counted { bytes, _held: Waiting { by, number } })
@@ -150,7 +150,7 @@ impl<B> Drop for Watched<B> {
     }
 }
 
-/// Something that the client has to take, until dropped.
+/// A guard that stops a stall timer when it is dropped.
 struct Waiting {
     by: Arc<Connection>,
     number: u64,

@@ -1,4 +1,4 @@
-//! Connections: accepted up to a bound, HTTP/1.1 and HTTP/2 cleartext, finished before the node stops.
+//! Serves HTTP/1 and HTTP/2 on accepted connections, and drains them when the node stops.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -26,19 +26,19 @@ use crate::net::connection::Wire;
 use crate::peers::Pace;
 use crate::sys::task;
 
-/// Bytes that HTTP/2 takes of an answer before the client has room for them.
+/// The maximum number of response bytes that HTTP/2 buffers per stream.
 const STREAM_BYTES: usize = 64 << 10;
 
 /// Serves `app` on the connections of `acceptor` until `stop`, then finishes what was accepted, at most for `grace`.
 ///
-/// Where the node has a certificate, only TLS is spoken.
+/// If the node has a certificate, only TLS connections are served.
 pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output = ()>, grace: Duration) {
     let send_timeout = app.service.config.send_timeout;
     let tls = app.service.cluster.tls.clone();
     let cluster = app.service.cluster.clone();
     let router = Arc::new(Router::new(app));
     let graceful = GracefulShutdown::new();
-    // Who has not greeted yet when the node stops is not waited for.
+    // Dropping this sender at shutdown closes the connections that have not completed their handshake.
     let (greeting, _) = tokio::sync::watch::channel(());
 
     let mut http = Builder::new(TokioExecutor::new());
@@ -48,7 +48,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
         .timer(TokioTimer::new())
         .max_concurrent_streams(limits::STREAMS)
         .max_send_buf_size(STREAM_BYTES)
-        // What comes before somebody reads it takes memory: only who is read quickly may send much at once.
+        // Unread request data takes memory, so the flow-control window starts small and grows with the throughput.
         .adaptive_window(true)
         .keep_alive_interval(Some(head_timeout));
     let http = Arc::new(http);
@@ -79,7 +79,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                     own.carries_streams();
                 }
                 own.is_of_old(request.version() == Version::HTTP_10);
-                // Behind a request that makes another connection of this one, no other request begins.
+                // No request follows an upgrade. An unknown length keeps the request line filter from expecting one.
                 let length = request.body().size_hint().exact().filter(|_| !request.headers().contains_key(UPGRADE));
                 let asking = own.asks(length);
                 // A TCP load balancer can move a client to another node only when the client reconnects.

@@ -1,4 +1,4 @@
-//! What a connection speaks: TLS only, where the node has a certificate. Who speaks in the clear there is told so.
+//! Performs the TLS handshake if the node has a certificate, and rejects plaintext requests with an explanation.
 
 use std::io;
 use std::sync::Arc;
@@ -17,18 +17,15 @@ use crate::net::connection::Wire;
 use crate::peers::not_let_in;
 use crate::sys::environment::BoxSocket;
 
-/// The bytes of requests and answers.
+/// A connection's byte stream, with or without TLS.
 pub type Channel = Either<Wire<BoxSocket>, Encrypted>;
-/// The same, encrypted on their way.
+/// A connection's byte stream with TLS.
 pub type Encrypted = Box<TlsStream<Wire<BoxSocket>>>;
 
-/// The first byte of a TLS handshake; no request of HTTP begins with it.
+/// The first byte of a TLS handshake record. No HTTP request starts with it.
 const HANDSHAKE: u8 = 0x16;
 
-/// Where a connection goes on: the flag says that it has to be told to speak TLS.
-///
-/// # Errors
-/// Those of the connection and of the handshake.
+/// Completes the handshake if `tls` is set. The returned flag is true if the client sent plaintext although TLS is required.
 pub async fn open(
     stream: BoxSocket,
     tls: Option<Arc<ServerConfig>>,
@@ -44,7 +41,7 @@ pub async fn open(
     Ok((Either::Right(Box::new(encrypted)), false))
 }
 
-/// What is answered in the clear.
+/// The response to a plaintext request on a TLS port.
 pub fn speaks_tls() -> Response<Body> {
     let message = "this port accepts only TLS: use https:// instead of http://";
     response::rejection(not_let_in(Refusal::TlsRequired.as_str(), Error::bad_request(message)))

@@ -53,7 +53,7 @@ async fn stream(app: &Arc<App>, request: &Request) -> Result<Response> {
     Ok(Response::events(chunks))
 }
 
-/// One client's stream, at work.
+/// The state of one client's event stream.
 struct Reader {
     app: Arc<App>,
     grant: Grant,
@@ -68,12 +68,12 @@ struct Reader {
 }
 
 impl Reader {
-    /// Tells until the stream ends; the client learns why when it asks again.
+    /// Sends events until the stream ends. The client learns the reason when it reconnects.
     async fn run(mut self, out: Writer) {
         let mut stop = self.app.service.cluster.stopped();
         let told = tokio::select! {
             told = self.tell_everything(&out) => told,
-            // The sender goes with the node.
+            // An error means that the node dropped the sender, which also ends the stream.
             _ = stop.wait_for(|stop| *stop != Stop::Running) => Ok(()),
             () = out.disconnected() => Err(Disconnected),
         };
@@ -82,7 +82,7 @@ impl Reader {
         }
     }
 
-    /// Tells as long as the user may read.
+    /// Sends events for as long as the user is authorized.
     async fn tell_everything(&mut self, out: &Writer) -> std::result::Result<(), Disconnected> {
         let samples = self.app.service.cluster.samples.after(0);
         let mut sampled = samples.last().map_or(0, |sample| sample.time);
@@ -128,8 +128,8 @@ impl Reader {
         }
     }
 
-    /// Whether user, password and token are still those that were checked at the start: a new password, another role, the
-    /// end of the token or a first administrator end the stream.
+    /// Whether the credentials are still valid. A change of password or role, a revoked or expired token, and the end of
+    /// protected mode each end the stream.
     fn may_stay(&self) -> bool {
         self.app.service.cluster.running().is_none_or(|consensus| self.grant.check(&consensus.state()).is_ok())
     }
@@ -144,7 +144,7 @@ async fn send_newest(cell: &mut watch::Receiver<Bytes>, out: &Writer) -> std::re
     Ok(())
 }
 
-/// The event `events`: entries of the journal, which are JSON already.
+/// Encodes the SSE event `events` from cluster events that are already serialized.
 fn events(entries: &[&Bytes]) -> Bytes {
     let mut out = b"event: events\ndata: [".to_vec();
     for (n, entry) in entries.iter().enumerate() {

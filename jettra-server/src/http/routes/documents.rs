@@ -136,7 +136,7 @@ async fn bulk(app: &Arc<App>, request: &Request) -> Result<Response> {
     Ok(written.iter().fold(response, Response::written))
 }
 
-/// The documents of a JSON array, or of lines with one each.
+/// Parses the documents in a JSON array or in newline-delimited JSON.
 fn bulk_documents(
     body: &Bytes,
     max_bytes: usize,

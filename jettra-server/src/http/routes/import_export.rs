@@ -47,7 +47,7 @@ async fn export(app: &Arc<App>, request: &Request) -> Result<Response> {
     Ok(response)
 }
 
-/// A collection's name as that of a file.
+/// Converts a collection's name to a safe file name.
 fn file_name(col: &CollectionName) -> String {
     col.as_str().chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '_' }).collect()
 }

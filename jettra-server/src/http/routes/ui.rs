@@ -1,4 +1,4 @@
-//! The management UI: static files that are part of the program. It is a client of the public API like any other.
+//! Serves the web UI from static files embedded in the binary. The UI uses only the public API.
 
 use std::sync::Arc;
 
@@ -22,11 +22,11 @@ pub(super) const ROUTES: &[Route] =
 #[folder = "ui/"]
 struct Files;
 
-/// Nothing is loaded from elsewhere, no script stands in the page, and no other page may show it in a frame.
+/// The Content Security Policy: no external resources, no inline scripts and no framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
                       connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
-/// Where the page carries the node's name.
+/// The placeholder for the node's name in `index.html`.
 const NAME: &str = "{{node}}";
 
 async fn page(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -49,8 +49,8 @@ async fn file(_: &Arc<App>, request: &Request) -> Result<Response> {
     answer(request, content_type, body, &tag)
 }
 
-/// The file, or that the one which the client has is still the newest. Names stay the same between versions, so a
-/// client asks each time.
+/// Responds with the file, or with 304 if the client's copy is current. File names do not change between versions, so
+/// clients must revalidate every time.
 fn answer(request: &Request, content_type: &'static str, body: Bytes, tag: &str) -> Result<Response> {
     let tag = format!("\"{tag}\"");
     let known = request.headers.get(IF_NONE_MATCH).and_then(|v| v.to_str().ok()).unwrap_or_default();
@@ -64,7 +64,7 @@ fn answer(request: &Request, content_type: &'static str, body: Bytes, tag: &str)
     Ok(if known { answer.status(StatusCode::NOT_MODIFIED) } else { answer })
 }
 
-/// The type of a file that the page may load; `index.html` is only served with the node's name in it.
+/// Returns the media type of a servable file. HTML is excluded, because `index.html` is a template that `/` renders.
 fn content_type(path: &str) -> Option<&'static str> {
     match path.rsplit_once('.')?.1 {
         "css" => Some("text/css; charset=utf-8"),
@@ -111,27 +111,27 @@ mod tests {
             });
             for (at, _) in elsewhere {
                 let line = text[at..].lines().next().unwrap();
-                // A name space, an example and a default: none of them is loaded.
+                // These are an XML namespace, an example and a default value. The browser loads none of them.
                 let known = ["//www.w3.org/2000/svg\"", "//node4:8080\"", "//localhost:8080\""];
                 assert!(known.into_iter().any(|known| line.starts_with(known)), "{path} names {line}");
             }
         }
     }
 
-    /// Every compound selector of a style sheet, with the whole selector that it is a part of.
+    /// Returns each compound selector in a style sheet, paired with the full selector that contains it.
     fn compounds(sheet: &str) -> Vec<(String, String)> {
         let comments = sheet.split("/*").enumerate();
         let text: String = comments
             .map(|(place, part)| if place == 0 { part } else { part.split_once("*/").expect("an end").1 })
             .collect();
-        // What stands before a brace; in front of it ends the rule, the block or the declaration before.
+        // A selector list is the text between an opening brace and the preceding brace or semicolon.
         let blocks = text.match_indices('{').map(|(at, _)| {
             let before = &text[..at];
             before[before.rfind(['{', '}', ';']).map_or(0, |end| end + 1)..].trim()
         });
         let selectors = blocks.filter(|text| !text.starts_with('@') && !["from", "to"].contains(text));
         let each = selectors.flat_map(|list| {
-            // A comma inside of `:not()` or `:is()` parts no selectors.
+            // A comma inside `:not()` or `:is()` does not separate selectors.
             let mut depth = 0;
             list.split(move |c| {
                 depth += i32::from(c == '(') - i32::from(c == ')');
@@ -178,7 +178,7 @@ mod tests {
                     assert!(own == SHARED || is_own(&first), "{path} styles .{first}: its classes begin with {own}-");
                 }
                 modifiers.extend(classes);
-                // Nothing of one page reaches into another.
+                // One page's styles must not affect another page.
                 let is_bound =
                     self::classes(&selector).iter().any(is_own) || selector.contains('#') || selector.starts_with(&own);
                 assert!(own == SHARED || is_bound, "{path}: {selector} is not bound to its own elements");

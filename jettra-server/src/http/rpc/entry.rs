@@ -1,4 +1,4 @@
-//! The way of a call: who makes it, opened, to its row, and its answer sealed.
+//! Handles an incoming call: authenticates and decrypts it, dispatches it to its handler, and encrypts the response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,21 +28,18 @@ use crate::sys::memory::Class;
 
 /// The time in which a caller without a session must send its body.
 const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of a call that brings little.
+/// The maximum body size of an unauthenticated call.
 const LITTLE: usize = 16 << 10;
-/// Bytes of a member's call that brings little; `samples` and `digests` answer more than they ask.
+/// The maximum body size of a member's small call. It does not limit responses, such as those of `samples` and `digests`.
 const MEMBERS_LITTLE: usize = 1 << 20;
 
-/// Somebody who has not proved anything.
+/// A caller that has not proved the cluster secret.
 pub(super) struct Unauthenticated {
     pub(super) ends: Ends,
 }
 
 impl Unauthenticated {
-    /// Only for processes of this user on this machine.
-    ///
-    /// # Errors
-    /// `forbidden` to all others, with what to set.
+    /// Fails with `forbidden` unless the caller is a local process of the same operating system user.
     pub(super) async fn is_same_user(&self, app: &App) -> Result<()> {
         let Ends { peer, local } = self.ends;
         let blocking = &app.service.environment().blocking;
@@ -55,26 +52,23 @@ impl Unauthenticated {
     }
 }
 
-/// A call whose body is a stream.
+/// A call with a streamed body.
 pub(super) struct Incoming {
     pub(super) head: SealedHead,
     pub(super) stream: BodyDataStream,
 }
 
-/// The head of a stream, to open.
+/// The context for authenticating the encrypted head of a streamed call.
 pub(super) struct SealedHead {
     header: String,
     path: String,
     connection: Option<Arc<Connection>>,
-    /// Who called, once it was opened: the answer is sealed then.
+    /// The caller, once it is authenticated. The response is then encrypted with its session key.
     by: Arc<Mutex<Option<Admitted>>>,
 }
 
 impl SealedHead {
-    /// Opens the head of the stream as a call.
-    ///
-    /// # Errors
-    /// As for every call that is not let in.
+    /// Authenticates and decrypts the head of the stream, with the same checks as for any other call.
     pub(super) fn admit(&self, app: &App, head: Bytes) -> Result<(Admitted, Bytes)> {
         let opened = app.service.cluster.sessions.admit(&self.header, &self.path, head).map_err(refused)?;
         *self.by.lock() = Some(opened.0.clone());
@@ -89,7 +83,7 @@ impl SealedHead {
 enum Reply {
     Whole(Vec<u8>),
     Stream(Body),
-    /// The connection is the caller's own from now on.
+    /// The connection is upgraded to a replication stream.
     Line,
 }
 
@@ -134,7 +128,7 @@ pub(super) async fn enter(
     }
 }
 
-/// An answer in the session of who asked.
+/// Encrypts a response with the caller's session key.
 fn sealed(mut response: HttpResponse, body: &[u8], by: &Admitted) -> HttpResponse {
     let sealed = by.key.seal_answer(response.status().as_u16(), by.sequence, body);
     response.headers_mut().insert(PEER_HEADER, HeaderValue::from_static(SEALED));
@@ -150,7 +144,7 @@ async fn answer_call(
     body: Body,
     by: &Arc<Mutex<Option<Admitted>>>,
 ) -> Result<Reply> {
-    // Browsers say so with every POST, and nodes never do.
+    // Browsers send one of these headers with every POST, and nodes never do.
     if parts.headers.contains_key(ORIGIN) || parts.headers.contains_key("sec-fetch-site") {
         return Err(refused(Refused::WebPage));
     }
@@ -206,13 +200,13 @@ fn end_if_removed(app: &App, from: u64) -> Result<()> {
     }
 }
 
-/// Bytes that one append may have. A command is its documents with names and ids around them.
+/// The maximum size of an append or a forwarded request. A command adds names and ids to the documents of its request.
 pub(super) fn append_bytes(app: &App) -> usize {
     app.service.config.max_body_bytes.saturating_mul(2).max(limits::FORWARDED)
 }
 
-/// Whose name of a session it is shows when it is opened: until this connection has been a member's, its bodies are
-/// counted among those of all.
+/// Reads the body of a call that names a session. The caller is authenticated only once the body is decrypted, so the body
+/// is charged to the shared memory budget until the connection is known to be a member's. Forwarded requests always are.
 async fn read_members(app: &App, bound: Bound, headers: &HeaderMap, body: Body, is_known: bool) -> Result<body::Body> {
     let limit = match bound {
         Bound::Little => MEMBERS_LITTLE,
@@ -238,7 +232,7 @@ async fn serve_unauthenticated(app: &Arc<App>, name: &str, parts: &Parts, body: 
         return Err(busy());
     }
     if parts.headers.contains_key(PEER_HEADER) {
-        // Read on, so that the caller reads our answer: a member that had a session opens a new one then.
+        // Drain the body so that the caller gets to read the error. A member then opens a new session.
         body::discard(&mut body.into_data_stream()).await;
         return Err(refused(Refused::UnknownSession));
     }
@@ -262,7 +256,7 @@ pub(super) fn busy() -> Error {
     Error::busy("too many calls without a session: try again in a moment")
 }
 
-/// The error of a call that is not let in.
+/// Builds the error for a rejected call.
 pub(super) fn refused(why: Refused) -> Error {
     let (code, message) = match why {
         Refused::BadProof => (

@@ -1,4 +1,4 @@
-//! How another node opens a session with this one.
+//! The handshake with which another node opens a session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,11 @@ use crate::peers::{
     RPC_VERSION, Refused, ResponderHello, Secret, Secrets, not_let_in,
 };
 
-/// How long a node that starts has to know whether it belongs to a cluster: before it begins one it listens for a second.
+/// How long a handshake waits for a starting node to learn its membership. Such a node listens for one second before it
+/// creates a cluster.
 const WHOSE: Duration = Duration::from_millis(1_500);
 
-/// `identity`: a nonce, and nothing that is kept here.
+/// `identity`: returns this node's version and a nonce, without storing any state.
 pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<Vec<u8>> {
     let request: IdentityRequest = parse(&body)?;
     let caller = Nonce::parse(&request.nonce).ok_or_else(|| Error::bad_request("nonce: 16 to 64 hex digits"))?;
@@ -30,8 +31,8 @@ pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<V
     })
 }
 
-/// `prove`: opens a session for who knows the secret; a process of the same user is told who this node is while it has
-/// none.
+/// `prove`: opens a session for a caller that proves the cluster secret. A node without a secret instead describes itself
+/// to a local process of the same user.
 pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let hello: CallerHello = parse(&body)?;
     let request = &hello.request;
@@ -56,7 +57,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
     let secret = match proved(app, &client, &secrets, request).await {
         Ok(secret) => secret,
         Err(e) => {
-            // This cluster has made its secret itself, so another one that was begun on this machine has another secret.
+            // With a generated secret, another cluster on this machine fails the proof. Record its claim anyway.
             if request.to != 0 && cluster.local.identity.may_share_secret() && client.is_same_user(app).await.is_ok() {
                 cluster.membership.admission.note_claim(request).await;
             }
@@ -92,7 +93,7 @@ async fn admit(app: &App, client: &Unauthenticated, hello: &CallerHello, secret:
     Ok(ProveAnswer { proof, removed, node })
 }
 
-/// The secret that `request` proves. Wrong ones are counted, told, and taken at a pace that keeps members in.
+/// Returns the secret that `request` proves. Failed proofs are logged and rate-limited, without locking out members.
 async fn proved<'a>(
     app: &App,
     client: &Unauthenticated,

@@ -1,4 +1,4 @@
-//! How a node becomes a member, moves and leaves.
+//! The calls with which a node joins the cluster, changes its address and leaves.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::raft::Envelope;
 
-/// Where a node is.
+/// A node's address.
 #[derive(Deserialize)]
 struct At {
     url: String,
 }
 
-/// Where a node is, and what it wants to be.
+/// The address of a joining node, and whether it wants to vote.
 #[derive(Deserialize)]
 struct Joiner {
     url: String,
-    /// Versions that know no replicas do not say it.
+    /// Versions without read replicas omit this field.
     #[serde(default = "yes")]
     voter: bool,
 }
@@ -30,7 +30,7 @@ fn yes() -> bool {
     true
 }
 
-/// The log index by which a node was removed.
+/// The index of the log entry that removed a node.
 #[derive(Deserialize)]
 struct Removed {
     #[serde(default)]
@@ -42,7 +42,7 @@ struct Done {
     status: &'static str,
 }
 
-/// `join`: a leader tells this node which member it is.
+/// `join`: the leader assigns this node its membership.
 pub(super) async fn join(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let call: Envelope<JoinRequest> = parse(&body)?;
     if app.service.cluster.local.identity.secrets().is_some() {
@@ -53,7 +53,7 @@ pub(super) async fn join(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<
     json_bytes(&app.service.cluster.join(call).await?)
 }
 
-/// `register-me`: a node that is no member asks to become one.
+/// `register-me`: a node that is not a member requests to join.
 pub(super) async fn register_me(app: &Arc<App>, _: Caller, body: Bytes) -> Result<Vec<u8>> {
     let call: Envelope<Joiner> = parse(&body)?;
     app.service.cluster.consensus()?;
@@ -73,14 +73,14 @@ pub(super) async fn claimed(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
     json_bytes(&Done { status: "noted" })
 }
 
-/// `moved`: a member says where it is now.
+/// `moved`: a member reports its new URL.
 pub(super) async fn moved(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<At>(app, caller.member()?, body)?;
     app.service.cluster.check_move(call.from, &call.body.url).await?;
     json_bytes(&Done { status: "noted" })
 }
 
-/// `removed`: this node is no member any more.
+/// `removed`: a member reports that this node was removed from the cluster.
 pub(super) async fn removed(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Removed>(app, caller.member()?, body)?;
     let index = call.body.index;
@@ -89,7 +89,7 @@ pub(super) async fn removed(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
     json_bytes(&Done { status: "noted" })
 }
 
-/// `stop`: the leader was asked to stop this node.
+/// `stop`: the leader requests that this node shut down.
 pub(super) async fn stop(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Nothing>(app, caller.member()?, body)?;
     tracing::info!(from = call.from, "the leader requested a shutdown");
@@ -97,6 +97,6 @@ pub(super) async fn stop(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<
     json_bytes(&Done { status: "stopping" })
 }
 
-/// The body of a call that brings nothing.
+/// The body of a call without arguments.
 #[derive(Deserialize)]
 pub(super) struct Nothing {}

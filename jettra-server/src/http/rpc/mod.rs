@@ -1,13 +1,13 @@
-//! Calls from other nodes: `POST /raft/rpc/<call>`, each a row of a table that says who may make it and how much it may
-//! bring. Around them: [`crate::peers`] opens what is sealed, and seals the answer.
+//! Calls from other nodes: `POST /raft/rpc/<call>`. A table defines each call's authorization, size limit and handler, and
+//! [`crate::peers`] decrypts the requests and encrypts the responses.
 //! An unauthenticated client receives only a nonce.
 //!
-//! - `entry`: the way of a call from the connection to its row and back
+//! - `entry`: authenticates and dispatches calls
 //! - `handshake`: `identity`, `prove`
-//! - `joining`: how a node becomes a member, moves and leaves
-//! - `work`: what a leader is asked to do or to confirm
-//! - `views`: how a node is, and what it holds
-//! - `raft`: Raft's own calls, and a whole state in either direction
+//! - `joining`: joining the cluster, changing an address and leaving
+//! - `work`: client requests that other nodes forward
+//! - `views`: this node's status, metrics and digests
+//! - `raft`: Raft's messages and snapshot transfers
 
 mod entry;
 mod handshake;
@@ -40,38 +40,38 @@ use crate::http::response::{self, HttpResponse, Response};
 use crate::peers::Admitted;
 use crate::raft::{Consensus, Envelope, incoming};
 
-/// Who may make a call.
+/// The callers that may make a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Audience {
-    /// Everybody who gets to the port.
+    /// Any client that can reach the port.
     Unauthenticated,
-    /// A process of this user on this machine, as long as the cluster's secret was made and not configured; and members.
+    /// Members, and local processes of the same user if the cluster secret was generated instead of configured.
     SameUser,
-    /// Who has proved the cluster's secret.
+    /// Callers that have proved the cluster secret.
     Member,
 }
 
 /// The size limit of a call's body. Unauthenticated calls always have a small one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bound {
-    /// Little.
+    /// A small control message.
     Little,
-    /// As a client's request, and counted as one.
+    /// A forwarded client request, which is charged to the memory budget.
     Request,
-    /// What one append may carry: replication must go on when clients crowd in.
+    /// As large as an append, but exempt from the memory budget, so that client load cannot block replication.
     Replication,
 }
 
-/// Who makes a call.
+/// The sender of a call.
 enum Caller {
-    /// Who has proved the secret.
+    /// A caller that has proved the cluster secret.
     Member(Admitted),
-    /// Who has not; whether it is a process of this user was looked up where the row asks for it.
+    /// A caller without a session. For [`Audience::SameUser`], its user has already been checked.
     Unauthenticated(Unauthenticated),
 }
 
 impl Caller {
-    /// The Raft id that the caller proved to speak for.
+    /// Returns the authenticated Raft id of the caller, or an error if it has no session.
     fn member(&self) -> Result<u64> {
         match self {
             Caller::Member(admitted) => Ok(admitted.from),
@@ -80,22 +80,22 @@ impl Caller {
     }
 }
 
-/// An answer to come.
+/// The future of a handler.
 type Answering<T> = BoxFuture<'static, Result<T>>;
 
-/// What does a call.
+/// The function that serves a call.
 enum Handler {
-    /// From a whole body to a whole answer.
+    /// Takes a buffered body and returns a buffered response.
     Whole(fn(Arc<App>, Caller, Bytes) -> Answering<Vec<u8>>),
-    /// From a body that is a stream: its head is opened by the handler.
+    /// Takes a streamed body. The handler must authenticate the stream's head.
     Receives(fn(Arc<App>, entry::Incoming) -> Answering<Vec<u8>>),
-    /// To an answer that is a stream.
+    /// Returns a streamed response.
     Sends(fn(Arc<App>, Admitted, Bytes) -> Answering<Body>),
-    /// To a connection that carries messages of its own from then on.
+    /// Upgrades the connection to a stream of messages.
     Connects(fn(Arc<App>, Admitted, Bytes, OnUpgrade) -> Answering<()>),
 }
 
-/// One row of the table.
+/// An entry of the call table.
 struct Call {
     name: &'static str,
     who: Audience,
@@ -164,7 +164,7 @@ pub fn router() -> Router<Arc<App>> {
         .route("/raft/rpc/{call}", post(entry::enter).fallback(no_such_call))
 }
 
-/// Every call is a POST.
+/// Rejects a request whose method is not `POST`.
 async fn no_such_call(Path(name): Path<String>) -> HttpResponse {
     if Call::named(&name).is_some() { wrong_method("POST") } else { response::rejection(unknown_call(&name)) }
 }

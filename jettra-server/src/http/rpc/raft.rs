@@ -1,4 +1,4 @@
-//! Raft's own calls, and a whole state in either direction.
+//! Raft's messages, and the transfer of snapshots in both directions.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::sys::environment::BoxSocket;
 macro_rules! raft_calls {
     ($($(#[$doc:meta])* $name:ident = $call:literal;)*) => {
         $($(#[$doc])* pub(super) async fn $name(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-            // They are answered until the very end, so that leadership can move.
+            // Serve these calls even during shutdown, so that leadership can be transferred.
             let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
             incoming::call(&consensus, $call, &body, caller.member()?).await
         })*
@@ -35,15 +35,15 @@ macro_rules! raft_calls {
 raft_calls! {
     /// `vote`: an election.
     vote = "vote";
-    /// `pre-vote`: whether an election would be won.
+    /// `pre-vote`: a candidate asks whether it would win an election.
     pre_vote = "pre-vote";
-    /// `transfer`: the leader hands over.
+    /// `transfer`: the leader transfers its leadership.
     transfer = "transfer";
     /// `log-floor`: the index after which members still need the log.
     log_floor = "log-floor";
 }
 
-/// `append`: entries of the log and heartbeats, over a connection of their own.
+/// `append`: upgrades the connection to a replication stream for log entries and heartbeats.
 pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: OnUpgrade) -> Result<()> {
     let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
     let incumbents = app.service.cluster.incumbents.clone();
@@ -53,7 +53,7 @@ pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: O
     incoming::append(&consensus, &body, from, admits, line(upgrade, by))
 }
 
-/// Bytes that may stand beside one long command: others, and what tells them apart.
+/// The allowance in a replication message, beyond the largest command, for other entries and framing.
 const BESIDE: usize = 64 << 20;
 
 /// The connection of a replication stream, with or without TLS.
@@ -77,7 +77,7 @@ async fn line(upgrade: OnUpgrade, by: Admitted) -> Option<Line<ReadHalf<Transpor
     })
 }
 
-/// `snapshot`: a whole state from the leader, in place of a log that it has purged.
+/// `snapshot`: receives the leader's full state, because the log entries that this node needs were purged.
 pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> {
     let consensus = app.service.cluster.consensus()?;
     let (stream, head) = (call.stream, call.head);
@@ -96,7 +96,7 @@ pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> 
     received
 }
 
-/// `fetch-state`: the whole state, for a member that has lost its own and needs what stands at an index or behind it.
+/// `fetch-state`: streams the full state to a member that has lost its own. The state must include the requested index.
 pub(super) async fn fetch_state(app: &Arc<App>, admitted: Admitted, body: Bytes) -> Result<Body> {
     let (consensus, call) = between_members::<u64>(app, admitted.from, body)?;
     let state = consensus.state();

@@ -1,4 +1,4 @@
-//! How this node is, and what it holds, for other members.
+//! The calls with which members read this node's status, metrics and digests.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::http::app::App;
 use crate::service::activity::node;
 
-/// Since when figures are wanted, in milliseconds of the leader's clock.
+/// A request for the samples after the time `after`, in milliseconds on the leader's clock.
 #[derive(Deserialize)]
 struct After {
     #[serde(default)]
@@ -24,7 +24,7 @@ struct After {
     traffic: Option<NodeTraffic>,
 }
 
-/// `machine`: figures of the machine.
+/// `machine`: returns the metrics of this node's machine.
 pub(super) async fn machine(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     between_members::<Nothing>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.status.machines.own().await)
@@ -44,25 +44,25 @@ pub(super) async fn nodes(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
     json_bytes(&app.service.cluster.status.renderer.own_nodes()?)
 }
 
-/// `digests`: the digests of what this node holds.
+/// `digests`: returns the digests of this node's data.
 pub(super) async fn digests(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<DigestRequest>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.digests(call.body)?)
 }
 
-/// `report`: how this node is.
+/// `report`: returns this node's status report.
 pub(super) async fn report(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     between_members::<Nothing>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.status.reports.own().await)
 }
 
-/// `doctor`: what is wrong with the cluster, as this node sees it.
+/// `doctor`: returns this node's diagnosis of the cluster.
 pub(super) async fn doctor(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     between_members::<Nothing>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.doctor.examine_for_peer().await?)
 }
 
-/// `samples`: what the cluster did of late.
+/// `samples`: returns the cluster's recent statistics.
 pub(super) async fn samples(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<After>(app, caller.member()?, body)?;
     if let Some(traffic) = call.body.traffic {

@@ -1,4 +1,4 @@
-//! What a leader is asked to do, or to confirm, for a client of another node.
+//! The calls that other nodes make on behalf of their clients.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use crate::http::proxy::{self, Relayed};
 use crate::service::contention::{self, ConflictNotice};
 use crate::service::relay::{self, Collector};
 
-/// `forward`, `read-index`: the work that the body says. They are two so that a read's round is told from a write by its
-/// path, and needs no room of those.
+/// `forward`, `read-index`: executes a forwarded operation. Reads have their own call, so that they can be recognized by
+/// path and do not compete with writes for memory.
 pub(super) async fn forward(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Forward>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.do_forwarded(call.body, Transport::Alone).await?)
@@ -34,7 +34,7 @@ pub(super) async fn forward_batch(app: &Arc<App>, caller: Caller, body: Bytes) -
     json_bytes(&futures_util::future::join_all(writes).await)
 }
 
-/// `relay`: a request that a client sent to another node.
+/// `relay`: serves an HTTP request that another node received.
 pub(super) async fn relay(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Relayed>(app, caller.member()?, body)?;
     let mut collector = Collector::default();

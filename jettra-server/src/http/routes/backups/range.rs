@@ -6,17 +6,18 @@ use serde_json::json;
 use crate::error::Result;
 use crate::http::response::Response;
 
-/// The bytes of a file that are asked for.
+/// The requested range of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ByteRange {
     pub from: u64,
-    /// Behind the last one.
+    /// The exclusive end.
     pub end: u64,
     pub is_all: bool,
 }
 
 impl ByteRange {
-    /// What `Range` asks for of so many bytes; nothing where there are none. What is no single range is none, as HTTP has it.
+    /// Parses a `Range` header for a file of `length` bytes. Returns `None` if the range is unsatisfiable. A malformed
+    /// header or one with several ranges selects the whole file, as HTTP allows.
     pub fn of(range: Option<&str>, length: u64) -> Option<ByteRange> {
         let all = ByteRange { from: 0, end: length, is_all: true };
         let Some((from, to)) = range.and_then(|text| text.strip_prefix("bytes=")?.split_once('-')) else {
@@ -31,7 +32,7 @@ impl ByteRange {
         (from < end).then_some(ByteRange { from, end, is_all: false })
     }
 
-    /// The answer where a file of so many bytes has none of those that are asked for.
+    /// The 416 response to an unsatisfiable range.
     pub fn missing(length: u64) -> Result<Response> {
         let message = format!("Range: the range is outside the file, which has {length} bytes");
         let body = json!({ "error": { "code": "bad_request", "message": message } });
@@ -39,7 +40,7 @@ impl ByteRange {
         Ok(answer.header("content-range", format!("bytes */{length}")))
     }
 
-    /// The head of the answer that gives it.
+    /// Sets the status and the headers for a download of this range.
     pub fn head(self, mut answer: Response, length: u64, name: &str) -> Response {
         answer.content_type = "application/zip";
         answer = answer
