@@ -144,9 +144,6 @@ pub async fn sizes(service: &Service, context: &Context, db: &DatabaseName) -> R
 }
 
 /// The size of one collection, unless it is missing or reserved.
-///
-/// # Errors
-/// As [`sizes`].
 pub async fn size(
     service: &Service,
     context: &Context,

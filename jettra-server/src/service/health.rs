@@ -152,7 +152,7 @@ pub async fn update_gauges(service: &Service) {
     let health = &service.cluster.local.health;
     let sizes = health.unless_stalled(async { service.environment().blocking.spawn(measure).await.ok() }).await;
     for (part, bytes) in sizes.flatten().into_iter().flatten() {
-        // A node that waits to be registered has neither yet.
+        // A node that waits to be registered has neither directory yet.
         metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
     }
     if let Some(ms) = service.cluster.tls.earliest_expiry() {

@@ -234,7 +234,7 @@ pub(super) async fn build(
     let is_repeated = done.outcome.replayed;
     done.outcome.into_result()?;
     let until = Instant::now() + wait;
-    // This node may still have to apply what the leader has.
+    // On a follower, the index appears only once this node has applied the entry.
     service.cluster.consensus()?.wait_applied(done.index, limits::INDEX_BUILD).await;
     let status = loop {
         let index = {
@@ -252,7 +252,7 @@ pub(super) async fn build(
                     _ => error,
                 });
             }
-            // It was made, whatever became of it since.
+            // This is a retry: the first attempt created the index, which has been dropped since.
             None if is_repeated => break CreationStatus::Created,
             None => return Err(Error::conflict(format!("the index {name} was dropped while it was being built"))),
             Some(IndexState::Building { .. }) if Instant::now() > until => break CreationStatus::Building,

@@ -24,7 +24,7 @@ pub(super) fn may_link_documents(state: &State, (db, col): &Namespace) -> Result
     Ok(col.as_str() == RULES || state.count(db, &CollectionName::parse(RULES)?) > 0)
 }
 
-/// The document of rules that a write makes, if it does.
+/// Returns the `_rules` document that results from `write`, if it writes one.
 fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
     match &write.action {
         _ if write.col.as_str() != RULES => Ok(None),
@@ -46,8 +46,8 @@ fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
     }
 }
 
-/// Refuses rules that somebody writes now and that cannot be kept. What comes from elsewhere is not asked so much: it may have what
-/// the old product took, and did nothing with.
+/// Rejects new rules that cannot be enforced. Imported and restored rules skip this check, because they may contain
+/// settings that JettraDBVM accepted and ignored.
 pub(super) fn check_new(service: &Service, writes: &[Write]) -> Result<()> {
     compile(service, writes, Rules::check_new).map(drop)
 }
@@ -80,8 +80,8 @@ pub(super) async fn prepare_new(service: &Service, call: &Call, writes: &[Write]
     create_needed_indexes(service, call, writes).await
 }
 
-/// Makes the indexes that new rules need and that are not there yet; gives their places. Rules are refused where they are not
-/// ready.
+/// Creates the missing indexes that new rules need, and returns them as `collection.field`. Rules are rejected unless their
+/// indexes are ready.
 pub(super) async fn create_needed_indexes(service: &Service, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
     let mut created = Vec::new();
     // A restore brings rules back as they were stored.

@@ -1,7 +1,7 @@
 //! Open snapshots: `at=<revision>` reads all pages of a result from one revision.
 //!
-//! A view holds back what may be deleted, so a node keeps few, and none that nobody asks for. Whoever begins at a revision
-//! after which the collection was not written gets a view of its own; later ones get that.
+//! An open snapshot delays garbage collection, so a node limits their number and closes idle ones. A snapshot can be opened
+//! at any revision since which the collection has not changed, and later requests for that revision share it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,45 +15,46 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::state::{Changes, ChangesLimit, Pin, State};
 
-/// A view that nobody asks for is kept for so long.
+/// An unused snapshot is closed after this long.
 const MAX_IDLE: Duration = Duration::from_secs(60);
-/// And for so long at most, whoever asks: it holds back what may be deleted.
+/// The maximum lifetime of a snapshot, even if it is in use.
 const MAX_AGE: Duration = Duration::from_secs(600);
-/// Views at once.
+/// The maximum number of open snapshots.
 const MAX_SNAPSHOTS: usize = 64;
-/// What one user may have made of those.
+/// The maximum number of open snapshots that one user has created.
 const MAX_SNAPSHOTS_PER_USER: usize = MAX_SNAPSHOTS / 4 * 3;
-/// Stands for the newest revision, whichever that is.
+/// A placeholder that requests the latest revision.
 pub const NEWEST: u64 = u64::MAX;
-/// Revisions that one is known to be good for.
+/// The maximum number of revisions that one snapshot is recorded as valid for.
 const MAX_REVISIONS: usize = 1_000;
-/// What is read of the changes since a revision, to see whether one is of the collection.
+/// The maximum number of changes that are scanned to prove that a collection is unchanged.
 const MAX_SCANNED_CHANGES: usize = 100_000;
 const STEP: ChangesLimit = ChangesLimit { records: 10_000, bytes: 1 << 20 };
 
-/// The views that are kept.
+/// The open snapshots of a node.
 #[derive(Clone, Default)]
 pub struct Snapshots(Arc<Mutex<Vec<Snapshot>>>);
 
 struct Snapshot {
-    /// Those at which the collection was the same.
+    /// The revisions at which the collection is known to be identical to this snapshot.
     revs: BTreeSet<u64>,
     db: DatabaseName,
     col: CollectionName,
     pin: Pin,
     made: Instant,
     used: Instant,
-    /// Who asked for it first.
+    /// The user who opened the snapshot.
     user: String,
-    /// Whether somebody has asked for it again.
+    /// Whether a later request has used the snapshot.
     is_shared: bool,
 }
 
 impl Snapshots {
-    /// The collection as it was at `rev`. May block.
+    /// Returns a snapshot of the collection as of `rev`. May block.
     ///
     /// # Errors
-    /// `compacted` where that is not kept; `bad_request` where `rev` is still to come; `busy`.
+    /// `compacted` if that state is no longer available; `bad_request` if `rev` is in the future; `busy` if too many
+    /// snapshots are open.
     pub(super) fn at(
         &self,
         state: &State,
@@ -79,11 +80,11 @@ impl Snapshots {
             );
             return Err(Error::new(ErrorCode::Compacted, message).with("rev", pin.rev()));
         }
-        // Of what is not there nothing has to be kept.
+        // A missing collection has no further pages, so its snapshot need not stay open.
         if !state.has_collection(db, col) {
             return Ok(pin);
         }
-        // Another revision at which it was the same needs no view of its own, unless that would be held for ever.
+        // Share a snapshot with identical content, but only a recent one, so that new readers do not keep an old one open.
         let is_fit = |view: &&Snapshot| view.db == *db && view.col == *col && view.made.elapsed() < MAX_IDLE;
         let kept = self.0.lock().iter().rfind(is_fit).map(|view| view.pin.clone());
         if let Some(kept) = kept
@@ -143,13 +144,13 @@ impl Snapshots {
         Some(view.pin.clone())
     }
 
-    /// Lets go of the view at `rev` where nobody else has asked for it: all was read at once.
+    /// Closes the snapshot at `rev` after a result that fit in one page, unless another request has used it.
     pub(super) fn release(&self, (db, col): (&DatabaseName, &CollectionName), rev: u64) {
         let is_it = |view: &Snapshot| view.revs.contains(&rev) && view.db == *db && view.col == *col;
         self.0.lock().retain(|view| view.is_shared || !is_it(view));
     }
 
-    /// Lets go of what nobody asks for; says whether nothing is left.
+    /// Closes idle and expired snapshots. Returns whether none is left.
     fn tidy(&self) -> bool {
         let mut views = self.0.lock();
         views.retain(|view| view.used.elapsed() < MAX_IDLE && view.made.elapsed() < MAX_AGE);
@@ -157,7 +158,7 @@ impl Snapshots {
     }
 }
 
-/// Whether nothing of a collection was written behind one revision and up to another one.
+/// Whether the collection has no changes after `rev` up to `end`. Returns false if that cannot be proved.
 fn is_unchanged(state: &State, db: &DatabaseName, col: &CollectionName, (rev, end): (u64, u64)) -> Result<bool> {
     // A view depends on other collections, and a change of its definition leaves no record.
     if state.check_stored(db, col).is_err() {

@@ -24,33 +24,33 @@ use crate::service::budgets::work::READ_COPIES;
 use crate::state::Halt;
 use crate::sys::memory::{Charge, Class, Memory};
 
-/// Pieces that wait for the client.
+/// The maximum number of chunks that wait for the client.
 const MAX_QUEUED_CHUNKS: usize = 2;
-/// Bytes of such an answer that are held at once: here, and by HTTP on its way to the kernel.
+/// The memory that a streamed response holds, in this queue and in the HTTP layer's buffers.
 pub(super) const MAX_BUFFERED_BYTES: usize = 2 * MAX_QUEUED_CHUNKS * CHUNK_BYTES;
-/// Bytes that are written before they are sent on: each piece wakes two threads. A client shows that it takes something once in so
-/// many bytes.
+/// The size of a chunk. Smaller chunks cost more, because each wakes two threads. Larger ones make a slow client look
+/// stalled, because its progress is visible only once per chunk.
 const CHUNK_BYTES: usize = 64 << 10;
 /// A client that reads no chunk for this long has stalled.
 const STALL: Duration = Duration::from_millis(250);
 
-/// What comes next of a body.
+/// An item of a streamed body.
 #[derive(Debug)]
 pub enum Chunk {
-    /// These bytes.
+    /// The next bytes of the body.
     Bytes(Bytes),
-    /// Nothing: this was all of it.
+    /// The body is complete.
     End,
-    /// Nothing, though there should be more.
+    /// The body is truncated, for this reason.
     Aborted(&'static str),
 }
 
-/// How long things may take.
+/// The time limits of a streamed response.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
-    /// Waiting for one's turn.
+    /// The maximum wait for a query slot and for memory.
     pub(super) admission: Duration,
-    /// A client that takes nothing.
+    /// The maximum wait for the client to read a chunk.
     pub(super) idle: Duration,
 }
 
@@ -63,20 +63,20 @@ pub enum Output {
     Stream(ChunkStream),
 }
 
-/// The client is gone, or takes nothing.
+/// The client has disconnected or stalled.
 #[derive(Debug)]
 pub struct Disconnected;
 
-/// The end where pieces are put in. Dropping it breaks the body off.
+/// The sending end of a streamed body. Dropping it without [`Writer::end`] aborts the body.
 pub struct Writer {
     chunks: mpsc::Sender<Chunk>,
     idle: Duration,
 }
 
 impl Writer {
-    /// A writer and its body. A client that takes nothing for `idle` is [`Disconnected`].
+    /// Creates a writer and its body. A client that reads nothing for `idle` counts as [`Disconnected`].
     ///
-    /// No more than `queued` pieces wait, and what is `kept` lives as long as the body.
+    /// The queue holds at most `queued` chunks, and `kept` is dropped together with the body.
     pub fn new(idle: Duration, queued: usize, kept: impl Send + 'static) -> (Self, ChunkStream) {
         let (chunks, receiver) = mpsc::channel(queued);
         let body = futures_util::stream::unfold((receiver, kept), |(mut receiver, kept)| async move {
@@ -85,17 +85,17 @@ impl Writer {
         (Writer { chunks, idle }, body.boxed())
     }
 
-    /// Puts bytes in, once there is room.
+    /// Sends `bytes`, waiting for space in the queue.
     pub async fn put(&self, bytes: Bytes) -> Result<(), Disconnected> {
         self.send(Chunk::Bytes(bytes)).await
     }
 
-    /// Says that this was all of it.
+    /// Marks the body as complete.
     pub async fn end(self) -> Result<(), Disconnected> {
         self.send(Chunk::End).await
     }
 
-    /// Returns when the client has gone.
+    /// Waits until the client disconnects.
     pub async fn disconnected(&self) {
         self.chunks.closed().await;
     }
@@ -120,12 +120,12 @@ impl Writer {
     }
 }
 
-/// Why an answer breaks off.
+/// The reason why a streamed response was aborted.
 #[derive(Debug)]
 pub enum StreamError {
-    /// The client is gone, or takes nothing.
+    /// The client has disconnected or stalled.
     Disconnected,
-    /// It could not be read.
+    /// Producing the result failed.
     Failed(String),
 }
 
@@ -144,7 +144,7 @@ impl From<Halt> for StreamError {
 /// Where [`run`] writes, on a thread that may block.
 pub struct Sink<Head> {
     writer: Writer,
-    /// Waits for the head until it is told, and with it for a body that is whole already.
+    /// Sends the head to the caller, along with the body if that is already complete. `None` once the head is sent.
     head: Option<oneshot::Sender<(Head, Option<BytesMut>)>>,
     is_whole: bool,
     buffer: BytesMut,
@@ -163,18 +163,15 @@ impl<Head> Sink<Head> {
         self.slot.attach(quota);
     }
 
-    /// Tells what goes before the body. Its status is 200 from now on.
+    /// Sends the head. From here on, a failure can only abort the body, not change the status.
     pub fn start(&mut self, head: Head) {
         if let Some(waiting) = self.head.take() {
-            // The caller may be gone; then the first piece finds nobody.
+            // If the caller is gone, sending the first chunk detects it.
             waiting.send((head, None)).ok();
         }
     }
 
-    /// Tells the head and all of the body, and so ends the answer. A short one is passed on at once, not in pieces.
-    ///
-    /// # Errors
-    /// [`StreamError::Disconnected`].
+    /// Sends the head and the entire body. A short body is passed on in one piece instead of being streamed.
     pub fn complete(&mut self, head: Head, text: BytesMut) -> Result<(), StreamError> {
         if text.len() <= MAX_BUFFERED_BYTES
             && let Some(waiting) = self.head.take()
@@ -186,7 +183,7 @@ impl<Head> Sink<Head> {
         self.write(|buffer| buffer.unsplit(text))
     }
 
-    /// Whether it was told already what goes before the body.
+    /// Whether the head has been sent.
     pub fn has_started(&self) -> bool {
         self.head.is_none()
     }
@@ -195,7 +192,7 @@ impl<Head> Sink<Head> {
         self.writer.is_lost()
     }
 
-    /// Tells a long step, whenever it asks, whether anybody still waits for the answer, and whether it is late by `until`.
+    /// Returns a check for long-running work, which fails once the client has disconnected or `until` has passed.
     pub fn cancellation_check(&self, until: Instant) -> impl Fn() -> Result<()> + use<Head> {
         let chunks = self.writer.chunks.downgrade();
         let slot = Arc::downgrade(&self.slot);
@@ -212,10 +209,7 @@ impl<Head> Sink<Head> {
         }
     }
 
-    /// Writes something, which is sent on once there is enough of it. Blocks while the client takes nothing.
-    ///
-    /// # Errors
-    /// [`StreamError::Disconnected`].
+    /// Appends to the body and sends each full chunk. Blocks while the queue is full.
     pub fn write(&mut self, write: impl FnOnce(&mut BytesMut)) -> Result<(), StreamError> {
         write(&mut self.buffer);
         while self.buffer.len() >= CHUNK_BYTES {
@@ -226,7 +220,7 @@ impl<Head> Sink<Head> {
             };
             self.send(chunk)?;
             if self.buffer.is_empty() {
-                // Room for the next piece and the document that fills it, so that it is not copied as it grows.
+                // Reserve a chunk plus the document that overflows it, to avoid reallocating as the buffer grows.
                 self.buffer.reserve(CHUNK_BYTES + CHUNK_BYTES / 8);
             }
         }
@@ -275,10 +269,10 @@ impl<Head> Sink<Head> {
     }
 }
 
-/// The answer that `write` writes on a thread that may block, and what it told with it.
+/// Runs `write` on the query pool, and returns the head and the body that it produces.
 ///
 /// # Errors
-/// `busy` where its turn among the `turns`, or `room` for it, does not come in time; `internal` where nothing was begun.
+/// `busy` if no slot or memory becomes available in time; `internal` if `write` ends without sending a head.
 pub(super) async fn run<Head: Send + 'static>(
     (slots, pool, memory): (&Arc<QuerySlots>, &QueryPool, &Arc<Memory>),
     limits: Limits,
@@ -316,10 +310,10 @@ mod tests {
     use crate::sys::environment::Environment;
 
     const LIMITS: Limits = Limits { admission: Duration::from_millis(50), idle: Duration::from_millis(100) };
-    /// For those who take what comes, on a machine that may stand still for a moment.
+    /// Limits for tests whose client keeps reading, with slack for a machine that pauses.
     const PATIENT: Limits = Limits { idle: Duration::from_secs(10), ..LIMITS };
 
-    /// A body to its end: its bytes, and whether the end was a good one.
+    /// Reads a body to its end. Returns its bytes and whether it was complete.
     async fn read(mut body: ChunkStream) -> (Vec<u8>, bool) {
         let mut all = Vec::new();
         loop {
@@ -334,7 +328,7 @@ mod tests {
         (QuerySlots::new(1, Memory::of(0)), Memory::of(MAX_BUFFERED_BYTES))
     }
 
-    /// Writes as a query does, alone.
+    /// Runs `write` like a query, on its own pool.
     async fn written<Head: Send + 'static>(
         (permits, budget): &(Arc<QuerySlots>, Arc<Memory>),
         limits: Limits,
@@ -389,7 +383,7 @@ mod tests {
     #[tokio::test]
     async fn who_takes_nothing_for_too_long_finds_a_broken_answer_and_frees_its_turn() {
         let permits = one();
-        // All but the last piece fit before the client has taken anything: the end has to be told as well.
+        // With the smaller count, all data fits in the queue and only the end marker blocks.
         for count in [MAX_QUEUED_CHUNKS * CHUNK_BYTES / 10, 100_000] {
             let (_, body) = written(&permits, LIMITS, move |out| lines(out, count)).await.unwrap();
             let is_free = async {

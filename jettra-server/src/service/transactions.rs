@@ -75,6 +75,7 @@ pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option
     }
     let transaction = service.transactions.find(id, context.call.by.as_ref())?;
     service.transactions.check_room()?;
+    // The commit validates reads against the changes since the snapshot, so fail early if those are compacted.
     if transaction.rev() < service.cluster.state()?.oldest_change_position().unwrap_or(0) {
         service.transactions.end(id, "the changes since it began were compacted");
         return Err(Error::new(
@@ -82,6 +83,7 @@ pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option
             "transaction is too old: the changes since it began have been compacted; retry in a new transaction",
         ));
     }
+    // This lock serializes the transaction's statements with each other, and with its commit and rollback.
     let mut entered = tokio::time::timeout(context.call.left(), transaction.enter()).await.map_err(|_| in_use())?;
     let models = context.call.models.get();
     service.cluster.state()?.check_models(&models, Some(&entered.pin))?;
@@ -96,6 +98,7 @@ fn in_use() -> Error {
 
 /// Begins a transaction that this node owns. If `hints` predict a conflict, it first waits for a lease.
 pub async fn begin(service: &Arc<Service>, context: &Context, options: Options, hints: Hints) -> Result<Started> {
+    // The read barrier makes the snapshot include every write that was acknowledged before this request.
     service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
     let attempt = attempts::begin(service, context, hints).await;
 
@@ -124,6 +127,7 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
     }
     let transaction = match service.transactions.find(id, context.call.by.as_ref()) {
         Ok(transaction) => transaction,
+        // The transaction is not open, so this may be a retry. Report the earlier outcome, or fence off a late commit.
         Err(error) => match service.transactions.read_at(id) {
             Some(rev) => return Ok(CommitResult::at(rev)),
             None => return outcome(service, context, id, true).await?.ok_or(error)?.map(CommitResult::at),
@@ -134,9 +138,6 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
 
 /// Commits a transaction that has an [`Options::commit_key`]. `id` is known if it began on this node. If it is not open here,
 /// this returns the result of an earlier commit, or ensures that there will be none.
-///
-/// # Errors
-/// As [`commit`].
 pub async fn commit_by_key(
     service: &Service,
     context: &Context,
@@ -152,6 +153,7 @@ pub async fn commit_by_key(
     // Whichever reaches the log first, this fence or the commit, takes the key, and the other gets its outcome.
     let fence = Command { request: Some(key), op: Op::Batch(Vec::new()) };
     let outcome = service.cluster.write(&context.call, &fence).await?.outcome;
+    // Only the fence's empty batch yields `Written`. Any other result is the replayed outcome of the commit.
     match outcome.result? {
         Answer::Written(_) => {
             Err(transaction::not_found(id.unwrap_or_default(), "it was aborted, or began on another node"))
@@ -173,6 +175,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
     let command =
         match tokio::time::timeout(context.call.left(), transaction.commit()).await.map_err(|_| in_use())?? {
             Commit::Read(rev) => {
+                // A read-only transaction is serialized at its snapshot, so it needs neither validation nor a log entry.
                 service.transactions.end_read(id, rev);
                 service.attempts.end(id);
                 return Ok(CommitResult::at(rev));
@@ -216,6 +219,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
         service.transactions.end_undone(id, reason);
         return Err(transaction::not_found(id, reason));
     }
+    // `apply` validated the reads and applied the writes in one step, so the outcome is the same on every replica.
     match committed.outcome.result {
         Ok(_) => {
             service.transactions.end_written(id, committed.outcome.rev);
@@ -267,6 +271,7 @@ pub async fn rollback(service: &Service, context: &Context, id: &str) -> Result<
     let Ok(transaction) = service.transactions.find(id, context.call.by.as_ref()) else {
         return check_not_committed(service, context, id).await;
     };
+    // Once a commit was requested, its command may be in the log, and discarding the local state would not undo it.
     if !tokio::time::timeout(context.call.left(), transaction.roll_back()).await.map_err(|_| in_use())? {
         return Err(Error::conflict(format!(
             "transaction {} is being committed and may already be: repeat the commit to learn its outcome",
@@ -331,12 +336,14 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
         return Ok(Some(Ok(rev)));
     }
     let recorded = async || {
+        // Without the barrier, a lagging node could miss a commit and report that there was none.
         service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
         let (key, now_ms) = (key(id, by), service.cluster.time_ms());
         let outcome = service.read_state(move |state| state.outcome_of(&key, now_ms)).await?;
         Ok::<_, Error>(outcome.map(|outcome| outcome.result.map(|_| outcome.rev)))
     };
     let mut outcome = recorded().await?;
+    // No fence is needed if the outcome is known, or if the id cannot be that of a transaction.
     if outcome.is_some() || service.transactions.has_written_nothing(id) || uuid::Uuid::parse_str(id).is_err() {
         return Ok(outcome);
     }
@@ -344,8 +351,10 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
         // An empty commit takes the transaction's key, so the real commit is applied before it or never.
         let op = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
         service.cluster.write(&context.call, &Command { request: Some(transaction::end_key(id, by)), op }).await?;
+        // Read again, because the commit may have reached the log before the fence.
         outcome = recorded().await?;
     }
+    // A missing record proves that there was no commit only if records of that age are still retained.
     if outcome.is_none() && may_be_forgotten(service, id).await? {
         let message = format!(
             "transaction {} may or may not have been committed: its outcome is no longer recorded; read the documents that it wrote",

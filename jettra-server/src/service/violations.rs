@@ -86,7 +86,7 @@ fn rules_of(view: &View, broken: &mut Vec<Violation>) -> Result<Vec<Rules>> {
     Ok(rules)
 }
 
-/// Notes the documents that break rules; says whether that was all of them.
+/// Adds the documents that violate `rules` to `broken`. Returns false if it stopped at the limit.
 fn violations(view: &View, budget: &Budget, rules: &[Rules], broken: &mut Vec<Violation>) -> Result<bool> {
     let mut names: Vec<&str> = rules.iter().flat_map(|rules| rules.all().map(|(name, _)| name)).collect();
     names.sort_unstable();
@@ -116,14 +116,14 @@ fn violations(view: &View, budget: &Budget, rules: &[Rules], broken: &mut Vec<Vi
     Ok(true)
 }
 
-/// The document before this one that has the same value at a path where each has its own.
+/// Checks a unique rule: returns a message if an earlier document has the same value at `path`.
 fn repeated(
     budget: &Budget,
     path: &Path,
     (id, document): (&str, &[u8]),
     taken: &mut BTreeMap<Vec<u8>, String>,
 ) -> Result<Option<String>> {
-    // As an index has it: each element of an array is a value.
+    // As in a unique index, each element of an array counts as a value.
     for value in path
         .values(ValueModel::Json.value(document))
         .into_iter()
@@ -143,7 +143,7 @@ fn repeated(
     Ok(None)
 }
 
-/// What a document refers to that is not there.
+/// Checks a reference rule: returns a message if `document` refers to a document that does not exist.
 fn missing(view: &View, rule: &Rule, document: &[u8]) -> Result<Option<String>> {
     let Some((target, path, values)) = rule.refers(document) else { return Ok(None) };
     for value in values {

@@ -43,7 +43,7 @@ struct State {
     numbers: u64,
 }
 
-/// The thread that has a lane.
+/// The thread that serves a lane.
 #[derive(Clone, Copy)]
 struct Runner {
     number: u64,

@@ -13,17 +13,17 @@ use crate::config::Config;
 use crate::error::{Error, Result};
 use crate::limits;
 
-/// So many users are looked through before those are forgotten who have nothing.
+/// From this number of users on, adding one first evicts those that hold no permits.
 const KNOWN: usize = 1_000;
 
-/// The shares of all users, by what they are of.
+/// The per-user quotas of a node, one for each resource.
 pub struct Quotas {
     pub queries: Quota,
     /// KiB of long bodies.
     pub bodies: Quota,
-    /// KiB of bodies from one network whose sender nobody knows yet.
+    /// KiB of request bodies from unauthenticated clients, per network.
     pub unauthenticated: Quota,
-    /// KiB of long answers.
+    /// KiB of long responses.
     pub responses: Quota,
     pub connections: Quota,
     pub watchers: Quota,
@@ -31,9 +31,9 @@ pub struct Quotas {
 }
 
 impl Quotas {
-    /// Those of a node that is configured so.
+    /// Derives the quotas from the node's limits.
     pub fn new(config: &Config) -> Self {
-        // What is left lets others in.
+        // One user may take three quarters of a limit, which leaves capacity for others.
         let most_of = |all: usize| (all / 4 * 3).max(1);
         Quotas {
             queries: Quota { is_for_admins: true, ..Quota::new(limits::SCANS_OF_ONE, "queries") },
@@ -47,10 +47,10 @@ impl Quotas {
     }
 }
 
-/// Some of a share, until dropped; nothing for who is held to none.
+/// A part of a user's quota, which is released on drop. It is `None` for an exempt user.
 pub type QuotaPermit = Option<OwnedSemaphorePermit>;
 
-/// What each user may have of one thing.
+/// A per-user limit on one resource.
 pub struct Quota {
     per_user: usize,
     what: &'static str,
@@ -63,10 +63,8 @@ impl Quota {
         Quota { per_user: per_user.min(Semaphore::MAX_PERMITS), what, is_for_admins: false, users: Mutex::default() }
     }
 
-    /// So many for a user, once he has not too many others. What is more than his share takes all of it.
-    ///
-    /// # Errors
-    /// `busy` where that is not so within `limit`.
+    /// Acquires `count` units of the user's quota, or fails with `busy` after `limit`. A `count` above the quota takes all
+    /// of it.
     pub async fn acquire(&self, who: &Principal, count: usize, limit: Duration) -> Result<QuotaPermit> {
         if self.exempts(who) {
             return Ok(None);
@@ -75,9 +73,6 @@ impl Quota {
     }
 
     /// Like [`Self::acquire`], for a user or a network that is not exempt.
-    ///
-    /// # Errors
-    /// `busy`.
     pub async fn acquire_for(&self, name: &str, count: usize, limit: Duration) -> Result<OwnedSemaphorePermit> {
         let turn = tokio::time::timeout(limit, self.own(name).acquire_many_owned(self.bounded(count))).await;
         turn.ok().and_then(std::result::Result::ok).ok_or_else(|| self.all_taken())
@@ -88,23 +83,17 @@ impl Quota {
         (!self.exempts(who)).then_some((self, &who.name))
     }
 
-    /// The same, now or not at all.
-    ///
-    /// # Errors
-    /// `busy`.
+    /// Like [`Self::acquire`], but fails immediately instead of waiting.
     pub fn try_acquire(&self, who: &Principal, count: usize) -> Result<QuotaPermit> {
         if self.exempts(who) { Ok(None) } else { self.try_acquire_for(&who.name, count).map(Some) }
     }
 
-    /// The same for who has no name, such as a network.
-    ///
-    /// # Errors
-    /// `busy`.
+    /// Like [`Self::try_acquire`], for a user or a network that is not exempt.
     pub fn try_acquire_for(&self, name: &str, count: usize) -> Result<OwnedSemaphorePermit> {
         self.own(name).try_acquire_many_owned(self.bounded(count)).map_err(|_| self.all_taken())
     }
 
-    /// Whether somebody may have as much as there is.
+    /// Whether this quota does not apply to `who`.
     fn exempts(&self, who: &Principal) -> bool {
         !self.is_for_admins && who.roles.is_admin()
     }

@@ -51,9 +51,6 @@ impl Service {
 
     /// Computes the result of a write that has been applied. It waits for no turn, and has time of its own, because its
     /// failure would hide that success.
-    ///
-    /// # Errors
-    /// Those of `work`.
     pub fn evaluate_result<T>(&self, is_short: bool, work: impl FnOnce(&Budget) -> Result<T>) -> Result<T> {
         if is_short {
             return work(&Budget::standalone(|| Ok(())));
@@ -67,9 +64,6 @@ impl Service {
     }
 
     /// Like [`Self::evaluate`], unless the work `is_short` and can run here.
-    ///
-    /// # Errors
-    /// As [`Self::evaluate`].
     pub async fn evaluate_unless<T>(
         &self,
         is_short: bool,

@@ -20,9 +20,6 @@ use crate::document::{DatabaseName, ValueModel};
 use crate::error::Result;
 
 /// Executes an operation that was parsed in the value model of its database. A transaction must belong to this node.
-///
-/// # Errors
-/// Those of the operation.
 pub async fn execute(
     service: &Service,
     context: &Context,

@@ -1,4 +1,4 @@
-//! A backup of the old product. What is broken in it is named, and does not keep the rest from coming over.
+//! Restores a JettraDBVM backup. Invalid files are reported and skipped, and the rest is restored.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -33,7 +33,7 @@ impl Skipped {
         }
     }
 
-    /// What was made of a file. Where the file is to blame that nothing was, that is noted.
+    /// Passes on the result of processing `file`. An error that the file caused is recorded and becomes `None`.
     fn note<T>(&mut self, file: &OldFile, made: Result<T>) -> Result<Option<T>> {
         match made {
             Err(e) if matches!(e.code(), ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::TooLarge) => {
@@ -45,7 +45,7 @@ impl Skipped {
     }
 }
 
-/// Restores what is wished of it. Blocks.
+/// Restores the part of the backup that `options` selects. Blocks the thread.
 pub(super) fn restore(
     service: &Arc<Service>,
     call: &Call,
@@ -94,7 +94,7 @@ fn read(old: &mut OldBackup, file: &OldFile) -> Result<Vec<u8>> {
     old.read(&file.name).map_err(Error::bad_request)
 }
 
-/// Writes indexes, then documents, each by its place among the `files`.
+/// Creates the indexes, then writes the documents. A document's position in `files` identifies it in errors.
 fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], skipped: &mut Skipped) -> Result<()> {
     for file in files.iter().filter(|file| file.holds == Holds::Indexes) {
         let defined = read(old, file).and_then(|json| walk::indexes(&json).map_err(Error::bad_request));
@@ -105,7 +105,7 @@ fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], skipped: &m
         }
     }
     target.index_for_rules_there()?;
-    // Rules first: the old product kept them without indexes.
+    // Write the rules first: JettraDBVM stored them without the indexes that they need here.
     let (rules, others): (Vec<_>, Vec<_>) = files.iter().enumerate().partition(|(_, file)| file.col == RULES);
     let mut has_any = false;
     for (number, file) in rules.into_iter().chain(others) {
@@ -129,7 +129,7 @@ fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], skipped: &m
             has_any = true;
         }
     }
-    // It must not take the place of what is there.
+    // A backup without any readable document must not replace the existing data.
     match skipped.restored.errors.first().filter(|_| !has_any) {
         Some(first) => Err(Error::bad_request(format!(
             "no document of the backup can be read, and nothing was restored; its files are <collection>/<id>.jdb: {first}"

@@ -1,5 +1,5 @@
-//! A database, or a collection, out of a backup into a living cluster: written beside what is there, and named in one step at
-//! the end. Until then the old one serves, and whatever ends it before leaves that as it was.
+//! Restores a database or a collection from a backup into a running cluster. The data is written to a staging area and
+//! renamed atomically at the end, so the existing data stays available until then and is untouched if the restore fails.
 //!
 //! - `options`: the options and the result of a restore
 //! - `mod`: reads a JettraDB backup; `legacy`: reads a JettraDBVM backup; `window`: reads the recovery window
@@ -120,7 +120,7 @@ impl Job<'_> {
         let held = backup.manifest.database.clone();
         let from = options.from.clone().or_else(|| held.clone()).unwrap_or_else(|| options.db.to_string());
         if let Some(held) = held.filter(|held| *held != from) {
-            // Its catalog names all databases, also those whose documents are not there.
+            // The backup's catalog lists all databases, including those whose documents it does not contain.
             let message = format!("the backup contains no database {}; it contains {held}", shown(&from));
             return Err(Error::not_found(message));
         }
@@ -209,7 +209,7 @@ fn earlier(
     let mut catalog = SourceCatalog::default();
     let mut wanted = None;
     let verified = backup.verify_and(|key, value| {
-        // The catalog stands before all documents.
+        // The catalog precedes all documents, so it is complete at the first one.
         if wanted.is_none() && Past::is_of_users(key)? {
             wanted = Some(catalog.wanted(options));
         }
@@ -267,7 +267,7 @@ fn save(target: &mut Target, col: &CollectionName, id: &str, body: Bytes, insert
     target.save_in_order(col, inserted, IdentifiedDocument { id: DocumentId::parse(id)?, json: body })
 }
 
-/// Errors pass through what reads the file, which knows only text.
+/// Serializes an error, so that it keeps its code on its way through the backup reader, whose errors are strings.
 fn in_text(error: Error) -> String {
     serde_json::to_string(&error).unwrap_or_else(|_| error.to_string())
 }

@@ -16,7 +16,7 @@ pub struct Restored {
     pub documents: u64,
     /// Skipped files of a JettraDBVM backup, and skipped documents of `_rules`.
     pub failed: u64,
-    /// The first of that, with what is wrong.
+    /// The first skipped items, each with its reason.
     pub errors: Vec<String>,
     /// The TTL indexes that were left out or restored without their expiry, as `collection.index`.
     pub ttl_left_out: Vec<String>,
@@ -41,13 +41,13 @@ impl Restored {
 /// The part of a backup to restore, and its destination.
 #[derive(Debug, Clone)]
 pub struct RestoreOptions {
-    /// The database that it becomes, or that the collection comes into.
+    /// The destination database.
     pub db: DatabaseName,
-    /// The database in the backup; absent: the only one, or the one of the same name.
+    /// The source database. The default is the backup's only database, or the one with the name of `db`.
     pub from: Option<String>,
-    /// One collection of it, and its new name.
+    /// The source and destination names, if only one collection is restored.
     pub collection: Option<(CollectionName, CollectionName)>,
-    /// A moment before the backup was made, as it is to be shown.
+    /// The earlier revision or time as of which to restore the data.
     pub at: Option<When>,
     /// The keys of an encrypted backup.
     pub identities: Identities,
@@ -61,7 +61,7 @@ pub struct RestoreOptions {
     pub(in crate::service) key: Option<RequestKey>,
 }
 
-/// As the audit log names it.
+/// Formats the destination for the audit log.
 impl std::fmt::Display for RestoreOptions {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.collection {

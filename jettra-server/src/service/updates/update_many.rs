@@ -40,9 +40,6 @@ use crate::transaction::Session;
 const UPDATE_COPIES: usize = COMMAND_COPIES + 2;
 
 /// Changes or deletes one document, and returns one version of it with a projection.
-///
-/// # Errors
-/// Those of the update.
 pub async fn find_and_modify(
     service: &Service,
     context: &Context,
@@ -186,7 +183,7 @@ async fn run_in_transaction(
     service.blocking(move || run(budget)).await
 }
 
-/// Reads the documents and writes the new ones; a conflict with the detail `rev` where others were quicker.
+/// Reads the matching documents and writes their new versions. A concurrent write causes a conflict with the detail `rev`.
 ///
 /// It first reserves `memory_bytes`. If the writes need more and that is not free, it raises the amount and fails with
 /// [`Cause::NeedsRestart`].
@@ -271,10 +268,10 @@ async fn attempt(
 
     let (Gathered { matched, mut writes, positions, rows, document, has_more, .. }, search) = match gathered {
         Ok(gathered) => gathered,
-        // A repeat of what was done gets its answer, whatever the documents are like since.
+        // A retry of a completed update gets the original result, even if the update would fail on the current documents.
         Err(error) => return earlier_result(service, context).await?.ok_or(error),
     };
-    // With a key it is the log that says whether this was done before, and found something then.
+    // An idempotent request goes through the log even without writes, because an earlier attempt may have had matches.
     if writes.is_empty() && key.is_none() {
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
         return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });

@@ -23,7 +23,7 @@ use crate::service::job::is_dense;
 use crate::state::{self, Action, Changes, ChangesLimit, Image, Search, State, Write};
 use crate::sys::environment::Environment;
 
-/// Changes that are looked through at once.
+/// The amount of the change log that is scanned per step.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 
 /// The size of one part of a split write if an index may have an entry for each word or field.
@@ -40,7 +40,7 @@ pub(in crate::service) fn check_count(count: usize) -> Result<()> {
     Err(Error::too_large(message).with("limit", limit as u64))
 }
 
-/// Others have written documents that are meant, too.
+/// The conflict with a concurrent write of a matching document.
 fn overtaken(rev: u64) -> Error {
     Error::conflict("another client wrote a matching document concurrently").because(Cause::RevisionMismatch, rev)
 }
@@ -99,7 +99,7 @@ impl Gathered {
 }
 
 impl UpdateSpec {
-    /// Finds the documents, and makes the writes of them. Blocks.
+    /// Finds the matching documents and computes their writes. Blocks the thread.
     pub(in crate::service) fn gather(
         &self,
         database: Database,
@@ -215,8 +215,8 @@ impl UpdateSpec {
         Ok(gathered)
     }
 
-    /// What was searched for, where further documents like that would be changed too. What others have written since `rev`, while
-    /// the documents were read, is looked at here: so little is left for when they are written, and all else waits.
+    /// Returns the search that `apply` must validate, if a newly matching document would change the result. The changes
+    /// since `rev` are checked here first, which leaves little to check in `apply`, where it would delay other writes.
     pub(in crate::service) fn search(
         &self,
         state: &State,

@@ -23,19 +23,19 @@ use crate::state::{Changed, ChangesLimit, Scope, State, Subscription, Unread};
 use crate::sys::supervise::DropGuard;
 use crate::sys::task;
 
-/// Events that wait at a seat, at most.
+/// The maximum number of events in a subscriber's queue.
 const QUEUED: usize = 1024;
-/// Bytes of them, which the seats share; a single event may be larger.
+/// The maximum size of a subscriber's queue, unless it holds a single event. Queues share the memory of their events.
 const QUEUED_BYTES: usize = 1 << 20;
 
-/// What is read at once.
+/// The amount of the change log that is read per step.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 
-/// What any of several scopes covers.
+/// The union of the watched scopes, by database.
 #[derive(Debug, Default)]
 struct Interest(BTreeMap<String, Collections>);
 
-/// Collections of one database that are watched.
+/// The watched collections of one database.
 #[derive(Debug, Default)]
 struct Collections {
     all: bool,
@@ -48,7 +48,7 @@ impl Interest {
     }
 }
 
-/// A change, ready to be sent. A clone shares the text.
+/// An encoded change. Clones share the text.
 #[derive(Debug, Clone)]
 pub(super) struct Event {
     pub position: Position,
@@ -63,22 +63,22 @@ impl Event {
     }
 }
 
-/// What was in a seat's queue.
+/// The result of polling a subscriber's queue.
 pub(super) enum Taken {
-    /// These, in order.
+    /// The queued events, in order.
     Changes(VecDeque<Event>),
-    /// Nothing that is watched has changed up to this revision.
+    /// No watched collection has changed up to this revision.
     Nothing {
         /// The revision.
         through: u64,
     },
-    /// The queue ran over: read from the state.
+    /// The queue overflowed, so the watcher must catch up from the state.
     Behind,
-    /// The node stops.
+    /// The broadcast has ended.
     Closed,
 }
 
-/// The newest changes, for all watchers of a node.
+/// Reads new changes once and distributes them to all watchers of a node.
 pub(super) struct Broadcast {
     inner: Mutex<Inner>,
     memory: Arc<Memory>,
@@ -90,12 +90,12 @@ struct Inner {
     running: bool,
     /// Covers the scopes of `seats`.
     subscription: Subscription,
-    /// Everything up to this revision is in the queues.
+    /// All changes up to this revision have been queued.
     published: u64,
     seats: BTreeMap<Scope, BTreeMap<u64, Queue>>,
-    /// What any seat watches, for the task to look into beside the lock.
+    /// The union of the scopes of `seats`. It is shared so that the task can use it without holding the lock.
     interest: Arc<Interest>,
-    /// The number of the last seat.
+    /// The id of the latest subscriber.
     last: u64,
 }
 
@@ -107,7 +107,7 @@ struct Queue {
     wake: Arc<Notify>,
 }
 
-/// A place at the broadcast, until it is dropped.
+/// A subscription to the broadcast, which ends on drop.
 pub(super) struct Receiver {
     broadcast: Arc<Broadcast>,
     scope: Scope,
@@ -116,15 +116,12 @@ pub(super) struct Receiver {
 }
 
 impl Broadcast {
-    /// One without seats.
+    /// Creates a broadcast without subscribers.
     pub fn new(memory: Arc<Memory>) -> Self {
         Broadcast { inner: Mutex::default(), memory }
     }
 
-    /// A seat, and the revision up to which its owner has to read for itself.
-    ///
-    /// # Errors
-    /// As [`Cluster::state`].
+    /// Subscribes to `selection`. Also returns the revision up to which the watcher must read changes from the state itself.
     pub fn join(self: &Arc<Self>, cluster: &Arc<Cluster>, selection: Arc<Selection>) -> Result<(Receiver, u64)> {
         let scope = selection.scope.clone();
         let mut inner = self.inner.lock();
@@ -157,7 +154,7 @@ impl Broadcast {
         Ok((Receiver { broadcast: self.clone(), scope, number, wake }, now))
     }
 
-    /// Gives the events to those who watch them; everything through the position has been read.
+    /// Queues each change for its authorized subscribers. `through` is the position up to which the log was read.
     fn publish(&self, changes: &[(Changed, Bytes)], through: Position, users: &Users) {
         let mut inner = self.inner.lock();
         for (changed, text) in changes {
@@ -176,19 +173,19 @@ impl Broadcast {
                 }
             }
         }
-        // Of a revision that was read in part, nothing can be said yet.
+        // A revision that was only partly read does not count as published.
         let complete = if through.n == u32::MAX { through.rev } else { through.rev.saturating_sub(1) };
         inner.published = inner.published.max(complete);
     }
 
-    /// The changes up to `rev` cannot be read here: everybody has to see for itself.
+    /// Skips changes up to `rev` that the broadcast cannot read. Every subscriber must then catch up from the state.
     fn skip_to(&self, rev: u64) {
         let mut inner = self.inner.lock();
         inner.published = inner.published.max(rev);
         inner.seats.values_mut().flat_map(BTreeMap::values_mut).for_each(Queue::fall_behind);
     }
 
-    /// Takes all seats away.
+    /// Ends all subscriptions.
     fn close(&self) {
         let mut inner = self.inner.lock();
         inner.running = false;
@@ -198,7 +195,7 @@ impl Broadcast {
         seats.values().flat_map(BTreeMap::values).for_each(|queue| queue.wake.notify_one());
     }
 
-    /// Takes all seats away at its end, unless that was a good one.
+    /// Returns a guard that closes the broadcast on drop, unless it is marked as done.
     fn closed_unless_done(self: Arc<Self>) -> DropGuard<impl FnOnce()> {
         DropGuard::new(move || self.close())
     }
@@ -260,7 +257,7 @@ impl Queue {
 }
 
 impl Receiver {
-    /// What is in the queue.
+    /// Takes all events from the queue.
     pub fn take(&self) -> Taken {
         let mut inner = self.broadcast.inner.lock();
         if let Some(Unread::Nothing { through }) =
@@ -281,7 +278,7 @@ impl Receiver {
         }
     }
 
-    /// Returns when there may be something in the queue.
+    /// Waits until the queue may have changed.
     pub async fn wake(&self) {
         self.wake.notified().await;
     }
@@ -299,7 +296,7 @@ impl Drop for Receiver {
 
 /// Reads what was applied after revision `from`, until the node stops.
 async fn run(broadcast: Arc<Broadcast>, cluster: Arc<Cluster>, from: u64) {
-    // Where it dies, those who sit here must not wait for it.
+    // If this task panics, its subscribers must not wait forever.
     let ended = broadcast.clone().closed_unless_done();
     follow(broadcast, cluster, from).await;
     ended.done();

@@ -1,8 +1,8 @@
-//! What all watchers of a node may hold of the changes, together.
+//! Limits the memory that all watchers of a node use for change events.
 //!
-//! Few read at a time, and the text of a large event counts until its last reader has let go of it. Small ones do not
-//! count: of them a watcher holds a step and an outbox at most. Who waits for its turn for long presses: then those
-//! are cut off that have kept theirs for long.
+//! Only a few watchers read at a time, and a large event is charged until its last reference is dropped. Small events are
+//! not charged, because a watcher holds at most one step and one outbox of them. A long wait for a permit or for memory
+//! signals memory pressure, under which watchers with slow clients are disconnected.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,19 +16,19 @@ use crate::state::{Changed, Changes, Halt};
 use crate::sys::environment::Blocking;
 use crate::sys::memory::{self, Charge, Class};
 
-/// Steps that are read at a time. Each holds its documents twice for a moment.
+/// The maximum number of concurrent reads. Each briefly holds two copies of its documents.
 const READERS: usize = 2;
-/// Watchers whose filters are at work at a time.
+/// The maximum number of watchers that evaluate their filters concurrently.
 const FILTERS: usize = 4;
-/// An event beyond is large.
+/// Events above this size are charged to the memory budget.
 const LARGE: usize = 16 << 10;
-/// Waiting beyond presses.
+/// A wait longer than this signals memory pressure.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The room that a node's watchers share.
+/// The resources that the watchers of a node share.
 pub(super) struct Memory {
     readers: Arc<Semaphore>,
-    /// Places for filters: who has a slow one waits for others like that, and nobody else does.
+    /// Permits to evaluate filters, so that slow filters delay only other filtered watchers.
     pub filters: Arc<Semaphore>,
     shared: Arc<memory::Memory>,
     patience: Duration,
@@ -40,24 +40,24 @@ pub(super) struct Memory {
 
 /// Changes as events.
 pub(super) enum Step {
-    /// What was wanted of what follows the position.
+    /// The selected changes after the requested position.
     Run {
-        /// The changes, without their documents, and their texts.
+        /// Each change, without its document, and its encoded event.
         events: Vec<(Changed, Bytes)>,
-        /// There is nothing else up to here.
+        /// The position up to which `events` is complete.
         through: Position,
     },
     /// As [`Changes::Compacted`].
     Compacted { oldest: u64 },
 }
 
-/// The right to read one step.
+/// A permit to read one step.
 pub(super) struct Turn {
     memory: Arc<Memory>,
     _reads: OwnedSemaphorePermit,
 }
 
-/// A text that counts as long as there is something of it.
+/// An event's text, which stays charged while any slice of it is alive.
 struct Held {
     text: Bytes,
     /// The charge of all large events of its step.
@@ -70,7 +70,7 @@ impl AsRef<[u8]> for Held {
     }
 }
 
-/// One that has waited for long.
+/// A guard that signals memory pressure while it lives.
 struct Pressing<'a>(&'a AtomicUsize);
 
 impl<'a> Pressing<'a> {
@@ -100,18 +100,18 @@ impl Memory {
         Memory { readers, filters, shared, patience: PATIENCE, pressing: AtomicUsize::new(0), encode, blocking }
     }
 
-    /// Whether somebody waits for long.
+    /// Whether a watcher has been waiting too long for a permit or for memory.
     pub fn is_pressed(&self) -> bool {
         self.pressing.load(Ordering::Relaxed) > 0
     }
 
-    /// The next turn; as they ask for it.
+    /// Waits for a read permit. Permits are granted in request order.
     pub async fn turn(self: &Arc<Self>) -> Result<Turn, String> {
         let reads = self.wait(self.readers.clone().acquire_owned()).await.map_err(|e| e.to_string())?;
         Ok(Turn { memory: self.clone(), _reads: reads })
     }
 
-    /// Counts the large ones of these, once there is room for them.
+    /// Charges the large `events` to the memory budget, waiting until it has space.
     async fn count(&self, events: &mut [(Changed, Bytes)]) -> Result<(), String> {
         let large: Vec<_> = events.iter_mut().map(|(_, text)| text).filter(|text| text.len() > LARGE).collect();
         if large.is_empty() {
@@ -147,9 +147,9 @@ impl Memory {
 }
 
 impl Turn {
-    /// Reads beside the async threads, and keeps what was read as texts.
+    /// Runs `read` on a blocking thread and encodes the changes as events.
     pub async fn read(self, read: impl FnOnce() -> Result<Changes, Halt> + Send + 'static) -> Result<Step, String> {
-        // The turn goes along, so that it is not over before the reading is.
+        // The permit moves into the closure, so it is held until the read ends even if the caller is canceled.
         let written = self.memory.blocking.clone().spawn(move || {
             let step = read().map(|changes| match changes {
                 Changes::Run { changes, through } => Step::Run {
@@ -179,7 +179,7 @@ mod tests {
 
     const SHORT: Duration = Duration::from_millis(100);
 
-    /// Changes of documents so large.
+    /// Builds changes with documents of these sizes.
     fn changes(sizes: &[usize]) -> Changes {
         let changed = |(n, size): (usize, &usize)| Changed {
             before: None,
@@ -213,7 +213,7 @@ mod tests {
             let memory = memory.clone();
             async move { read(&memory, &[600_000]).await }
         });
-        // Small ones are read meanwhile.
+        // Small events do not wait for memory.
         assert_eq!(read(&memory, &[10, 1000]).await.len(), 2);
         assert!(tokio::time::timeout(SHORT * 3, &mut next).await.is_err(), "there is no room for it");
         assert!(memory.is_pressed());
@@ -226,7 +226,7 @@ mod tests {
         assert!(!memory.is_pressed());
         drop(got);
         assert_eq!(memory.shared.held_by(Class::Events), 0);
-        // A larger one than all the room takes all of it.
+        // An event larger than the entire budget takes all of it.
         let larger = read(&memory, &[3 << 20]).await;
         assert_eq!(memory.shared.held_by(Class::Events), 2 << 20);
         drop(larger);

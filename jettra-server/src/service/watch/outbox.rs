@@ -1,4 +1,4 @@
-//! What a watcher's client still has to take: bounded, and told apart from one that takes nothing.
+//! The bounded queue between a watcher and its client, which distinguishes a slow client from a stalled one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,44 +11,44 @@ use tokio::time::Instant;
 
 use crate::service::stream::Chunk;
 
-/// Bytes that wait at most, or a single event.
+/// The maximum size of the queue, unless it holds a single event.
 const BYTES: usize = 128 << 10;
-/// A longer event is taken in pieces of this size, so that a slow client shows that it takes something.
+/// Large events are sent in chunks of this size, so that a slow client's progress is visible.
 const PIECE: usize = 64 << 10;
 
-/// Events on their way to one client.
+/// The queued events of one client.
 #[derive(Default)]
 pub(super) struct Outbox {
     inner: Mutex<Inner>,
-    /// Something to take, or the end.
+    /// Notified when an event is queued or the stream ends.
     filled: Notify,
-    /// Something was taken, or the client has gone.
+    /// Notified when the client reads a chunk.
     taken: Notify,
-    /// The client has gone.
+    /// Notified when the client disconnects.
     gone: Notify,
 }
 
 #[derive(Default)]
 struct Inner {
-    /// Each with the time when it was put in.
+    /// The events, each with the time at which it was queued.
     events: VecDeque<(Bytes, Instant)>,
     bytes: usize,
-    /// The first event has been taken in part.
+    /// Whether the first event has been partly sent.
     is_begun: bool,
     ended: Option<Ended>,
 }
 
-/// How the events end, once all of them have been taken.
+/// How the stream ends after the queued events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ended {
-    /// Behind a whole event.
+    /// Cleanly, after a complete event.
     Whole,
-    /// In the middle of one, or of what there was to tell.
+    /// With an abort, because an event is incomplete or the watcher failed.
     Broken,
 }
 
 impl Outbox {
-    /// Puts an event in once there is room; false when the client has taken nothing for `idle`.
+    /// Queues an event, waiting for space. Returns false if the client reads nothing for `idle`.
     pub async fn put(&self, event: Bytes, idle: Duration) -> bool {
         loop {
             {
@@ -66,7 +66,7 @@ impl Outbox {
         }
     }
 
-    /// Ends after what waits and a `last` event, if it is not empty.
+    /// Ends the stream cleanly after the queued events and `last`, which may be empty.
     pub fn end(&self, last: Bytes) {
         let mut inner = self.inner.lock();
         inner.events.extend(Some((last, Instant::now())).filter(|(last, _)| !last.is_empty()));
@@ -74,15 +74,15 @@ impl Outbox {
         self.filled.notify_one();
     }
 
-    /// Breaks off where the events stand, unless they have ended.
+    /// Aborts the stream after the queued events, unless it has already ended.
     pub fn break_off(&self) {
         let mut inner = self.inner.lock();
         inner.ended = inner.ended.or(Some(Ended::Broken));
         self.filled.notify_one();
     }
 
-    /// Throws away what waits, so that it takes no memory, and ends with a `last` event. Behind half an event that
-    /// would be read as part of it: then the connection breaks.
+    /// Discards the queued events to free their memory, and ends the stream with `last`. If an event is partly sent, the
+    /// client would read `last` as part of it, so the stream is aborted instead.
     pub fn cut(&self, last: Bytes) {
         let mut inner = self.inner.lock();
         inner.events.clear();
@@ -95,12 +95,12 @@ impl Outbox {
         self.filled.notify_one();
     }
 
-    /// How long the first event has been here.
+    /// How long the oldest event has been queued.
     pub fn waits_for(&self) -> Duration {
         self.inner.lock().events.front().map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
 
-    /// Returns when the client has gone.
+    /// Waits until the client disconnects.
     pub async fn abandoned(&self) {
         self.gone.notified().await;
     }
@@ -115,7 +115,7 @@ impl Outbox {
         };
         let mut piece = first.split_to(first.len().min(PIECE));
         if !first.is_empty() {
-            // A copy, so that a piece that is stuck on its way does not hold the whole event.
+            // Copy the chunk, so that one stuck in a send buffer does not keep the entire event in memory.
             piece = Bytes::copy_from_slice(&piece);
         }
         inner.is_begun = !first.is_empty();
@@ -128,7 +128,7 @@ impl Outbox {
     }
 }
 
-/// The client's end. Dropping it says that the client has gone.
+/// The client's end of an outbox. Dropping it signals a disconnect.
 pub(super) struct Reader(Arc<Outbox>);
 
 impl Reader {
@@ -136,7 +136,7 @@ impl Reader {
         Reader(outbox)
     }
 
-    /// What comes next.
+    /// Waits for the next chunk.
     pub async fn take(&self) -> Chunk {
         loop {
             if let Some(taken) = self.0.take_now() {
@@ -165,7 +165,7 @@ mod tests {
         (outbox.clone(), Reader::new(outbox))
     }
 
-    /// The next bytes; none at a good end.
+    /// Returns the next bytes, or `None` at a clean end.
     async fn next(reader: &Reader) -> Option<Bytes> {
         match reader.take().await {
             Chunk::Bytes(bytes) => Some(bytes),
@@ -217,7 +217,7 @@ mod tests {
         assert!(outbox.put(event(b'x', 2 * PIECE), IDLE).await);
         let before = Instant::now();
         next(&reader).await.unwrap();
-        // Both sides read the clock: the one that is to be less reads it first.
+        // Both sides read the clock, so the side that must be smaller is evaluated first.
         assert!(before.elapsed() <= outbox.waits_for(), "half of it is there since before");
         next(&reader).await.unwrap();
         assert_eq!(outbox.waits_for(), Duration::ZERO);

@@ -28,19 +28,19 @@ const SLOW: Duration = Duration::from_secs(20);
 /// The amount that one watcher reads per step.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 64 << 10 };
 
-/// One client's watch, at work.
+/// The task that sends changes to one client.
 pub(super) struct Watcher {
     pub format: &'static EventFormat,
     pub cluster: Arc<Cluster>,
     pub broadcast: Arc<Broadcast>,
     pub memory: Arc<Memory>,
     pub selection: Arc<Selection>,
-    /// Which saved documents are told; none: all.
+    /// The filter on saved documents; `None` sends all of them.
     pub filter: Option<Arc<WatchFilter>>,
     pub grant: Grant,
-    /// Everything up to here has been told.
+    /// All changes up to this position have been sent.
     pub position: Position,
-    /// When something was last told; nothing yet, where it is none.
+    /// The time of the last event, or `None` before the first.
     pub last_sent: Option<Instant>,
     pub outbox: Arc<Outbox>,
     pub disconnect_log: LogLimiter,
@@ -49,18 +49,18 @@ pub(super) struct Watcher {
 
 /// Why a watch ends.
 enum End {
-    /// The client takes nothing, or too little of what others wait for.
+    /// The client has stalled, or reads too slowly while other watchers wait for memory.
     Lagging,
-    /// What follows the position is no longer kept.
+    /// The changes after the watcher's position are no longer retained.
     Compacted { oldest: u64 },
-    /// The node stops, was removed or failed; the client went away, or may no longer watch. The client learns more
-    /// when it asks again.
+    /// The node stopped, was removed or failed, or the client disconnected or lost its permission. The client learns the
+    /// reason when it reconnects.
     Closed,
-    /// The changes could not be read.
+    /// Reading or filtering the changes failed.
     Broken,
 }
 
-/// Breaks the events off once their watcher is gone, unless they have ended: also where it panicked.
+/// A guard that aborts the stream if the watcher exits without ending it, for example in a panic.
 struct Ending(Arc<Outbox>);
 
 impl Drop for Ending {
@@ -84,7 +84,7 @@ impl Watcher {
         let mut stop = self.cluster.stopped();
         let end = tokio::select! {
             end = self.tell_everything() => end,
-            // The sender goes with the node.
+            // An error means that the node dropped the sender, which also ends the watch.
             _ = stop.wait_for(|stop| *stop != Stop::Running) => End::Closed,
             () = outbox.abandoned() => End::Closed,
             () = in_the_way(&outbox, &memory) => End::Lagging,
@@ -92,7 +92,7 @@ impl Watcher {
         match end {
             End::Lagging => {
                 let (user, position) = (self.grant.user().to_owned(), self.position.to_string());
-                // It may come back at once, and do so again.
+                // Rate-limit the log, because the client may reconnect immediately and lag again.
                 self.disconnect_log.tell(move |times| {
                     tracing::info!(times, user, position, "disconnected a watcher that reads too slowly");
                 });
@@ -106,7 +106,7 @@ impl Watcher {
 
     async fn tell_everything(&mut self) -> End {
         loop {
-            // Up to now without a seat, where the way may be long; then to where the broadcast begins.
+            // Catch up before subscribing, because that may take long. Then close the gap to the start of the broadcast.
             let near = async {
                 let now = self.state()?.applied().rev;
                 self.catch_up(now).await?;
@@ -125,13 +125,13 @@ impl Watcher {
         }
     }
 
-    /// The state in use, if this node and the user still may show it.
+    /// Returns the current state, if the node still serves it and the user is still authorized.
     fn state(&self) -> Result<State, End> {
         let state = self.cluster.state()?;
         self.grant.check(&state).map_or(Err(End::Closed), |()| Ok(state))
     }
 
-    /// Tells what is in the state up to `upto`.
+    /// Sends the changes up to revision `upto`, reading them from the state.
     async fn catch_up(&mut self, upto: u64) -> Result<(), End> {
         while self.position < Position::after(upto) {
             if self.last_sent.is_none_or(|at| at.elapsed() >= limits::WATCH_PROGRESS) {
@@ -198,7 +198,7 @@ impl Watcher {
         if let Some(filter) = self.filter.clone().filter(|_| !events.is_empty()) {
             let (places, format) = (self.memory.filters.clone(), self.format);
             let place = self.telling_progress(places.acquire_owned()).await?.map_err(|_| End::Closed)?;
-            // A filter may take long, and the async threads are those of all.
+            // A filter may be slow, so it must not run on the shared async threads.
             let filtered = self.cluster.environment().blocking.spawn(move || {
                 let _place = place;
                 events.retain_mut(|event| {
@@ -220,7 +220,7 @@ impl Watcher {
         Ok(())
     }
 
-    /// Waits, and tells the client meanwhile that this node is there.
+    /// Awaits `wait`, and meanwhile sends progress events so that the client knows that the node is alive.
     async fn telling_progress<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, End> {
         tokio::pin!(wait);
         loop {
@@ -246,7 +246,7 @@ impl Watcher {
     }
 }
 
-/// Returns when others wait for room while this client has not taken an event for long.
+/// Completes when there is memory pressure and this client has left an event unread for [`SLOW`].
 async fn in_the_way(outbox: &Outbox, memory: &Memory) {
     while !memory.is_pressed() || outbox.waits_for() < SLOW {
         tokio::time::sleep(limits::WATCH_PROGRESS).await;

@@ -1,4 +1,4 @@
-//! Writes many documents into a collection, in batches: those of a file that is imported, and of a backup that is restored.
+//! Writes the documents of an import or a restore into a collection, in batches.
 
 mod reservation;
 mod settle;
@@ -30,29 +30,29 @@ use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
 use crate::state::{Action, Condition, Op, RULES, Stats, Write};
 
-/// Documents and bytes that are written together: all else waits while they are applied.
+/// The maximum number of documents in a batch. Other writes wait while a batch is applied.
 const BATCH: usize = 4_000;
 const MAX_STEP: StepSize = StepSize::new(BATCH, 2 << 20);
-/// Documents that are shown of a file which is only tried, and bytes of the longest of them.
+/// The number of documents in a dry run's sample. Documents larger than `SAMPLED_BYTES` are left out.
 const SAMPLED: usize = 5;
 const SAMPLED_BYTES: usize = 64 << 10;
 /// A dry run remembers this many ids to find those that the file repeats.
 pub(in crate::service) const MAX_DRY_RUN_IDS: usize = 400_000;
-/// Errors that are told.
+/// The maximum number of errors in a report.
 const MAX_REPORTED_ERRORS: usize = 100;
 
-/// What becomes of a document that is there already.
+/// How an import handles a document whose id already exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// It is replaced.
+    /// Replaces the existing document.
     Upsert,
-    /// That is an error.
+    /// Rejects the new document.
     Insert,
-    /// The new one is merged into it, as by a patch.
+    /// Applies the new document to the existing one as a merge patch.
     Merge,
 }
 
-/// What has become of an import.
+/// The result of an import.
 #[derive(Default)]
 pub(in crate::service) struct Report {
     pub count: u64,
@@ -61,7 +61,7 @@ pub(in crate::service) struct Report {
     /// Documents whose `_id` was a number and became text.
     pub numeric_ids: u64,
     pub failed: u64,
-    /// The first of those that failed.
+    /// The errors of the first documents that failed.
     pub errors: Vec<RowError>,
     pub index: Option<u64>,
     pub trial: Option<DryRun>,
@@ -70,7 +70,7 @@ pub(in crate::service) struct Report {
 }
 
 impl Report {
-    /// Counts another one in.
+    /// Adds the counts and errors of `other`.
     pub fn add(&mut self, other: Report) {
         self.count += other.count;
         self.failed += other.failed;
@@ -84,25 +84,26 @@ impl Report {
 pub struct RowError {
     pub line: u64,
     pub message: String,
-    /// How it begins.
+    /// An excerpt of the document.
     text: String,
 }
 
-/// What would come of an import.
+/// The predicted result of an import.
 #[derive(Default, Serialize)]
 pub struct DryRun {
-    /// Documents that are there already.
+    /// The number of documents that already exist.
     existing: u64,
-    /// The first ones, as they would be.
+    /// The first documents, as they would be stored.
     sample: Vec<Box<RawValue>>,
     #[serde(skip)]
     id_hashes: HashSet<u64>,
 }
 
-/// A document, and the line where it stood.
+/// A document with its line number in the input.
 type Lined = (u64, IdentifiedDocument);
 
-/// Writes documents in batches. Each has a number, so that it is written once, whatever becomes of leaders and answers.
+/// Writes documents in batches. Each batch has a sequence number, so it is applied once even if it is retried after a
+/// leader change or a lost response.
 pub(in crate::service) struct Loader {
     service: Arc<Service>,
     call: Call,
@@ -112,26 +113,26 @@ pub(in crate::service) struct Loader {
     writer: JobWriter,
     batch: Vec<Lined>,
     bytes: usize,
-    /// Documents that were found to be there when they were to be merged.
+    /// In merge mode, the ids that turned out to exist although this node had not applied them yet.
     known: HashSet<String>,
     /// The size of the steps in which a failed batch is written.
     size: StepSize,
     /// Whether `apply` skips rejected documents, so that they do not cost a log entry each.
     is_unordered: bool,
-    /// The batch before, while it is written.
+    /// The previous batch, while its write is in flight.
     under_way: Option<(Vec<Lined>, JoinHandle<Result<Committed>>)>,
     /// Whether the report must count replaced documents, which can take a lookup for each.
     counts_replaced: bool,
     /// The documents of the latest command that exist already, for commands whose result does not count them.
     expected_replaced: u64,
-    /// Where nothing is to be written.
+    /// The state of a dry run, which writes nothing.
     trial: Option<DryRun>,
     report: Report,
     model: ValueModel,
 }
 
 impl Loader {
-    /// One that stops at the first document that cannot be written, unless it `skips` those.
+    /// Creates a loader that stops at the first rejected document, or continues past it if `skips` is true.
     pub(in crate::service) fn new(
         service: Arc<Service>,
         call: Call,
@@ -161,7 +162,7 @@ impl Loader {
         }
     }
 
-    /// One that writes nothing, and says what would come of it.
+    /// Turns the loader into a dry run, which writes nothing and predicts the result.
     pub(in crate::service) fn dry(self) -> Self {
         Loader { trial: Some(DryRun::default()), skips: true, ..self }
     }
@@ -280,7 +281,7 @@ impl Loader {
         Ok(None)
     }
 
-    /// Refuses a document that is to be new, where this node knows it.
+    /// In insert mode, rejects a document that already exists in this node's state.
     fn unknown(&self, document: IdentifiedDocument) -> Result<IdentifiedDocument> {
         let (db, col) = &self.place;
         let state = self.service.cluster.state()?;
@@ -291,7 +292,7 @@ impl Loader {
         Ok(document)
     }
 
-    /// Adds a document, and writes the batch where it is full.
+    /// Adds a document to the batch, and starts to write the batch if it is full.
     pub(in crate::service) fn add(&mut self, line: u64, document: IdentifiedDocument) -> Result<()> {
         self.bytes += document.json.len();
         self.batch.push((line, document));
@@ -301,7 +302,7 @@ impl Loader {
         if size.is_full(self.batch.len(), self.bytes) { self.flush() } else { Ok(()) }
     }
 
-    /// Waits for what is being written, and writes nothing more.
+    /// Waits for the write in flight and discards the documents that were not sent.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(in crate::service) fn give_up(mut self) {
         if let Some((_, written)) = self.under_way.take() {
@@ -309,7 +310,7 @@ impl Loader {
         }
     }
 
-    /// Writes what is left.
+    /// Writes the remaining documents and returns the report.
     pub(in crate::service) fn finish(mut self) -> Result<Report> {
         self.flush()?;
         self.settle()?;
@@ -318,7 +319,7 @@ impl Loader {
         Ok(self.report)
     }
 
-    /// Notes a document that cannot be written, or stops for it.
+    /// Records a rejected document, or fails the import if it does not skip errors.
     fn refuse(&mut self, line: u64, text: &str, error: &Error) -> Result<()> {
         if !self.skips {
             let told = format!(
@@ -335,7 +336,7 @@ impl Loader {
         Ok(())
     }
 
-    /// The error that ends it: says how much was written.
+    /// Adds the number of imported documents to an error that ends the import.
     fn stop(&self, error: Error) -> Error {
         let (count, done) = match &self.trial {
             Some(_) => (0, "nothing was written".to_owned()),
@@ -357,7 +358,7 @@ impl Loader {
         }
     }
 
-    /// Begins to write the batch, once the one before is written.
+    /// Waits for the previous batch, then starts to write the current one.
     fn flush(&mut self) -> Result<()> {
         self.settle()?;
         if self.batch.is_empty() {
@@ -372,7 +373,7 @@ impl Loader {
         Ok(())
     }
 
-    /// What writes the batch.
+    /// Builds the operation that writes `batch`.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     fn op_of(&self, batch: &[Lined]) -> Result<Op> {
         let (level, are_rules) = (self.service.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
@@ -392,7 +393,7 @@ impl Loader {
         if self.is_unordered {
             return Ok(Op::UnorderedBatch(writes));
         }
-        // A transaction that has read nothing: of its answer, nothing is kept but that it was done.
+        // A commit without reads acts like a batch, but stores only its success for retries, not a result per document.
         let knows = level >= feature::TRANSACTIONS;
         Ok(if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) })
     }
@@ -428,7 +429,7 @@ impl Loader {
         Ok(self.writer.spawn(&Call { may_split: true, ..self.call.clone() }, op))
     }
 
-    /// `is_again`: the same batch has it before.
+    /// Builds the write for one document. `is_again` means that its id occurs earlier in the same batch.
     fn write_of(&self, document: &IdentifiedDocument, is_again: bool) -> Result<Write> {
         let (db, col) = self.place.clone();
         let (mut action, mut condition) = (Action::Save(document.clone()), None);
@@ -447,7 +448,7 @@ impl Loader {
                     let patch = MergePatch::trusted(document.json.clone());
                     action = Action::Update { id: document.id.clone(), patch };
                 } else {
-                    // This node may not know of it yet. What is null is left out, as it is the next time.
+                    // This node may lag, hence the condition. Merging into `{}` drops nulls, as a later merge would.
                     let json = merged(document.json.clone(), b"{}", self.model)?;
                     action = Action::Save(IdentifiedDocument { json, ..document.clone() });
                     condition = Some(Condition::Absent);
@@ -458,13 +459,13 @@ impl Loader {
     }
 }
 
-/// What becomes of a document that `patch` is merged into.
+/// Applies the merge patch `patch` to the document `into`.
 fn merged(patch: Bytes, into: &[u8], model: ValueModel) -> Result<Bytes> {
     let merged = MergePatch::trusted(patch).merged_into(model.value(into));
     merged.map(Bytes::from).map_err(|e| Error::bad_request(e.to_string()))
 }
 
-/// The beginning of a document, for people.
+/// Returns the first 100 characters of a document, for error messages.
 fn excerpt(json: &[u8]) -> String {
     let text = String::from_utf8_lossy(&json[..json.len().min(400)]);
     let mut short: String = text.chars().take(100).collect();

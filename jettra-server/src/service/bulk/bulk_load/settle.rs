@@ -13,12 +13,13 @@ use crate::service::job::slice_size;
 use crate::service::rules::may_link_documents;
 use crate::state::{Answer, Outcome, is_operation_error};
 
-/// The fewest that are written at once where some cannot be.
+/// The minimum number of documents in a step to which rejections can shrink a batch.
 const LEAST: usize = 16;
-/// Documents that may be sent in vain for one batch, until those before a wrong one are not kept together any more.
+/// After this many documents were sent in rejected commands for one batch, the documents before a rejected one are no
+/// longer retried as a single command.
 const REFUSED: usize = 16 * BATCH;
 
-/// Documents of a batch that was refused, in their order; with the error, those that are not tried again.
+/// The documents of a rejected batch, in order. Those with an error are reported instead of retried.
 type Waiting = VecDeque<(Lined, Option<Error>)>;
 
 impl Loader {
@@ -53,7 +54,7 @@ impl Loader {
         Ok(())
     }
 
-    /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
+    /// Waits for the batch in flight. If it is rejected, reports or skips the failing documents and retries the others.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(super) fn settle(&mut self) -> Result<()> {
         let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
@@ -88,7 +89,8 @@ impl Loader {
                         refused += batch.len();
                         match self.pass_over(batch, error, &mut waiting)? {
                             0 => self.size.documents(),
-                            // They may refer to each other. But where each refers to the next, one after the other would fail.
+                            // Retry these together, as they may reference each other. The cap keeps a chain of references,
+                            // in which each retry fails one document earlier, from taking quadratic time.
                             before if refused <= REFUSED => before,
                             before => before.min(self.size.documents()),
                         }
@@ -142,7 +144,7 @@ impl Loader {
         Ok(())
     }
 
-    /// Has the documents of a batch wait, with the error for the one for which it was refused. Says how many stand before that.
+    /// Requeues a rejected batch and attaches `error` to the document that caused it. Returns that document's position.
     fn pass_over(&mut self, batch: Vec<Lined>, error: Error, waiting: &mut Waiting) -> Result<usize> {
         let is_of_one = !crate::document::ValueModel::is_mismatch(&error)
             && matches!(
@@ -154,7 +156,7 @@ impl Loader {
                     | ErrorCode::TooLarge
             );
         let place = error.operation().map(|place| place as usize);
-        // Of two with the same unique key the first is written first, whichever of them is named.
+        // If two documents of the batch share a unique key, the first one wins, whichever of them the error names.
         let other = error.unique_key_holder();
         let other = other.and_then(|other| {
             batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None, self.model) == other)
@@ -165,7 +167,7 @@ impl Loader {
         let Some(place) = place else { return Err(self.stop(error)) };
         let is_tried_again = match error.code() {
             _ if later.is_some() => true,
-            // It is there after all.
+            // The document exists after all, so retry it as a merge.
             ErrorCode::Conflict if self.mode == Mode::Merge => {
                 error.has_cause(Cause::RevisionMismatch) && self.known.insert(batch[place].1.id.to_string())
             }
