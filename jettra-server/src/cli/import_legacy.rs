@@ -19,7 +19,7 @@ use crate::state::RULES;
 const BATCH: usize = 500;
 const BATCH_BYTES: usize = 4 << 20;
 /// The interval between progress lines for a collection.
-const PROGRESS: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// The database in which JettraDBVM stores its users.
 const SYSTEM: &str = "_system";
 /// The fields of a user that are imported, in addition to the name.
@@ -75,7 +75,7 @@ struct Importer<'a> {
 
 /// Runs the import. Returns the exit code: 0 if everything was imported, 1 if items were skipped, 2 if the import failed.
 pub async fn run(args: ImportArgs) -> u8 {
-    let Some(dir) = args.data_dir.clone() else { return bring_over(args).await };
+    let Some(dir) = args.data_dir.clone() else { return into_cluster(args).await };
     into_directory(args, &dir).await.unwrap_or_else(|why| {
         crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
         2
@@ -110,7 +110,7 @@ async fn into_directory(args: ImportArgs, dir: &Path) -> Result<u8, String> {
         while !http.get(&ready).send().await.is_ok_and(|answer| answer.status().is_success()) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        bring_over(args).await
+        into_cluster(args).await
     };
     let code = tokio::select! {
         ended = &mut node => return Err(ended.err().map_or_else(|| "the node stopped".to_owned(), |e| e.to_string())),
@@ -135,7 +135,7 @@ fn databases(args: &ImportArgs) -> Result<BTreeMap<String, BTreeMap<String, OldC
     Ok(databases)
 }
 
-async fn bring_over(args: ImportArgs) -> u8 {
+async fn into_cluster(args: ImportArgs) -> u8 {
     let done = async {
         let databases = databases(&args)?;
         let tls = crate::tls::client_of(args.cacert.as_deref())?;
@@ -161,7 +161,7 @@ async fn bring_over(args: ImportArgs) -> u8 {
         Ok::<_, String>(importer.report)
     };
     match done.await {
-        Ok(report) => tell(&args, &report),
+        Ok(report) => print_report(&args, &report),
         Err(why) => {
             crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
             2
@@ -169,7 +169,7 @@ async fn bring_over(args: ImportArgs) -> u8 {
     }
 }
 
-fn tell(args: &ImportArgs, report: &Report) -> u8 {
+fn print_report(args: &ImportArgs, report: &Report) -> u8 {
     let verb = if args.dry_run { "would import" } else { "imported" };
     crate::sys::stdio::say!(
         "{verb}: {} documents ({} already present), {} previous versions, {} indexes, {} users",
@@ -294,7 +294,7 @@ impl Importer<'_> {
         let all: Vec<_> = collection.documents.iter().collect();
         let mut told = Instant::now();
         for (n, chunk) in all.chunks(BATCH).enumerate() {
-            if told.elapsed() >= PROGRESS {
+            if told.elapsed() >= PROGRESS_INTERVAL {
                 crate::sys::stdio::say!("  {col}: {} of {} documents", n * BATCH, all.len());
                 told = Instant::now();
             }

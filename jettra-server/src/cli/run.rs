@@ -25,7 +25,7 @@ use clap::{CommandFactory, Parser};
 use tokio::sync::oneshot;
 
 /// The time limit for flushing standard error before the process exits.
-const LAST_LINES: Duration = Duration::from_millis(200);
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The conventional exit code after an interrupt: 128 + SIGINT.
 const INTERRUPTED: u8 = 130;
@@ -64,13 +64,13 @@ pub fn main() -> ExitCode {
         Task::Completions { shell } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "jettra-server", &mut text);
-            told(&text)
+            print_text(&text)
         }
         Task::Man => {
             let mut text = Vec::new();
             // Writing to memory cannot fail.
             clap_mangen::Man::new(Cli::command()).render(&mut text).unwrap_or_default();
-            told(&text)
+            print_text(&text)
         }
         Task::Certs(args) => tls::certs::run(&args),
         Task::Restore(args) => recover::backup::restore(&args),
@@ -86,7 +86,7 @@ pub fn main() -> ExitCode {
     exit_now(code)
 }
 
-fn told(text: &[u8]) -> u8 {
+fn print_text(text: &[u8]) -> u8 {
     stdio::say!("{}", String::from_utf8_lossy(text).trim_end());
     0
 }
@@ -202,7 +202,7 @@ async fn serve(config: Config, reloader: Reloader, exit_with_stdin: bool) -> u8 
 
 /// Exits without dropping the node, because closing its stores can be slow. The next start recovers them as after a crash.
 fn exit_now(code: u8) -> ! {
-    stdio::flush(LAST_LINES);
+    stdio::flush(FLUSH_TIMEOUT);
     std::process::exit(code.into())
 }
 
@@ -210,7 +210,7 @@ fn exit_now(code: u8) -> ! {
 /// if that fails.
 fn restart() {
     tracing::warn!("restarting to repair the corruption");
-    stdio::flush(LAST_LINES);
+    stdio::flush(FLUSH_TIMEOUT);
     // An upgrade may have replaced the file.
     let program = platform::running_program();
     let mut arguments = std::env::args_os();

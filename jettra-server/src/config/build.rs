@@ -386,11 +386,11 @@ fn secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigError> {
 }
 
 /// The minimum length of a cluster secret. A shorter secret could be guessed.
-const CLUSTER_SECRET_BYTES: usize = 16;
+const MIN_CLUSTER_SECRET_BYTES: usize = 16;
 
 fn cluster_secret(values: &Values, key: &Key) -> Result<Option<Secret>, ConfigError> {
     match secret(values, key)? {
-        Some(secret) if secret.expose().trim().len() < CLUSTER_SECRET_BYTES => Err(values.wrong(
+        Some(secret) if secret.expose().trim().len() < MIN_CLUSTER_SECRET_BYTES => Err(values.wrong(
             key,
             "at least 16 bytes, because a shorter secret can be guessed: generate one with openssl rand -hex 32 and \
              use it on every node",

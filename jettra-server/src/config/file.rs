@@ -25,7 +25,7 @@ impl Config {
             .or_else(|| env.get(variables::CONFIG_PATH).filter(|path| !path.is_empty()).map(PathBuf::from));
         let file = match named {
             Some(path) => Some(read(&path)?),
-            None => look_up(&env, flags)?,
+            None => find_default_file(&env, flags)?,
         };
         let mut loaded = Config::resolve(file.as_ref(), &env, flags)?;
         loaded.warnings.extend(secret_warnings);
@@ -40,7 +40,7 @@ impl Config {
     }
 }
 
-fn look_up(env: &BTreeMap<String, String>, flags: &Flags) -> Result<Option<FileText>, ConfigError> {
+fn find_default_file(env: &BTreeMap<String, String>, flags: &Flags) -> Result<Option<FileText>, ConfigError> {
     // The file has not been read yet, so only the flags and the environment can locate the data directory.
     let data_dir = Config::resolve(None, &only_data_dir(env), flags)?.config.data_dir;
     for path in [PathBuf::from(FILE_NAME), data_dir.join(FILE_NAME)] {

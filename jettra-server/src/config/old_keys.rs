@@ -5,7 +5,7 @@ use serde_json::Value;
 /// The key that configured a JettraDBVM cluster.
 const FEDERATED_SERVERS: &str = "FederatedServers";
 /// Obsolete keys that are ignored. The cluster itself and the stored users replace these settings.
-const WITHOUT_MEANING: [&str; 4] = ["Role", "SessionTimeout", "ClusterID", "Mode"];
+const OBSOLETE_KEYS: [&str; 4] = ["Role", "SessionTimeout", "ClusterID", "Mode"];
 /// The prefixes of other obsolete keys.
 const PREFIXES: [&str; 2] = ["system_", "admin"];
 
@@ -26,6 +26,6 @@ pub(super) fn needs_another_cluster(name: &str, value: &Value) -> Option<&'stati
 
 /// Whether `name` is an obsolete key that can be ignored.
 pub(super) fn is_without_meaning(name: &str) -> bool {
-    let known = WITHOUT_MEANING.iter().chain(&[FEDERATED_SERVERS]).any(|key| key.eq_ignore_ascii_case(name));
+    let known = OBSOLETE_KEYS.iter().chain(&[FEDERATED_SERVERS]).any(|key| key.eq_ignore_ascii_case(name));
     known || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

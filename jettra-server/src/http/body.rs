@@ -14,7 +14,7 @@ use crate::service::budgets::permit::{Payer, Permit};
 use crate::service::budgets::upload::{Upload, too_large};
 
 /// Up to this many bytes of a rejected body are read and discarded, so that the client gets to read the error.
-const DISCARD: u64 = 256 << 20;
+const MAX_DISCARDED_BYTES: u64 = 256 << 20;
 /// Clients such as reqwest drop a connection whose data is not read for 30 s, and would then not see the error.
 const MAX_UNREAD_WAIT: Duration = Duration::from_secs(20);
 
@@ -62,7 +62,7 @@ pub(super) async fn discard(stream: &mut axum::body::BodyDataStream) {
         let mut seen = 0;
         while let Some(Ok(piece)) = stream.next().await {
             seen += piece.len() as u64;
-            if seen > DISCARD {
+            if seen > MAX_DISCARDED_BYTES {
                 break;
             }
         }

@@ -19,17 +19,17 @@ use crate::limits;
 use crate::storage::Order;
 
 /// The interval between two reads of the cluster status, unless a change triggers one earlier.
-const LOOK: Duration = Duration::from_millis(250);
+const STATUS_INTERVAL: Duration = Duration::from_millis(250);
 /// The minimum interval between two reads of the cluster status.
-const REST: Duration = Duration::from_millis(50);
+const MIN_STATUS_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval at which values that change constantly, such as log indexes and machine metrics, are published.
-const FIGURES: Duration = Duration::from_millis(750);
+const METRICS_INTERVAL: Duration = Duration::from_millis(750);
 /// The interval between two reads of the cluster event log.
-const READ_JOURNAL: Duration = Duration::from_millis(500);
+const EVENTS_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of recent cluster events that are retained, and sent to a new subscriber.
-const JOURNAL: usize = 200;
+const MAX_EVENTS: usize = 200;
 /// The interval between two health reports from the doctor.
-const EXAMINE: Duration = Duration::from_secs(2);
+const DOCTOR_INTERVAL: Duration = Duration::from_secs(2);
 /// The interval between two reads of the faults.
 const FAULTS_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between two requests for the autopilot's status.
@@ -73,8 +73,8 @@ impl ClusterFeed {
     pub async fn run(self: Arc<Self>, cluster: Arc<Cluster>) {
         let mut stop = cluster.stopped();
         tokio::select! {
-            () = self.look(&cluster) => {}
-            () = self.read_journal(&cluster) => {}
+            () = self.poll_status(&cluster) => {}
+            () = self.poll_events(&cluster) => {}
             () = self.examine(&cluster) => {}
             () = self.poll(&self.faults, FAULTS_INTERVAL, || faults_event(&cluster)) => {}
             () = self.poll(&self.autopilot, AUTOPILOT_INTERVAL, || autopilot_event(&cluster)) => {}
@@ -95,7 +95,7 @@ impl ClusterFeed {
         false
     }
 
-    async fn look(&self, cluster: &Arc<Cluster>) {
+    async fn poll_status(&self, cluster: &Arc<Cluster>) {
         let mut arrivals = self.arrivals.subscribe();
         let mut last: Option<(ClusterView, Instant)> = None;
         loop {
@@ -103,13 +103,13 @@ impl ClusterFeed {
                 last = None;
             }
             match cluster.status.renderer.view().await {
-                Ok(view) => self.tell(view, &mut last),
+                Ok(view) => self.publish_status(view, &mut last),
                 Err(e) => tracing::debug!(error = %e, "failed to read the cluster status"),
             }
-            tokio::time::sleep(REST).await;
+            tokio::time::sleep(MIN_STATUS_INTERVAL).await;
             match cluster.running() {
-                Some(consensus) => consensus.changed(LOOK - REST).await,
-                None => tokio::time::sleep(LOOK - REST).await,
+                Some(consensus) => consensus.changed(STATUS_INTERVAL - MIN_STATUS_INTERVAL).await,
+                None => tokio::time::sleep(STATUS_INTERVAL - MIN_STATUS_INTERVAL).await,
             }
         }
     }
@@ -124,7 +124,7 @@ impl ClusterFeed {
                 *last = diagnosis;
                 is_new
             });
-            tokio::time::sleep(EXAMINE).await;
+            tokio::time::sleep(DOCTOR_INTERVAL).await;
         }
     }
 
@@ -143,18 +143,19 @@ impl ClusterFeed {
         }
     }
 
-    async fn read_journal(&self, cluster: &Arc<Cluster>) {
+    async fn poll_events(&self, cluster: &Arc<Cluster>) {
         let mut arrivals = self.arrivals.subscribe();
         loop {
             self.is_read(&mut arrivals, || drop(self.journal.send_replace(Arc::default()))).await;
             let after = self.journal.borrow().last().map_or(0, |(rev, _)| *rev);
             let order = if after == 0 { Order::Descending } else { Order::Ascending };
-            match cluster.status.events.query(EventQuery { after, order, offset: 0, limit: JOURNAL }, |_| true).await {
+            match cluster.status.events.query(EventQuery { after, order, offset: 0, limit: MAX_EVENTS }, |_| true).await
+            {
                 Ok(fresh) if !fresh.is_empty() => self.note(fresh, after == 0),
                 Ok(_) => {}
                 Err(e) => tracing::debug!(error = %e, "failed to read the cluster event log"),
             }
-            tokio::time::sleep(READ_JOURNAL).await;
+            tokio::time::sleep(EVENTS_INTERVAL).await;
         }
     }
 
@@ -169,14 +170,16 @@ impl ClusterFeed {
         let fresh = fresh.into_iter().filter_map(|text| Some((serde_json::from_slice::<Event>(&text).ok()?.rev, text)));
         self.journal.send_modify(|journal| {
             let all = journal.iter().cloned().chain(fresh).collect::<Vec<_>>();
-            *journal = Arc::new(all[all.len().saturating_sub(JOURNAL)..].to_vec());
+            *journal = Arc::new(all[all.len().saturating_sub(MAX_EVENTS)..].to_vec());
         });
     }
 
-    fn tell(&self, view: ClusterView, last: &mut Option<(ClusterView, Instant)>) {
+    fn publish_status(&self, view: ClusterView, last: &mut Option<(ClusterView, Instant)>) {
         let due = match last {
             None => true,
-            Some((before, at)) => *before != view && (at.elapsed() >= FIGURES || outline(before) != outline(&view)),
+            Some((before, at)) => {
+                *before != view && (at.elapsed() >= METRICS_INTERVAL || outline(before) != outline(&view))
+            }
         };
         if due {
             self.cluster.send_replace(event("cluster", None, &view));
@@ -220,14 +223,14 @@ mod tests {
             ..ClusterView::default()
         };
         let told = |live: &ClusterFeed| String::from_utf8_lossy(&live.cluster.borrow()).into_owned();
-        live.tell(view(1, 1), &mut last);
+        live.publish_status(view(1, 1), &mut last);
         assert!(told(&live).starts_with("event: cluster\ndata: {\"enabled\":true,"), "{}", told(&live));
-        live.tell(view(1, 2), &mut last);
+        live.publish_status(view(1, 2), &mut last);
         assert!(told(&live).contains("\"appliedIndex\":1"), "{}", told(&live));
-        live.tell(view(2, 3), &mut last);
+        live.publish_status(view(2, 3), &mut last);
         assert!(told(&live).contains("\"appliedIndex\":3"), "{}", told(&live));
-        last = last.map(|(view, at)| (view, at - FIGURES));
-        live.tell(view(2, 4), &mut last);
+        last = last.map(|(view, at)| (view, at - METRICS_INTERVAL));
+        live.publish_status(view(2, 4), &mut last);
         assert!(told(&live).contains("\"appliedIndex\":4"), "{}", told(&live));
     }
     #[test]
@@ -235,8 +238,8 @@ mod tests {
         let live = ClusterFeed::default();
         let entry = |rev: u64| Bytes::from(format!("{{\"rev\":{rev}}}"));
         live.note((1..=3).rev().map(entry).collect(), true);
-        live.note((4..=JOURNAL as u64 + 1).map(entry).collect(), false);
+        live.note((4..=MAX_EVENTS as u64 + 1).map(entry).collect(), false);
         let journal = live.journal.borrow().clone();
-        assert_eq!((journal.len(), journal[0].0, journal[JOURNAL - 1].0), (JOURNAL, 2, JOURNAL as u64 + 1));
+        assert_eq!((journal.len(), journal[0].0, journal[MAX_EVENTS - 1].0), (MAX_EVENTS, 2, MAX_EVENTS as u64 + 1));
     }
 }

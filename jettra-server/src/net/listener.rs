@@ -16,7 +16,7 @@ use crate::sys::environment::{BoxSocket, ListeningSocket, Network};
 type Sockets = Vec<Box<dyn ListeningSocket>>;
 
 /// The number of attempts to find a port that is free in both address families, if port 0 is requested.
-const TRIES: usize = 16;
+const MAX_BIND_ATTEMPTS: usize = 16;
 
 /// The listening sockets of one port.
 #[derive(Debug)]
@@ -35,10 +35,10 @@ impl Listener {
         let addresses = addresses(host, network).await.map_err(|e| {
             format!("cannot listen on {host}:{port}: {e}: give an address of this machine as Host, such as 0.0.0.0")
         })?;
-        let mut tries = if port == 0 { TRIES } else { 1 };
+        let mut tries = if port == 0 { MAX_BIND_ATTEMPTS } else { 1 };
         loop {
             tries -= 1;
-            match hold(&addresses, port, network) {
+            match bind_all(&addresses, port, network) {
                 Ok(sockets) => return Ok(Listener { sockets, first: AtomicUsize::new(0) }),
                 Err(_) if tries > 0 => {}
                 Err((address, e)) => return Err(cannot_listen(address, &e)),
@@ -98,7 +98,7 @@ async fn addresses(host: &str, network: &dyn Network) -> Result<Vec<(IpAddr, boo
 }
 
 /// Binds all `addresses`. If one fails, the sockets that are already bound are closed.
-fn hold(
+fn bind_all(
     addresses: &[(IpAddr, bool)],
     mut port: u16,
     network: &dyn Network,
@@ -133,12 +133,12 @@ fn is_absent(e: &Error) -> bool {
 }
 
 fn cannot_listen(address: SocketAddr, e: &Error) -> String {
-    let who = if e.kind() == ErrorKind::AddrInUse { who_listens(address) } else { String::new() };
+    let who = if e.kind() == ErrorKind::AddrInUse { describe_listeners(address) } else { String::new() };
     format!("cannot listen on {address}: {e}{who}: stop the program that uses the port, or choose another with --port")
 }
 
 /// Describes the processes that listen on `address`, if known. A listener of another user may be intercepting passwords.
-fn who_listens(address: SocketAddr) -> String {
+fn describe_listeners(address: SocketAddr) -> String {
     let found: Vec<String> = listeners_at(address.port())
         .into_iter()
         .filter(|(at, _)| at.ip() == address.ip() || at.ip().is_unspecified() || address.ip().is_unspecified())

@@ -19,11 +19,11 @@ use tokio::time::Instant;
 use crate::net::connection::{AuthLevel, Connection};
 
 /// The number of reserved slots beyond the limit.
-const EXTRA: usize = 16;
+const RESERVED_SLOTS: usize = 16;
 /// An authenticated client's connection can be evicted after this long without a request in progress or any traffic.
-const IDLE: Duration = Duration::from_secs(10);
+const EVICTABLE_AFTER: Duration = Duration::from_secs(10);
 /// How often to check for an evictable connection while all slots are taken.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The unit of the per-address limit: an IPv4 address, or an IPv6 /64, which is the usual allocation to one customer.
 type Network = [u8; 16];
@@ -67,12 +67,12 @@ impl ConnectionSlots {
         loop {
             {
                 let inner = self.inner.lock();
-                if inner.all.len() < self.most + EXTRA || inner.weakest(|_| true).is_some() {
+                if inner.all.len() < self.most + RESERVED_SLOTS || inner.weakest(|_| true).is_some() {
                     return;
                 }
             }
             // A connection can become evictable by being idle, which sends no notification.
-            tokio::time::timeout(LOOK, self.freed.notified()).await.ok();
+            tokio::time::timeout(POLL_INTERVAL, self.freed.notified()).await.ok();
         }
     }
 
@@ -89,7 +89,7 @@ impl ConnectionSlots {
         if inner.all.len() >= self.most {
             // Spare the reserved slots until they are all taken, so that their clients have time to authenticate.
             let usual = inner.weakest(|one| !one.is_extra());
-            let any = || inner.weakest(|_| true).filter(|_| inner.all.len() >= self.most + EXTRA);
+            let any = || inner.weakest(|_| true).filter(|_| inner.all.len() >= self.most + RESERVED_SLOTS);
             if let Some(weakest) = usual.or_else(any) {
                 inner.cut(weakest);
             }
@@ -136,7 +136,7 @@ impl Inner {
         self.all
             .iter()
             .filter(|(_, one)| of(one))
-            .filter_map(|(number, one)| Some((weakness(one)?, *number)))
+            .filter_map(|(number, one)| Some((eviction_order(one)?, *number)))
             .min()
             .map(|(_, number)| number)
     }
@@ -186,13 +186,13 @@ impl Drop for Slot {
 }
 
 /// Returns the eviction order of a connection, lowest first, or `None` if it must not be evicted.
-fn weakness(connection: &Connection) -> Option<(u8, Instant)> {
+fn eviction_order(connection: &Connection) -> Option<(u8, Instant)> {
     let rank = match (connection.shown(), connection.is_asking()) {
         (AuthLevel::Nothing, false) => 0,
         (AuthLevel::Nothing, true) => 1,
-        (AuthLevel::User, false) if connection.idle() >= IDLE => 2,
+        (AuthLevel::User, false) if connection.idle() >= EVICTABLE_AFTER => 2,
         // Idle administrators are evictable too, or their connection pools could fill the slots of probes and nodes.
-        (AuthLevel::Admin, false) if connection.idle() >= IDLE => 3,
+        (AuthLevel::Admin, false) if connection.idle() >= EVICTABLE_AFTER => 3,
         (AuthLevel::User | AuthLevel::Admin | AuthLevel::Node, _) => return None,
     };
     Some((rank, connection.last_byte()))
@@ -249,14 +249,19 @@ mod tests {
         let places = ConnectionSlots::new(2, 2);
         let known: Vec<Slot> = (0..2).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
         known.iter().for_each(|place| place.connection().shows(AuthLevel::User));
-        let extra: Vec<Slot> = (0..EXTRA as u16).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
+        let extra: Vec<Slot> =
+            (0..RESERVED_SLOTS as u16).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
         assert!(extra.iter().all(|place| place.connection().is_extra()));
         places.room().await;
         extra.iter().for_each(|place| place.connection().shows(AuthLevel::Node));
-        assert!(tokio::time::timeout(3 * LOOK, places.room()).await.is_err(), "all are known");
+        assert!(tokio::time::timeout(3 * POLL_INTERVAL, places.room()).await.is_err(), "all are known");
         drop(known);
         places.room().await;
-        assert_eq!(extra.iter().filter(|place| place.connection().is_extra()).count(), EXTRA - 2, "two moved up");
+        assert_eq!(
+            extra.iter().filter(|place| place.connection().is_extra()).count(),
+            RESERVED_SLOTS - 2,
+            "two moved up"
+        );
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::state::{Change, Changed, Changes, ChangesLimit, Scope, Subscription, Unread};
 use crate::sys::memory::Class;
 
-const STEP: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };
+const READ_LIMIT: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };
 /// The longest wait for a turn to read, after which the poll returns nothing.
 const MAX_WAIT: std::time::Duration = std::time::Duration::from_secs(2);
 
@@ -149,12 +149,12 @@ impl Poller {
             return Ok(Polled::empty(after));
         };
         // One large document may become a response for every stream, so streams wait while responses do.
-        if service.memory().acquire(Class::Response, STEP.bytes, MAX_WAIT).await.is_err() {
+        if service.memory().acquire(Class::Response, READ_LIMIT.bytes, MAX_WAIT).await.is_err() {
             return Ok(Polled::empty(after));
         }
 
         let selection = Selection::new(self.scope.clone(), &context.principal);
-        let read = service.read_state(move |state| Ok((selection.read_all(state, after, upto, STEP)?, permit)));
+        let read = service.read_state(move |state| Ok((selection.read_all(state, after, upto, READ_LIMIT)?, permit)));
         let (Changes::Run { mut changes, mut through }, permit) = read.await? else {
             return Err(Error::new(
                 ErrorCode::Compacted,

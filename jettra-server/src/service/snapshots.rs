@@ -29,7 +29,7 @@ pub const NEWEST: u64 = u64::MAX;
 const MAX_REVISIONS: usize = 1_000;
 /// The maximum number of changes that are scanned to prove that a collection is unchanged.
 const MAX_SCANNED_CHANGES: usize = 100_000;
-const STEP: ChangesLimit = ChangesLimit { records: 10_000, bytes: 1 << 20 };
+const READ_LIMIT: ChangesLimit = ChangesLimit { records: 10_000, bytes: 1 << 20 };
 
 /// The open snapshots of a node.
 #[derive(Clone, Default)]
@@ -118,7 +118,7 @@ impl Snapshots {
         if views.is_empty() {
             let kept = self.clone();
             tokio::runtime::Handle::current().spawn(async move {
-                while !kept.tidy() {
+                while !kept.close_expired() {
                     tokio::time::sleep(MAX_IDLE / 10).await;
                 }
             });
@@ -151,7 +151,7 @@ impl Snapshots {
     }
 
     /// Closes idle and expired snapshots. Returns whether none is left.
-    fn tidy(&self) -> bool {
+    fn close_expired(&self) -> bool {
         let mut views = self.0.lock();
         views.retain(|view| view.used.elapsed() < MAX_IDLE && view.made.elapsed() < MAX_AGE);
         views.is_empty()
@@ -166,8 +166,8 @@ fn is_unchanged(state: &State, db: &DatabaseName, col: &CollectionName, (rev, en
     }
     let wanted = |changed_db: &str, changed_col: &str| changed_db == db.as_str() && changed_col == col.as_str();
     let mut after = Position::after(rev);
-    for _ in 0..MAX_SCANNED_CHANGES / STEP.records {
-        match state.changes(after, end, wanted, STEP).map_err(|e| Error::internal(e.to_string()))? {
+    for _ in 0..MAX_SCANNED_CHANGES / READ_LIMIT.records {
+        match state.changes(after, end, wanted, READ_LIMIT).map_err(|e| Error::internal(e.to_string()))? {
             Changes::Run { changes, .. } if !changes.is_empty() => return Ok(false),
             Changes::Run { through, .. } if through >= Position::after(end) => return Ok(true),
             Changes::Run { through, .. } => after = through,

@@ -23,9 +23,9 @@ const CA_KEY: &str = "ca-key.pem";
 /// The validity of the CA. It is long because a new CA must be distributed to every client.
 const CA_DAYS: u64 = 3650;
 /// Certificates are backdated by this much, because the clocks of other machines may be behind.
-const EARLIER: Duration = Duration::from_secs(86_400);
+const BACKDATING: Duration = Duration::from_secs(86_400);
 /// Every certificate includes these names, so that clients on the node's own machine can verify it.
-const ALSO: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
+const LOOPBACK_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// Which certificates to make.
 #[derive(Debug, Clone, Args)]
@@ -131,7 +131,7 @@ fn authority(dir: &Path) -> Result<(String, Issuer<'static, KeyPair>), String> {
 /// Returns the parameters of a node's certificate, which serves as both a server and a client certificate.
 fn node(host: &str, days: u16) -> Result<CertificateParams, rcgen::Error> {
     let mut names = vec![host.to_owned()];
-    names.extend(ALSO.iter().filter(|name| **name != host).map(|name| (*name).to_owned()));
+    names.extend(LOOPBACK_NAMES.iter().filter(|name| **name != host).map(|name| (*name).to_owned()));
     let mut params = params(host, days.into())?;
     params.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
     params.use_authority_key_identifier_extension = true;
@@ -145,7 +145,7 @@ fn params(name: &str, days: u64) -> Result<CertificateParams, rcgen::Error> {
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
     let now = SystemTime::now();
-    params.not_before = (now - EARLIER).into();
+    params.not_before = (now - BACKDATING).into();
     params.not_after = (now + Duration::from_secs(days * 86_400)).into();
     Ok(params)
 }

@@ -30,7 +30,7 @@ use crate::config::Config;
 use crate::sys::task;
 
 /// How often the files are checked for changes.
-const LOOK: Duration = Duration::from_secs(2);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The file name of a node's certificate in the directory that `jettra-server certs` creates.
 pub const CERT: &str = "cert.pem";
@@ -166,7 +166,7 @@ impl Tls {
             return;
         }
 
-        let mut tick = tokio::time::interval(LOOK);
+        let mut tick = tokio::time::interval(RELOAD_INTERVAL);
         loop {
             tick.tick().await;
             let (files, before) = (self.files.clone(), self.now.read().stamps.clone());

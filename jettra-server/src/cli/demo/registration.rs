@@ -13,7 +13,7 @@ use crate::sys::secret_file;
 use crate::tls;
 
 /// The timeout of one request. A registration waits up to 30 s for the node to become a voter.
-const ANSWER_LIMIT: Duration = Duration::from_secs(35);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// A member in the response of `GET /api/cluster`.
 #[derive(Debug, Clone, Deserialize)]
@@ -35,7 +35,7 @@ pub(super) async fn join_all(
         .tls_backend_preconfigured(tls)
         .no_proxy()
         .resolve("localhost", std::net::SocketAddr::from(([127, 0, 0, 1], 0)))
-        .timeout(ANSWER_LIMIT)
+        .timeout(REQUEST_TIMEOUT)
         .build()
         .map_err(|error| DemoError::Failed(format!("cannot create an HTTP client: {error}")))?;
     for node in nodes {

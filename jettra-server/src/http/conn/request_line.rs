@@ -15,15 +15,15 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use crate::net::connection::{AuthLevel, Connection};
 
 /// The maximum length of a buffered request line. After a longer one, the rest of the connection passes through unchanged.
-const LONGEST: usize = 64 << 10;
+const MAX_LINE_BYTES: usize = 64 << 10;
 /// The size of each read while a request line is expected.
-const STEP: usize = 8 << 10;
+const READ_BYTES: usize = 8 << 10;
 
 /// A stream wrapper that encodes request lines as they are read.
 pub struct RequestLineFilter<S> {
     stream: S,
     connection: Arc<Connection>,
-    place: Place,
+    place: Phase,
     /// The number of request lines so far.
     heads: u64,
     /// The bytes that were read from `stream` but not returned yet.
@@ -31,7 +31,7 @@ pub struct RequestLineFilter<S> {
 }
 
 /// The part of a request that the next bytes belong to.
-enum Place {
+enum Phase {
     /// The request line, with the bytes received so far.
     First(Vec<u8>),
     /// The headers. The flag is true while the current line is empty.
@@ -44,7 +44,7 @@ enum Place {
 
 impl<S> RequestLineFilter<S> {
     pub fn new(stream: S, connection: Arc<Connection>) -> Self {
-        RequestLineFilter { stream, connection, place: Place::First(Vec::new()), heads: 0, ready: BytesMut::new() }
+        RequestLineFilter { stream, connection, place: Phase::First(Vec::new()), heads: 0, ready: BytesMut::new() }
     }
 
     /// Returns the underlying stream and the buffered bytes.
@@ -54,22 +54,22 @@ impl<S> RequestLineFilter<S> {
 
     /// Starts to expect a request line if the previous request is complete.
     fn turn(&mut self) {
-        let Place::Body(came) = self.place else { return };
+        let Phase::Body(came) = self.place else { return };
         if self.connection.shown() == AuthLevel::Node {
-            self.place = Place::Other;
+            self.place = Phase::Other;
         } else if self.connection.has_whole(self.heads, came) {
-            self.place = Place::First(Vec::new());
+            self.place = Phase::First(Vec::new());
         }
     }
 
     /// Consumes part of a request line. If the line is complete, encodes it and buffers the bytes after it.
     fn begin(&mut self, read: &[u8]) {
-        let Place::First(line) = &mut self.place else { return };
+        let Phase::First(line) = &mut self.place else { return };
         let Some(end) = read.iter().position(|byte| *byte == b'\n') else {
             line.extend_from_slice(read);
-            if line.len() > LONGEST {
+            if line.len() > MAX_LINE_BYTES {
                 self.ready.extend_from_slice(line);
-                self.place = Place::Other;
+                self.place = Phase::Other;
             }
             return;
         };
@@ -86,18 +86,18 @@ impl<S> RequestLineFilter<S> {
         encode(line, &mut self.ready);
         self.ready.extend_from_slice(rest);
         self.heads += 1;
-        self.place = if is_http2 { Place::Other } else { Place::Head(true) };
+        self.place = if is_http2 { Phase::Other } else { Phase::Head(true) };
         self.pass(rest);
     }
 
     /// Tracks the end of the headers and the length of the body.
     fn pass(&mut self, read: &[u8]) {
         match &mut self.place {
-            Place::Head(is_empty) => {
+            Phase::Head(is_empty) => {
                 for (at, byte) in read.iter().enumerate() {
                     match byte {
                         b'\n' if *is_empty => {
-                            self.place = Place::Body((read.len() - at - 1) as u64);
+                            self.place = Phase::Body((read.len() - at - 1) as u64);
                             return;
                         }
                         b'\n' => *is_empty = true,
@@ -106,8 +106,8 @@ impl<S> RequestLineFilter<S> {
                     }
                 }
             }
-            Place::Body(came) => *came += read.len() as u64,
-            Place::First(_) | Place::Other => {}
+            Phase::Body(came) => *came += read.len() as u64,
+            Phase::First(_) | Phase::Other => {}
         }
     }
 }
@@ -143,19 +143,19 @@ impl<S: AsyncRead + Unpin> AsyncRead for RequestLineFilter<S> {
                 return Poll::Ready(Ok(()));
             }
             this.turn();
-            let Place::First(line) = &mut this.place else {
+            let Phase::First(line) = &mut this.place else {
                 let before = buffer.filled().len();
                 ready!(Pin::new(&mut this.stream).poll_read(context, buffer))?;
                 this.pass(&buffer.filled()[before..]);
                 return Poll::Ready(Ok(()));
             };
-            let mut space = [std::mem::MaybeUninit::uninit(); STEP];
+            let mut space = [std::mem::MaybeUninit::uninit(); READ_BYTES];
             let mut read = ReadBuf::uninit(&mut space);
             ready!(Pin::new(&mut this.stream).poll_read(context, &mut read))?;
             if read.filled().is_empty() {
                 // At the end of the stream, pass on the incomplete line for hyper to reject.
                 this.ready.extend_from_slice(line);
-                this.place = Place::Other;
+                this.place = Phase::Other;
                 if this.ready.is_empty() {
                     return Poll::Ready(Ok(()));
                 }

@@ -72,7 +72,7 @@ impl Reader {
     async fn run(mut self, out: Writer) {
         let mut stop = self.app.service.cluster.stopped();
         let told = tokio::select! {
-            told = self.tell_everything(&out) => told,
+            told = self.send_events(&out) => told,
             // An error means that the node dropped the sender, which also ends the stream.
             _ = stop.wait_for(|stop| *stop != Stop::Running) => Ok(()),
             () = out.disconnected() => Err(Disconnected),
@@ -83,7 +83,7 @@ impl Reader {
     }
 
     /// Sends events for as long as the user is authorized.
-    async fn tell_everything(&mut self, out: &Writer) -> std::result::Result<(), Disconnected> {
+    async fn send_events(&mut self, out: &Writer) -> std::result::Result<(), Disconnected> {
         let samples = self.app.service.cluster.samples.after(0);
         let mut sampled = samples.last().map_or(0, |sample| sample.time);
         out.put(event("samples", None, &samples)).await?;

@@ -29,9 +29,9 @@ use crate::sys::memory::Class;
 /// The time in which a caller without a session must send its body.
 const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum body size of an unauthenticated call.
-const LITTLE: usize = 16 << 10;
+const MAX_UNAUTHENTICATED_BYTES: usize = 16 << 10;
 /// The maximum body size of a member's small call. It does not limit responses, such as those of `samples` and `digests`.
-const MEMBERS_LITTLE: usize = 1 << 20;
+const MAX_CONTROL_BYTES: usize = 1 << 20;
 
 /// A caller that has not proved the cluster secret.
 pub(super) struct Unauthenticated {
@@ -209,7 +209,7 @@ pub(super) fn append_bytes(app: &App) -> usize {
 /// is charged to the shared memory budget until the connection is known to be a member's. Forwarded requests always are.
 async fn read_members(app: &App, bound: Bound, headers: &HeaderMap, body: Body, is_known: bool) -> Result<body::Body> {
     let limit = match bound {
-        Bound::Little => MEMBERS_LITTLE,
+        Bound::Little => MAX_CONTROL_BYTES,
         Bound::Request | Bound::Replication => append_bytes(app),
     };
     if bound == Bound::Request || !is_known {
@@ -244,7 +244,8 @@ async fn serve_unauthenticated(app: &Arc<App>, name: &str, parts: &Parts, body: 
         Audience::SameUser if app.service.cluster.local.identity.may_share_secret() => caller.is_same_user(app).await?,
         Audience::SameUser | Audience::Member => return Err(refused(Refused::UnknownSession)),
     }
-    let read = tokio::time::timeout(UNAUTHENTICATED_TIMEOUT, axum::body::to_bytes(body, LITTLE)).await;
+    let read =
+        tokio::time::timeout(UNAUTHENTICATED_TIMEOUT, axum::body::to_bytes(body, MAX_UNAUTHENTICATED_BYTES)).await;
     let read = read.map_err(|_| not_let_in("slow", Error::bad_request("the call did not arrive in time")))?;
     let read = read.map_err(|e| unread(&e))?;
     handler(app.clone(), Caller::Unauthenticated(caller), read).await.map(Reply::Whole)

@@ -54,7 +54,7 @@ pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: O
 }
 
 /// The allowance in a replication message, beyond the largest command, for other entries and framing.
-const BESIDE: usize = 64 << 20;
+const MESSAGE_OVERHEAD_BYTES: usize = 64 << 20;
 
 /// The connection of a replication stream, with or without TLS.
 type Transport = Either<BoxSocket, Encrypted>;
@@ -73,7 +73,7 @@ async fn line(upgrade: OnUpgrade, by: Admitted) -> Option<Line<ReadHalf<Transpor
     let (read, write) = tokio::io::split(transport);
     Some(Line {
         sender: Sender::new(write, by.key.answers(by.sequence)),
-        receiver: Receiver::new(read, by.key.stream(by.sequence), &buffered, limits::COMMAND + BESIDE),
+        receiver: Receiver::new(read, by.key.stream(by.sequence), &buffered, limits::COMMAND + MESSAGE_OVERHEAD_BYTES),
     })
 }
 

@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::limits;
 
 /// From this number of users on, adding one first evicts those that hold no permits.
-const KNOWN: usize = 1_000;
+const PRUNE_THRESHOLD: usize = 1_000;
 
 /// The per-user quotas of a node, one for each resource.
 pub struct Quotas {
@@ -112,7 +112,7 @@ impl Quota {
         if let Some(own) = users.get(user) {
             return own.clone();
         }
-        if users.len() >= KNOWN {
+        if users.len() >= PRUNE_THRESHOLD {
             users.retain(|_, own| Arc::strong_count(own) > 1);
         }
         let own = Arc::new(Semaphore::new(self.per_user));

@@ -24,7 +24,7 @@ use crate::state::{self, Action, Changes, ChangesLimit, Image, Search, State, Wr
 use crate::sys::environment::Environment;
 
 /// The amount of the change log that is scanned per step.
-const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
+const READ_LIMIT: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 
 /// The size of one part of a split write if an index may have an entry for each word or field.
 const DENSELY_INDEXED_BYTES: usize = 1 << 20;
@@ -243,7 +243,8 @@ impl UpdateSpec {
         let (mut position, upto) = (Position::after(rev), state.applied().rev);
         while position < Position::after(upto) {
             let is_here = |other_db: &str, other_col: &str| other_db == db.as_str() && other_col == col.as_str();
-            let step = state.changes(position, upto, is_here, STEP).map_err(|e| Error::internal(e.to_string()))?;
+            let step =
+                state.changes(position, upto, is_here, READ_LIMIT).map_err(|e| Error::internal(e.to_string()))?;
             let Changes::Run { changes, through } = step else { return Err(overtaken(rev)) };
             for changed in changes {
                 let is_missing = match (&changed.change, &changed.doc) {

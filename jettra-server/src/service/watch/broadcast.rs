@@ -24,12 +24,12 @@ use crate::sys::supervise::DropGuard;
 use crate::sys::task;
 
 /// The maximum number of events in a subscriber's queue.
-const QUEUED: usize = 1024;
+const MAX_QUEUED_EVENTS: usize = 1024;
 /// The maximum size of a subscriber's queue, unless it holds a single event. Queues share the memory of their events.
-const QUEUED_BYTES: usize = 1 << 20;
+const MAX_QUEUED_BYTES: usize = 1 << 20;
 
 /// The amount of the change log that is read per step.
-const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
+const READ_LIMIT: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 
 /// The union of the watched scopes, by database.
 #[derive(Debug, Default)]
@@ -243,7 +243,7 @@ impl Queue {
         }
         self.bytes += event.text.len();
         self.events.push_back(event);
-        if self.events.len() > QUEUED || (self.bytes > QUEUED_BYTES && self.events.len() > 1) {
+        if self.events.len() > MAX_QUEUED_EVENTS || (self.bytes > MAX_QUEUED_BYTES && self.events.len() > 1) {
             self.fall_behind();
         }
         self.wake.notify_one();
@@ -319,8 +319,9 @@ async fn follow(broadcast: Arc<Broadcast>, cluster: Arc<Cluster>, from: u64) {
 
         let users = state.users();
         let is_watched = move |db: &str, col: &str| interest.covers(db, col);
-        let read =
-            async { broadcast.memory.turn().await?.read(move || state.changes(start, upto, is_watched, STEP)).await };
+        let read = async {
+            broadcast.memory.turn().await?.read(move || state.changes(start, upto, is_watched, READ_LIMIT)).await
+        };
         let read = tokio::select! {
             read = read => read,
             _ = stop.wait_for(|stop| *stop != Stop::Running) => return broadcast.close(),

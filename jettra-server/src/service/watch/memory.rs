@@ -17,13 +17,13 @@ use crate::sys::environment::Blocking;
 use crate::sys::memory::{self, Charge, Class};
 
 /// The maximum number of concurrent reads. Each briefly holds two copies of its documents.
-const READERS: usize = 2;
+const MAX_READERS: usize = 2;
 /// The maximum number of watchers that evaluate their filters concurrently.
-const FILTERS: usize = 4;
+const MAX_FILTERS: usize = 4;
 /// Events above this size are charged to the memory budget.
-const LARGE: usize = 16 << 10;
+const LARGE_EVENT_BYTES: usize = 16 << 10;
 /// A wait longer than this signals memory pressure.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PRESSURE_AFTER: Duration = Duration::from_secs(5);
 
 /// The resources that the watchers of a node share.
 pub(super) struct Memory {
@@ -58,29 +58,29 @@ pub(super) struct Turn {
 }
 
 /// An event's text, which stays charged while any slice of it is alive.
-struct Held {
+struct ChargedText {
     text: Bytes,
     /// The charge of all large events of its step.
     _charge: Arc<Charge>,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for ChargedText {
     fn as_ref(&self) -> &[u8] {
         &self.text
     }
 }
 
 /// A guard that signals memory pressure while it lives.
-struct Pressing<'a>(&'a AtomicUsize);
+struct PressureGuard<'a>(&'a AtomicUsize);
 
-impl<'a> Pressing<'a> {
+impl<'a> PressureGuard<'a> {
     fn new(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
-        Pressing(count)
+        PressureGuard(count)
     }
 }
 
-impl Drop for Pressing<'_> {
+impl Drop for PressureGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -95,9 +95,9 @@ impl Default for Memory {
 
 impl Memory {
     pub fn new(encode: fn(&Changed) -> Bytes, shared: Arc<memory::Memory>, blocking: Blocking) -> Self {
-        let readers = Arc::new(Semaphore::new(READERS));
-        let filters = Arc::new(Semaphore::new(FILTERS));
-        Memory { readers, filters, shared, patience: PATIENCE, pressing: AtomicUsize::new(0), encode, blocking }
+        let readers = Arc::new(Semaphore::new(MAX_READERS));
+        let filters = Arc::new(Semaphore::new(MAX_FILTERS));
+        Memory { readers, filters, shared, patience: PRESSURE_AFTER, pressing: AtomicUsize::new(0), encode, blocking }
     }
 
     /// Whether a watcher has been waiting too long for a permit or for memory.
@@ -113,7 +113,8 @@ impl Memory {
 
     /// Charges the large `events` to the memory budget, waiting until it has space.
     async fn count(&self, events: &mut [(Changed, Bytes)]) -> Result<(), String> {
-        let large: Vec<_> = events.iter_mut().map(|(_, text)| text).filter(|text| text.len() > LARGE).collect();
+        let large: Vec<_> =
+            events.iter_mut().map(|(_, text)| text).filter(|text| text.len() > LARGE_EVENT_BYTES).collect();
         if large.is_empty() {
             return Ok(());
         }
@@ -122,7 +123,7 @@ impl Memory {
         let charge = self.wait(self.shared.acquire(Class::Events, bytes, crate::limits::SCAN)).await;
         let charge = Arc::new(charge.map_err(|e| e.to_string())?);
         for text in large {
-            *text = Bytes::from_owner(Held { text: std::mem::take(text), _charge: charge.clone() });
+            *text = Bytes::from_owner(ChargedText { text: std::mem::take(text), _charge: charge.clone() });
         }
         Ok(())
     }
@@ -139,7 +140,7 @@ impl Memory {
         match tokio::time::timeout(self.patience, &mut turn).await {
             Ok(came) => came,
             Err(_) => {
-                let _pressing = Pressing::new(&self.pressing);
+                let _pressing = PressureGuard::new(&self.pressing);
                 turn.await
             }
         }
@@ -237,7 +238,7 @@ mod tests {
     async fn few_read_at_a_time() {
         let memory = Arc::new(Memory::default());
         let mut turns = Vec::new();
-        for _ in 0..READERS {
+        for _ in 0..MAX_READERS {
             turns.push(memory.turn().await.unwrap());
         }
         assert!(poll_immediate(std::pin::pin!(memory.turn())).await.is_none());

@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use crate::service::stream::Chunk;
 
 /// The maximum size of the queue, unless it holds a single event.
-const BYTES: usize = 128 << 10;
+const MAX_QUEUED_BYTES: usize = 128 << 10;
 /// Large events are sent in chunks of this size, so that a slow client's progress is visible.
-const PIECE: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// The queued events of one client.
 #[derive(Default)]
@@ -53,7 +53,7 @@ impl Outbox {
         loop {
             {
                 let mut inner = self.inner.lock();
-                if inner.bytes == 0 || inner.bytes + event.len() <= BYTES {
+                if inner.bytes == 0 || inner.bytes + event.len() <= MAX_QUEUED_BYTES {
                     inner.bytes += event.len();
                     inner.events.push_back((event, Instant::now()));
                     self.filled.notify_one();
@@ -113,7 +113,7 @@ impl Outbox {
                 Ended::Broken => Chunk::Aborted("the change stream was aborted"),
             });
         };
-        let mut piece = first.split_to(first.len().min(PIECE));
+        let mut piece = first.split_to(first.len().min(CHUNK_BYTES));
         if !first.is_empty() {
             // Copy the chunk, so that one stuck in a send buffer does not keep the entire event in memory.
             piece = Bytes::copy_from_slice(&piece);
@@ -203,7 +203,7 @@ mod tests {
         });
         let mut all = Vec::new();
         while let Some(piece) = next(&reader).await {
-            assert!(piece.len() <= PIECE);
+            assert!(piece.len() <= CHUNK_BYTES);
             all.extend_from_slice(&piece);
         }
         filling.await.unwrap();
@@ -214,7 +214,7 @@ mod tests {
     async fn how_long_an_event_waits_counts_until_all_of_it_is_taken() {
         let (outbox, reader) = outbox();
         assert_eq!(outbox.waits_for(), Duration::ZERO);
-        assert!(outbox.put(event(b'x', 2 * PIECE), IDLE).await);
+        assert!(outbox.put(event(b'x', 2 * CHUNK_BYTES), IDLE).await);
         let before = Instant::now();
         next(&reader).await.unwrap();
         // Both sides read the clock, so the side that must be smaller is evaluated first.

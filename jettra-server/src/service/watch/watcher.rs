@@ -26,7 +26,7 @@ use crate::sys::log_limiter::LogLimiter;
 /// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
 const SLOW: Duration = Duration::from_secs(20);
 /// The amount that one watcher reads per step.
-const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 64 << 10 };
+const READ_LIMIT: ChangesLimit = ChangesLimit { records: 1024, bytes: 64 << 10 };
 
 /// The task that sends changes to one client.
 pub(super) struct Watcher {
@@ -61,9 +61,9 @@ enum End {
 }
 
 /// A guard that aborts the stream if the watcher exits without ending it, for example in a panic.
-struct Ending(Arc<Outbox>);
+struct AbortGuard(Arc<Outbox>);
 
-impl Drop for Ending {
+impl Drop for AbortGuard {
     fn drop(&mut self) {
         self.0.break_off();
         metrics::gauge!("jettra_watchers").decrement(1.0);
@@ -79,15 +79,15 @@ impl From<Error> for End {
 impl Watcher {
     pub async fn run(mut self) {
         metrics::gauge!("jettra_watchers").increment(1.0);
-        let _ending = Ending(self.outbox.clone());
+        let _ending = AbortGuard(self.outbox.clone());
         let (outbox, memory) = (self.outbox.clone(), self.memory.clone());
         let mut stop = self.cluster.stopped();
         let end = tokio::select! {
-            end = self.tell_everything() => end,
+            end = self.send_changes() => end,
             // An error means that the node dropped the sender, which also ends the watch.
             _ = stop.wait_for(|stop| *stop != Stop::Running) => End::Closed,
             () = outbox.abandoned() => End::Closed,
-            () = in_the_way(&outbox, &memory) => End::Lagging,
+            () = blocks_others(&outbox, &memory) => End::Lagging,
         };
         match end {
             End::Lagging => {
@@ -104,7 +104,7 @@ impl Watcher {
         }
     }
 
-    async fn tell_everything(&mut self) -> End {
+    async fn send_changes(&mut self) -> End {
         loop {
             // Catch up before subscribing, because that may take long. Then close the gap to the start of the broadcast.
             let near = async {
@@ -135,22 +135,22 @@ impl Watcher {
     async fn catch_up(&mut self, upto: u64) -> Result<(), End> {
         while self.position < Position::after(upto) {
             if self.last_sent.is_none_or(|at| at.elapsed() >= limits::WATCH_PROGRESS) {
-                self.tell_progress().await?;
+                self.send_progress().await?;
             }
             let memory = self.memory.clone();
-            let turn = self.telling_progress(memory.turn()).await?;
+            let turn = self.with_progress(memory.turn()).await?;
             let state = self.state()?;
             let selection = self.selection.clone();
             let after = self.position;
-            let read = move || selection.read(&state, after, upto, STEP);
+            let read = move || selection.read(&state, after, upto, READ_LIMIT);
             let read = match turn {
-                Ok(turn) => self.telling_progress(turn.read(read)).await?,
+                Ok(turn) => self.with_progress(turn.read(read)).await?,
                 Err(e) => Err(e),
             };
             match read {
                 Ok(Step::Run { events, through }) => {
                     self.state()?;
-                    self.tell_wanted(events.into_iter().map(|(changed, text)| Event::new(&changed, text))).await?;
+                    self.send_matching(events.into_iter().map(|(changed, text)| Event::new(&changed, text))).await?;
                     self.position = through;
                 }
                 Ok(Step::Compacted { oldest }) => return Err(End::Compacted { oldest }),
@@ -172,10 +172,10 @@ impl Watcher {
                     let through = changes.back().map_or(self.position, |last| last.position.max(self.position));
                     let last_sent = self.position;
                     let new = changes.into_iter().filter(|changed| changed.position > last_sent);
-                    self.tell_wanted(new).await?;
+                    self.send_matching(new).await?;
                     self.position = through;
                     if self.last_sent.is_none_or(|at| at.elapsed() >= limits::WATCH_PROGRESS) {
-                        self.tell_progress().await?;
+                        self.send_progress().await?;
                     }
                 }
                 Taken::Nothing { through } => {
@@ -183,7 +183,7 @@ impl Watcher {
                     let due = self.last_sent.map_or_else(Instant::now, |at| at + limits::WATCH_PROGRESS);
                     if tokio::time::timeout_at(due, seat.wake()).await.is_err() {
                         self.state()?;
-                        self.tell_progress().await?;
+                        self.send_progress().await?;
                     }
                 }
                 Taken::Behind => return Ok(()),
@@ -193,11 +193,11 @@ impl Watcher {
     }
 
     /// Sends the events that match the filter.
-    async fn tell_wanted(&mut self, events: impl Iterator<Item = Event>) -> Result<(), End> {
+    async fn send_matching(&mut self, events: impl Iterator<Item = Event>) -> Result<(), End> {
         let mut events: Vec<_> = events.collect();
         if let Some(filter) = self.filter.clone().filter(|_| !events.is_empty()) {
             let (places, format) = (self.memory.filters.clone(), self.format);
-            let place = self.telling_progress(places.acquire_owned()).await?.map_err(|_| End::Closed)?;
+            let place = self.with_progress(places.acquire_owned()).await?.map_err(|_| End::Closed)?;
             // A filter may be slow, so it must not run on the shared async threads.
             let filtered = self.cluster.environment().blocking.spawn(move || {
                 let _place = place;
@@ -211,33 +211,33 @@ impl Watcher {
                 });
                 events
             });
-            events = self.telling_progress(filtered).await?.map_err(|_| End::Broken)?;
+            events = self.with_progress(filtered).await?.map_err(|_| End::Broken)?;
         }
         for Event { position, text, .. } in events {
-            self.tell(text).await?;
+            self.send(text).await?;
             self.position = position;
         }
         Ok(())
     }
 
     /// Awaits `wait`, and meanwhile sends progress events so that the client knows that the node is alive.
-    async fn telling_progress<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, End> {
+    async fn with_progress<T>(&mut self, wait: impl Future<Output = T>) -> Result<T, End> {
         tokio::pin!(wait);
         loop {
             match tokio::time::timeout(limits::WATCH_PROGRESS, &mut wait).await {
                 Ok(came) => return Ok(came),
-                Err(_) => self.tell_progress().await?,
+                Err(_) => self.send_progress().await?,
             }
         }
     }
 
-    async fn tell_progress(&mut self) -> Result<(), End> {
+    async fn send_progress(&mut self) -> Result<(), End> {
         let applied = self.state()?.applied();
         let base = applied.rev - applied.index.unwrap_or(applied.rev);
-        self.tell((self.format.progress)(self.position, self.position.rev.saturating_sub(base))).await
+        self.send((self.format.progress)(self.position, self.position.rev.saturating_sub(base))).await
     }
 
-    async fn tell(&mut self, text: Bytes) -> Result<(), End> {
+    async fn send(&mut self, text: Bytes) -> Result<(), End> {
         if !self.outbox.put(text, limits::shortened_in_tests(limits::WATCH_IDLE)).await {
             return Err(End::Lagging);
         }
@@ -247,7 +247,7 @@ impl Watcher {
 }
 
 /// Completes when there is memory pressure and this client has left an event unread for [`SLOW`].
-async fn in_the_way(outbox: &Outbox, memory: &Memory) {
+async fn blocks_others(outbox: &Outbox, memory: &Memory) {
     while !memory.is_pressed() || outbox.waits_for() < SLOW {
         tokio::time::sleep(limits::WATCH_PROGRESS).await;
     }

@@ -33,9 +33,9 @@ use crate::state::{Action, Condition, Op, RULES, Stats, Write};
 /// The maximum number of documents in a batch. Other writes wait while a batch is applied.
 const BATCH: usize = 4_000;
 const MAX_STEP: StepSize = StepSize::new(BATCH, 2 << 20);
-/// The number of documents in a dry run's sample. Documents larger than `SAMPLED_BYTES` are left out.
-const SAMPLED: usize = 5;
-const SAMPLED_BYTES: usize = 64 << 10;
+/// The number of documents in a dry run's sample, which omits those larger than `MAX_SAMPLE_DOCUMENT_BYTES`.
+const MAX_SAMPLE_DOCUMENTS: usize = 5;
+const MAX_SAMPLE_DOCUMENT_BYTES: usize = 64 << 10;
 /// A dry run remembers this many ids to find those that the file repeats.
 pub(in crate::service) const MAX_DRY_RUN_IDS: usize = 400_000;
 /// The maximum number of errors in a report.
@@ -100,7 +100,7 @@ pub struct DryRun {
 }
 
 /// A document with its line number in the input.
-type Lined = (u64, IdentifiedDocument);
+type NumberedDocument = (u64, IdentifiedDocument);
 
 /// Writes documents in batches. Each batch has a sequence number, so it is applied once even if it is retried after a
 /// leader change or a lost response.
@@ -111,7 +111,7 @@ pub(in crate::service) struct Loader {
     mode: Mode,
     skips: bool,
     writer: JobWriter,
-    batch: Vec<Lined>,
+    batch: Vec<NumberedDocument>,
     bytes: usize,
     /// In merge mode, the ids that turned out to exist although this node had not applied them yet.
     known: HashSet<String>,
@@ -120,7 +120,7 @@ pub(in crate::service) struct Loader {
     /// Whether `apply` skips rejected documents, so that they do not cost a log entry each.
     is_unordered: bool,
     /// The previous batch, while its write is in flight.
-    under_way: Option<(Vec<Lined>, JoinHandle<Result<Committed>>)>,
+    under_way: Option<(Vec<NumberedDocument>, JoinHandle<Result<Committed>>)>,
     /// Whether the report must count replaced documents, which can take a lookup for each.
     counts_replaced: bool,
     /// The documents of the latest command that exist already, for commands whose result does not count them.
@@ -270,7 +270,7 @@ impl Loader {
                 &StepBudget::at_level(state.feature_level()),
             )?;
         }
-        if trial.sample.len() < SAMPLED && json.len() <= SAMPLED_BYTES {
+        if trial.sample.len() < MAX_SAMPLE_DOCUMENTS && json.len() <= MAX_SAMPLE_DOCUMENT_BYTES {
             trial.sample.extend(serde_json::from_slice::<Box<RawValue>>(&json));
         }
         if trial.id_hashes.len() < MAX_DRY_RUN_IDS {
@@ -375,7 +375,7 @@ impl Loader {
 
     /// Builds the operation that writes `batch`.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
-    fn op_of(&self, batch: &[Lined]) -> Result<Op> {
+    fn op_of(&self, batch: &[NumberedDocument]) -> Result<Op> {
         let (level, are_rules) = (self.service.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
         if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules && !self.is_unordered {
             let (db, col) = self.place.clone();
@@ -400,7 +400,7 @@ impl Loader {
 
     /// Counts the documents that `op` will replace, unless its result will.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
-    fn count_existing(&self, op: &Op, batch: &[Lined]) -> Result<u64> {
+    fn count_existing(&self, op: &Op, batch: &[NumberedDocument]) -> Result<u64> {
         let ((db, col), state) = (&self.place, self.service.cluster.state()?);
         match op {
             _ if !self.counts_replaced || self.mode == Mode::Insert || self.is_unordered => return Ok(0),
@@ -423,7 +423,7 @@ impl Loader {
         Ok(existing)
     }
 
-    fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
+    fn write(&mut self, batch: &[NumberedDocument]) -> Result<JoinHandle<Result<Committed>>> {
         let op = self.op_of(batch)?;
         self.expected_replaced = self.count_existing(&op, batch)?;
         Ok(self.writer.spawn(&Call { may_split: true, ..self.call.clone() }, op))

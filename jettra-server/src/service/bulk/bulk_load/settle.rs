@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use jettra_client::wire::ErrorCode;
 use tokio::runtime::Handle;
 
-use super::{BATCH, Lined, Loader, Mode, excerpt};
+use super::{BATCH, Loader, Mode, NumberedDocument, excerpt};
 use crate::document::extended::id::for_client;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
@@ -14,19 +14,19 @@ use crate::service::rules::may_link_documents;
 use crate::state::{Answer, Outcome, is_operation_error};
 
 /// The minimum number of documents in a step to which rejections can shrink a batch.
-const LEAST: usize = 16;
+const MIN_STEP_DOCUMENTS: usize = 16;
 /// After this many documents were sent in rejected commands for one batch, the documents before a rejected one are no
 /// longer retried as a single command.
-const REFUSED: usize = 16 * BATCH;
+const MAX_REJECTED_DOCUMENTS: usize = 16 * BATCH;
 
 /// The documents of a rejected batch, in order. Those with an error are reported instead of retried.
-type Waiting = VecDeque<(Lined, Option<Error>)>;
+type RetryQueue = VecDeque<(NumberedDocument, Option<Error>)>;
 
 impl Loader {
     /// While other clients write, writes `batch` in slices. It retains the last slice, or everything from a rejected one on:
     /// unique keys and references are checked at the end of a command, so that remainder may succeed as a whole.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
-    pub(super) fn write_slices(&mut self, batch: &mut Vec<Lined>) -> Result<()> {
+    pub(super) fn write_slices(&mut self, batch: &mut Vec<NumberedDocument>) -> Result<()> {
         debug_assert!(self.under_way.is_none());
         while let Some(size) = slice_size(&self.service.cluster, &self.place)? {
             let count = size.fitting(batch.iter().map(|(_, document)| document.json.len()));
@@ -58,7 +58,7 @@ impl Loader {
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(super) fn settle(&mut self) -> Result<()> {
         let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
-        let (mut waiting, mut refused) = (Waiting::new(), 0);
+        let (mut waiting, mut refused) = (RetryQueue::new(), 0);
         loop {
             let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
             let next =
@@ -84,14 +84,14 @@ impl Loader {
                         self.size.documents()
                     }
                     Err(error) => {
-                        self.size.resize((self.size.documents() / 2).max(LEAST));
-                        self.is_unordered = self.size.documents() == LEAST && self.may_skip_in_apply()?;
+                        self.size.resize((self.size.documents() / 2).max(MIN_STEP_DOCUMENTS));
+                        self.is_unordered = self.size.documents() == MIN_STEP_DOCUMENTS && self.may_skip_in_apply()?;
                         refused += batch.len();
                         match self.pass_over(batch, error, &mut waiting)? {
                             0 => self.size.documents(),
                             // Retry these together, as they may reference each other. The cap keeps a chain of references,
                             // in which each retry fails one document earlier, from taking quadratic time.
-                            before if refused <= REFUSED => before,
+                            before if refused <= MAX_REJECTED_DOCUMENTS => before,
                             before => before.min(self.size.documents()),
                         }
                     }
@@ -119,7 +119,7 @@ impl Loader {
     }
 
     /// Counts documents that were written at revision `rev`.
-    fn record(&mut self, documents: &[Lined], answer: &Answer, rev: u64) {
+    fn record(&mut self, documents: &[NumberedDocument], answer: &Answer, rev: u64) {
         if let Some(written) = &mut self.report.written {
             documents.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
         }
@@ -132,7 +132,7 @@ impl Loader {
     }
 
     /// Records the outcomes of the first documents of an unordered batch, and removes them.
-    fn record_each(&mut self, batch: &mut Vec<Lined>, outcomes: Vec<Outcome>) -> Result<()> {
+    fn record_each(&mut self, batch: &mut Vec<NumberedDocument>, outcomes: Vec<Outcome>) -> Result<()> {
         debug_assert!((1..=batch.len()).contains(&outcomes.len()));
         for ((line, document), outcome) in batch.drain(..outcomes.len()).zip(outcomes) {
             match outcome.result {
@@ -145,7 +145,7 @@ impl Loader {
     }
 
     /// Requeues a rejected batch and attaches `error` to the document that caused it. Returns that document's position.
-    fn pass_over(&mut self, batch: Vec<Lined>, error: Error, waiting: &mut Waiting) -> Result<usize> {
+    fn pass_over(&mut self, batch: Vec<NumberedDocument>, error: Error, waiting: &mut RetryQueue) -> Result<usize> {
         let is_of_one = !crate::document::ValueModel::is_mismatch(&error)
             && matches!(
                 error.code(),
@@ -180,6 +180,6 @@ impl Loader {
 }
 
 /// Makes `documents` the next ones to be written.
-fn requeue(documents: Vec<Lined>, waiting: &mut Waiting) {
+fn requeue(documents: Vec<NumberedDocument>, waiting: &mut RetryQueue) {
     documents.into_iter().rev().for_each(|one| waiting.push_front((one, None)));
 }
