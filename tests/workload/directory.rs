@@ -1,4 +1,4 @@
-//! What clients know of the nodes: where each can be reached now. Faults move nodes, add and remove them.
+//! The current addresses of the nodes. Faults update them when they move, add or remove a node.
 
 use std::sync::{Arc, RwLock};
 
@@ -6,22 +6,22 @@ use base64::Engine as _;
 
 use crate::transport::Connector;
 
-/// A node as clients see it.
+/// The name and addresses of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// Its name (`NodeID`), which stays when it moves.
+    /// The node's `NodeID`, which does not change when the node moves.
     pub name: String,
-    /// Where it is reached, over the clients' own way, which no fault cuts.
+    /// The base URL for clients. Partitions between nodes do not affect it.
     pub url: String,
     /// The `host:port` of its MongoDB listener, if it has one.
     pub mongo_address: Option<String>,
 }
 
-/// Who is there at the moment, shared by all clients. A node that is down or cut off is still in it.
+/// The list of nodes, shared by all clients. It includes nodes that are down or partitioned.
 #[derive(Clone)]
 pub struct Directory {
     pub connector: Connector,
-    /// The `Authorization` header of each request.
+    /// The `Authorization` header to send with every request.
     authorization: Option<String>,
     targets: Arc<RwLock<Vec<Target>>>,
 }
@@ -31,7 +31,7 @@ impl Directory {
         Directory { connector, authorization, targets: Arc::default() }
     }
 
-    /// Replaces what is known.
+    /// Replaces the list of nodes.
     pub fn set(&self, targets: Vec<Target>) {
         *self.targets.write().unwrap() = targets;
     }

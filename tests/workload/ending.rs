@@ -1,4 +1,4 @@
-//! What all nodes hold in the end.
+//! Collects the final state of every node, for the `agreement` check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,26 +11,27 @@ use crate::workload::clients::{Http, Sent, indexed, send};
 use crate::workload::directory::{Directory, Target};
 use crate::workload::history::History;
 
-/// How long each node has to catch up and to answer.
+/// How long each read is retried while a node catches up.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Documents whose versions are compared.
+/// The maximum number of documents whose version lists are compared.
 const VERSIONS: usize = 40;
 
-/// What all nodes hold in the end.
+/// The state of all nodes after the workload has stopped.
 #[derive(Debug, Clone, Default)]
 pub struct Final {
     pub nodes: Vec<Held>,
-    /// Whether the digests of all are the same; `Err` where that is not known.
+    /// The result of comparing the nodes' digests, if that was done. An error that starts with `DIFFERENT` is a mismatch;
+    /// any other error means that the comparison failed.
     pub digests: Option<Result<(), String>>,
 }
 
-/// What one node holds, by its own account (`local` with the newest index).
+/// The state of one node, read locally after the node has applied the final write.
 #[derive(Debug, Clone)]
 pub struct Held {
     pub node: String,
-    /// By collection and id, as they were sent; or why it did not answer.
+    /// The JSON text of each document by collection and id. An error means a failed read or an inconsistent index.
     pub documents: Result<BTreeMap<(String, String), String>, String>,
-    /// Superseded states of some documents, by collection and id.
+    /// The version lists of a sample of the documents, by collection and id.
     pub versions: BTreeMap<(String, String), Vec<String>>,
 }
 
@@ -87,7 +88,7 @@ impl Asker<'_> {
         Held { node: self.target.name.clone(), documents, versions }
     }
 
-    /// All documents of a collection, page by page: they no longer change.
+    /// Reads all documents of a collection. The pages are consistent with each other because writes have stopped.
     async fn collection(&self, collection: &str) -> Result<Vec<((String, String), String)>, String> {
         let mut all: Vec<((String, String), String)> = Vec::new();
         loop {
@@ -105,7 +106,7 @@ impl Asker<'_> {
         }
     }
 
-    /// Whether the index gives the same documents as the collection does.
+    /// Whether a scan of the index returns exactly `documents`.
     async fn index_agrees(&self, documents: &[((String, String), String)]) -> bool {
         let (db, col, index) = (&self.history.database, indexed::COLLECTION, indexed::INDEX);
         let path = format!("/api/query?db={db}&col={col}&hint={index}&sort=_id,v&limit=0&");

@@ -1,4 +1,4 @@
-//! What clients asked and what they were told: the material of all checks.
+//! The recorded requests and responses of a run, which are the input of all checks.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -9,19 +9,19 @@ use jettra_client::wire::Position;
 
 use crate::workload::updates::Updates;
 
-/// A document, or a group of documents that are written together; its place in [`History::names`].
+/// Identifies a document, or a group of documents that are written together. It is an index into [`History::names`].
 pub type Key = u32;
 
-/// What stands in a document that tells who wrote it: each write has a number of its own, from 1.
+/// The tags in a document. Every save and patch has a unique tag, starting at 1, so the tags identify the writers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Content {
-    /// The number of the write that saved it.
+    /// The tag of the write that saved the document.
     pub saved: u64,
-    /// The number of the patch that was merged into it last; 0: none.
+    /// The tag of the last patch since that save, or 0 if there was none.
     pub patched: u64,
 }
 
-/// How new a read must be.
+/// The consistency level of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Fresh {
     Linearizable,
@@ -29,21 +29,21 @@ pub enum Fresh {
     Local,
 }
 
-/// How a write goes to the cluster.
+/// How a client sends and retries a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Way {
     /// One HTTP request.
     Plain,
-    /// With an `Idempotency-Key`, repeated until there is a definite answer.
+    /// With an `Idempotency-Key`, retried until the outcome is definite.
     Keyed,
-    /// Through `jettra-client`, numbered in its session.
+    /// Through `jettra-client`, which deduplicates retries by session and sequence number.
     Session,
 }
 
-/// What was asked.
+/// The operation of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Op {
-    /// Replace or create; of a group: all its documents in one request.
+    /// Replace or create a document, or all documents of a group in one request.
     Save {
         tag: u64,
     },
@@ -61,61 +61,61 @@ pub enum Op {
         tag: u64,
     },
     Delete,
-    /// Make the version of this revision, which held this, the newest state.
+    /// Restore the version at revision `rev`, which is known to have `content`.
     Restore {
         content: Content,
         rev: u64,
     },
-    /// A superseded state, by its revision.
+    /// Read the previous version at revision `rev`.
     Version {
         rev: u64,
     },
-    /// The newest state; of a group: all documents by one query.
+    /// Read the current state of a document, or of all documents of a group in one query.
     Read {
         fresh: Fresh,
         min_index: Option<u64>,
     },
 }
 
-/// What came of it.
+/// The result of a call, as its client saw it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Acknowledged. `rev` is its revision where the answer says it exactly; `index` a log index that is not below it.
+    /// The write was acknowledged. `rev` is its exact revision, if the response gives it, and `index` is an upper bound.
     Written { rev: Option<u64>, index: Option<u64> },
-    /// What a read showed: `None` for "not there". `rev` is the document's; `index` what the answer reflects at least,
-    /// and exactly, where a group was queried.
+    /// A read returned `content`, or `None` for an absent document. `rev` is the document's revision. The response reflects
+    /// at least the log index `index`, and exactly that index for a group.
     Seen { content: Option<Content>, rev: Option<u64>, index: Option<u64> },
-    /// The condition did not hold: the document has this revision, 0 where it is not there.
+    /// The condition failed, and the document had revision `rev`, where 0 means absent.
     Conflict { rev: u64 },
-    /// A patch of a document that is not there.
+    /// A patch found no document.
     Missing,
-    /// Surely not done, for a reason that says nothing of the document.
+    /// The call certainly had no effect, and the reason reveals nothing about the document.
     Refused(String),
-    /// Nobody knows: it may happen at any time after its start, or never.
+    /// The call may take effect at any time after its start, or never.
     Unknown(String),
-    /// An answer that there must not be.
+    /// A response that no correct server gives.
     Wrong(String),
 }
 
-/// One call of one client.
+/// One operation of one client, including its retries.
 #[derive(Debug, Clone)]
 pub struct Call {
     pub client: u32,
     pub key: Key,
-    /// The node that answered, or was asked last.
+    /// The node that responded, or the last one that was tried.
     pub node: Arc<str>,
     pub way: Way,
-    /// The connection, where the client has one of its own to one node; else 0.
+    /// The number of the client's dedicated connection, or 0 if it uses a pool.
     pub connection: u32,
     pub op: Op,
-    /// Microseconds since the history began.
+    /// The time just before the first attempt, in microseconds since the history began.
     pub start: u64,
-    /// The same; for an unknown outcome, when the client gave up.
+    /// The time at which the client received the outcome or gave up, on the same clock as `start`.
     pub end: u64,
     pub outcome: Outcome,
 }
 
-/// The same request again after its answer had come.
+/// A completed request that was sent again, with both responses. They must be equal.
 #[derive(Debug, Clone)]
 pub struct Repeat {
     pub call: Call,
@@ -123,12 +123,12 @@ pub struct Repeat {
     pub again: String,
 }
 
-/// A change that a watcher was told.
+/// A change that a watcher received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Change {
     pub position: Position,
     pub key: Key,
-    /// Which document of a group.
+    /// The index of the document in its group, or 0 for a single document.
     pub member: u8,
     pub what: Told,
 }
@@ -136,43 +136,43 @@ pub struct Change {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Told {
     Saved(Content),
-    /// Saved, and what was written is no longer kept.
+    /// A save whose content the node no longer retains.
     SavedUnseen,
     Deleted,
 }
 
-/// What came to a watcher, in its order.
+/// An event that a watcher recorded.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Event {
-    /// A new connection, that goes on behind this position.
+    /// The watcher connected and resumed after position `from`.
     Opened {
         from: Position,
     },
     Change(Change),
-    /// Everything up to here was told.
+    /// The node has sent all changes up to this position.
     Progress(Position),
-    /// What follows its position is no longer kept.
+    /// The changes after the watcher's position were compacted, so the feed has a gap.
     Compacted,
-    /// What there must not be.
+    /// An event that no correct server sends.
     Wrong(String),
 }
 
-/// All that one watcher of one node was told.
+/// The events of one watcher, in the order of arrival.
 #[derive(Debug, Clone)]
 pub struct Feed {
     pub node: Arc<str>,
     pub events: Vec<Event>,
-    /// Whether the node was no more among those that clients know in the end.
+    /// Whether the node had left the directory by the end. Its feed then need not be complete.
     pub is_gone: bool,
 }
 
-/// Which document or group a key is.
+/// The document or group that a [`Key`] identifies.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Name {
     pub collection: String,
-    /// The document's id; of a group, what the ids of its documents begin with.
+    /// The id of the document, or the common prefix of the ids in a group.
     pub id: String,
-    /// How many documents; 0 for a single one, which is no group.
+    /// The number of documents in the group, or 0 for a single document.
     pub members: u8,
 }
 
@@ -191,10 +191,10 @@ pub enum Protocol {
     Mongo,
 }
 
-/// A transaction: what it has read, what it has written, and what became of it.
+/// The reads, writes and outcome of a transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transacted {
-    /// The number that its writes carry.
+    /// The unique tag that the transaction stores in its rows.
     pub tag: u64,
     pub start: u64,
     pub end: u64,
@@ -204,49 +204,49 @@ pub struct Transacted {
     /// The revision of its beginning. MongoDB's protocol does not report it, so there this is a lower bound.
     pub since: u64,
     pub reads: Vec<Read>,
-    /// Documents by id; `None`: deleted.
+    /// The rows written, by id. `None` is a delete.
     pub writes: Vec<(String, Option<Row>)>,
     pub outcome: End,
     pub receipt: Receipt,
 }
 
-/// A document of transactions.
+/// A document of the transaction workload.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Row {
     pub group: usize,
-    /// The transaction that wrote it.
+    /// The tag of the transaction that wrote the row.
     pub by: u64,
     pub money: i64,
     pub list: Vec<u64>,
 }
 
-/// Such documents by id.
+/// Rows by id.
 pub type Rows = BTreeMap<String, Row>;
 
-/// The group of those between which money is moved.
+/// The group of rows between which transactions transfer money. Their sum must always be 0.
 pub const ACCOUNTS: usize = 3;
 
-/// What a transaction has read.
+/// One read of a transaction, with its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Read {
     One(String, Option<Row>),
-    /// A group, or all.
+    /// A query for one group, or for all rows.
     Many(Option<usize>, Rows),
 }
 
-/// What became of a transaction, as far as its client knows.
+/// The outcome of a transaction, as its client saw it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum End {
     Committed(u64),
     /// Committed at a revision that the reply does not report.
     Acknowledged,
-    /// Surely nothing was written.
+    /// The transaction certainly did not commit.
     #[default]
     Not,
     Unknown,
 }
 
-/// The document that a transaction writes beside its others, as it is found in the end.
+/// The final state of the marker document that every writing transaction adds. It shows whether the transaction committed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Receipt {
     /// Written at this revision.
@@ -281,7 +281,7 @@ impl ScenarioKind {
     }
 }
 
-/// Everything that was remembered.
+/// Everything that the clients and watchers recorded.
 #[derive(Debug, Clone)]
 pub struct History {
     pub database: String,
@@ -294,10 +294,10 @@ pub struct History {
     /// `None` if the server is too old for these workloads and for MongoDB clients.
     pub updates: Option<Updates>,
     pub feeds: Vec<Feed>,
-    /// The revision after all writes: every watcher should have been told everything up to it. `None` where no write
-    /// succeeded in the end.
+    /// The revision of the final write, which every watcher must reach. `None` if that write failed.
     pub last: Option<u64>,
-    /// From when until when a lease proves nothing, in microseconds.
+    /// The intervals, in microseconds, in which faults broke the clock assumptions of leases. Lease reads that overlap one
+    /// may be stale. Recorded runs leave this empty, so all their lease reads are checked.
     pub dishonest: Vec<(u64, u64)>,
 }
 
@@ -317,12 +317,12 @@ impl History {
         }
     }
 
-    /// Whether clocks ran alike during the call.
+    /// Whether the call overlaps no interval in which leases were unreliable.
     pub fn is_honest(&self, call: &Call) -> bool {
         self.dishonest.iter().all(|(from, until)| call.end < *from || *until < call.start)
     }
 
-    /// The calls on each key, in the order of their starts.
+    /// Groups the calls by key. Each list is sorted by start.
     pub fn by_key(&self) -> HashMap<Key, Vec<&Call>> {
         let mut by_key: HashMap<Key, Vec<&Call>> = HashMap::new();
         for call in &self.calls {
@@ -331,7 +331,7 @@ impl History {
         by_key
     }
 
-    /// Calls as lines of a table.
+    /// Formats calls as a table, for a failure report.
     pub fn table<'a>(&self, calls: impl IntoIterator<Item = &'a Call>) -> String {
         let head = format!(
             "{:>10} {:>10}  {:<9} {:<8} {:<24} {:<34} result\n",
@@ -417,7 +417,7 @@ impl fmt::Display for Outcome {
 }
 
 impl Op {
-    /// The number that this write puts into the document.
+    /// The tag that a write stores. Deletes and restores have none.
     pub fn tag(&self) -> Option<u64> {
         match self {
             Op::Save { tag } | Op::Create { tag } | Op::Swap { tag, .. } | Op::Patch { tag } => Some(*tag),

@@ -13,15 +13,15 @@ use super::updates::Updates;
 use super::watchers::Watchers;
 use super::work::{Options, Work};
 
-/// What was done so far.
+/// The progress of a running workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Counts {
     pub operations: u64,
-    /// Of these, whose outcome nobody knows.
+    /// The operations with an unknown outcome.
     pub unknown: u64,
-    /// Of these, surely not done: no leader, busy and others.
+    /// The operations that certainly had no effect, for example because there was no leader or the node was busy.
     pub refused: u64,
-    /// Changes that watchers were told, of all nodes.
+    /// The number of changes received, summed over all watchers.
     pub told: u64,
 }
 
@@ -33,7 +33,7 @@ pub struct Running {
 }
 
 impl Running {
-    /// Sets all to work. Same seed, same calls, as far as answers let them be the same.
+    /// Starts the watchers and clients. The same seed gives the same calls as long as timing and responses are the same.
     pub fn start(
         directory: &Directory,
         seed: &Seed,
@@ -61,8 +61,8 @@ impl Running {
         }
     }
 
-    /// Ends the clients, waits until each watcher was told everything (1 minute at most), and gives all that was
-    /// remembered. Nodes should be well by then: what is not told in time is held against them.
+    /// Stops the clients, waits up to a minute for the watchers to catch up, and returns the history. The cluster must be
+    /// healthy by then, because a watcher that does not catch up counts as a violation.
     pub async fn stop(self) -> History {
         self.work.stop.store(true, Ordering::Relaxed);
         let (mut calls, mut repeats): (Vec<Call>, Vec<Repeat>) = (Vec::new(), Vec::new());
@@ -79,8 +79,8 @@ impl Running {
             updates.claims.extend(book.claims);
         }
         calls.sort_by_key(|call| call.start);
-        // A write that its client has given up may come behind the last one: then nodes that are asked one after the other
-        // seem to differ, and hold what no watcher was told.
+        // Wait for abandoned writes to time out. If one were applied after the final write, nodes read at different times
+        // would seem to differ, and would contain a change that no watcher received.
         tokio::time::sleep(clients::LIMIT_TIME).await;
         let last = clients::last_write(&self.work).await;
         let feeds = self.watchers.stop(last).await;

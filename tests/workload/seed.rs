@@ -1,9 +1,8 @@
-//! Everything that is left to chance, from one number: the same seed gives the same faults and the same calls, as far as
-//! the machine's own timing lets them be the same.
+//! Seeded randomness. The same seed gives the same faults and calls, apart from the effects of timing.
 
 use std::time::Duration;
 
-/// A source of chance of its own for each that needs one, so that what one draws does not change what another gets.
+/// A pseudorandom generator. Each component forks its own, so that its draws do not affect those of other components.
 #[derive(Debug, Clone)]
 pub struct Seed(u64);
 
@@ -12,7 +11,7 @@ impl Seed {
         Seed(seed)
     }
 
-    /// Another source for `name`: the same for the same seed and name, whatever was drawn before from others.
+    /// Derives a generator from the current state and `name`, without advancing this generator.
     pub fn fork(&self, name: &str) -> Self {
         let mut hash = self.0 ^ 0xcbf2_9ce4_8422_2325;
         for byte in name.bytes() {
@@ -30,22 +29,22 @@ impl Seed {
         z ^ (z >> 31)
     }
 
-    /// A number below `end`, which is not 0.
+    /// Returns a number in `0..end`. Panics if `end` is 0.
     pub fn below(&mut self, end: usize) -> usize {
         usize::try_from(self.next() % end as u64).unwrap()
     }
 
-    /// True in `percent` of 100 cases.
+    /// Returns true with a probability of `percent` in 100.
     pub fn chance(&mut self, percent: usize) -> bool {
         self.below(100) < percent
     }
 
-    /// One of these, which are not none.
+    /// Picks a random element. Panics if `from` is empty.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.below(from.len())]
     }
 
-    /// A time from `least` to `most`.
+    /// Returns a duration in `least..=most`.
     pub fn between(&mut self, least: Duration, most: Duration) -> Duration {
         let span = u64::try_from((most - least).as_micros()).unwrap();
         least + Duration::from_micros(self.next() % (span + 1))

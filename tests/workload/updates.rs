@@ -19,7 +19,7 @@ pub enum Reply<T> {
 /// A write and its retries.
 #[derive(Debug, Clone)]
 pub struct Request<T> {
-    /// A number that no other write has.
+    /// Identifies the write. Tags are unique within a run.
     pub tag: u64,
     /// Microseconds since the history began.
     pub start: u64,

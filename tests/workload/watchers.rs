@@ -1,5 +1,5 @@
-//! Who watches the changes: one on each node, which stays with it across its deaths and moves, and one that goes from
-//! node to node. Each goes on behind the last position that it got.
+//! Records the change feed. Each node has a watcher that follows it through crashes and moves, and one more watcher roams
+//! between nodes. After a reconnection, a watcher resumes from the last position that it received.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use crate::workload::history::{Change, Event, Feed, Name, Told};
 use crate::workload::seed::Seed;
 use crate::workload::work::Work;
 
-/// A node says something every 5 s.
+/// A watcher reconnects after this long without data. A healthy node sends an event at least every 5 s.
 const SILENCE: Duration = Duration::from_secs(12);
-/// How long it may take until everything is told.
+/// How long the watchers may take to reach the final write.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Until where everything must be told, and by when; nothing while clients write.
+/// The revision that the watchers must reach, and their deadline. `None` while the clients are running.
 type Until = Option<(u64, Instant)>;
 
 pub struct Watchers {
@@ -57,7 +57,7 @@ impl Watchers {
         Watchers { until, all }
     }
 
-    /// Waits until all were told everything up to `last`, a minute at most, and gives what they were told.
+    /// Waits up to a minute for all watchers to reach revision `last`, and returns their feeds.
     pub async fn stop(self, last: Option<u64>) -> Vec<Feed> {
         self.until.send_replace(Some((last.unwrap_or_default(), Instant::now() + PATIENCE)));
         let mut feeds = Vec::new();
@@ -68,7 +68,7 @@ impl Watchers {
     }
 }
 
-/// Where somebody watches.
+/// The node that a watcher connects to: a fixed one, or a random one each time.
 enum Place {
     Node(String),
     Any(Seed),
@@ -78,7 +78,7 @@ struct Watcher {
     work: Arc<Work>,
     until: watch::Receiver<Until>,
     place: Place,
-    /// Everything up to here was told.
+    /// The position from which to resume.
     position: Position,
     events: Vec<Event>,
 }
@@ -121,12 +121,12 @@ impl Watcher {
         (*self.until.borrow()).is_some_and(|(last, end)| self.was_told(last) || is_gone || Instant::now() > end)
     }
 
-    /// The last change is told before its revision is known to be over.
+    /// Whether the watcher has reached revision `last`. That revision has a single change, so receiving it is enough.
     fn was_told(&self, last: u64) -> bool {
         self.position.rev >= last
     }
 
-    /// One connection, until it breaks.
+    /// Records events from one connection until it fails, the watcher must switch nodes, or the run ends.
     async fn watch(&mut self, http: &Http, target: &Target) {
         let from = self.position;
         let url = format!("{}/api/watch?db={}&timeout=3s", target.url, self.work.options.database);
@@ -135,7 +135,7 @@ impl Watcher {
         let Ok(Ok(mut response)) = tokio::time::timeout(SILENCE, transport::stream(request)).await else { return };
         if response.status == 410 {
             self.events.push(Event::Compacted);
-            // What comes now is still told in order, but something may be missing.
+            // Resume at the oldest retained revision. The feed has a gap, but its order can still be checked.
             if let Ok(Ok(Some(answer))) = tokio::time::timeout(SILENCE, response.chunk()).await
                 && let Ok(answer) = serde_json::from_slice::<Value>(&answer)
                 && let Some(oldest) = answer["error"]["oldest"].as_u64()
@@ -172,7 +172,7 @@ impl Watcher {
         }
     }
 
-    /// Takes an event in; false where the stream ends.
+    /// Records one server-sent event. Returns false if the stream ends with it.
     fn event(&mut self, text: &str) -> bool {
         let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
         let position = field("id: ").parse::<Position>();
@@ -234,7 +234,7 @@ impl Watcher {
     }
 }
 
-/// Which document or group it is.
+/// Maps a document id to the name of its key and its index in the group.
 fn named(collection: &str, id: &str) -> Option<(Name, u8)> {
     let collection = collection.to_owned();
     if !collection.starts_with("groups-") {

@@ -11,22 +11,23 @@ use crate::workload::directory::Directory;
 use crate::workload::history::{Key, Name};
 use crate::workload::seed::Seed;
 
-/// How much is to be done at once.
+/// The size and composition of a workload.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The database that the clients have for themselves.
+    /// The database for the workload's documents. Nothing else may write to it.
     pub database: String,
-    /// Documents, and groups of documents, that many clients work on at the same time. Each has about six clients.
+    /// The number of lanes. Each lane has one hot document and one hot group, for which several clients contend.
     pub hot: usize,
-    /// Documents that each is seldom worked on.
+    /// The number of cold documents, which are accessed at random and rarely conflict.
     pub cold: usize,
-    /// How long a document is hot; then its clients go on to a fresh one, so that histories stay short.
+    /// How long a document stays hot. Its clients then move to a new one, which keeps each key's history short
+    /// enough to check.
     pub rotation: Duration,
-    /// The longest pause of a client between two calls.
+    /// The maximum pause between two calls of a client.
     pub pace: Duration,
     /// How long the roaming watcher stays with one node.
     pub watcher_stay: Duration,
-    /// Clients with quick transactions, and as many with slow ones.
+    /// The number of clients with fast transactions. The same number run slow ones.
     pub transactions: usize,
     /// Whether indexes over arrays, restores and scheduled backups are exercised too.
     pub scenarios: bool,
@@ -58,7 +59,7 @@ pub struct Work {
     pub directory: Directory,
     pub options: Options,
     pub origin: Instant,
-    /// What the idempotency keys of this run begin with.
+    /// The prefix of this run's idempotency keys.
     pub run: String,
     pub(super) stop: AtomicBool,
     tags: AtomicU64,
@@ -71,7 +72,7 @@ pub struct Work {
     board: Mutex<Board>,
 }
 
-/// The documents that there are, and what was last heard of each.
+/// The keys in use, with the name and the highest observed revision of each.
 #[derive(Default)]
 struct Board {
     keys: HashMap<Name, Key>,
@@ -107,17 +108,17 @@ impl Work {
         u64::try_from(self.origin.elapsed().as_micros()).unwrap()
     }
 
-    /// A number that no other write has.
+    /// Allocates a unique tag for a write, starting at 1.
     pub fn tag(&self) -> u64 {
         self.tags.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// A number that no other connection has.
+    /// Allocates a unique number for a dedicated connection, starting at 1.
     pub fn connection(&self) -> u32 {
         self.connections.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// A log index that something acknowledged has reached: the newest one known.
+    /// The highest log index that an acknowledged write has reported.
     pub fn newest(&self) -> u64 {
         self.newest.load(Ordering::Relaxed)
     }
@@ -151,7 +152,7 @@ impl Work {
         self.board.lock().unwrap().names[key as usize].clone()
     }
 
-    /// The newest revision of a document that anybody was told; 0: none.
+    /// The highest revision of a document that any client has observed, or 0 if there is none.
     pub fn rev(&self, key: Key) -> u64 {
         self.board.lock().unwrap().revs[key as usize]
     }
@@ -162,7 +163,7 @@ impl Work {
         *known = rev.max(*known);
     }
 
-    /// Which turn of the hot documents it is.
+    /// The number of rotations so far, which selects the current hot documents.
     pub fn turn(&self) -> u128 {
         self.origin.elapsed().as_millis() / self.options.rotation.as_millis().max(1)
     }

@@ -1,5 +1,6 @@
-//! In the end all nodes hold the same: by whole queries, by versions and by digests. It is what the feed told, so nothing
-//! that was acknowledged is missing, and nothing that was refused is there.
+//! Checks that all nodes end with the same documents, version lists and digests, and that the documents equal the final
+//! state of the change feed. The `feed` checks tie the feed to the clients' calls, so together they show that no
+//! acknowledged write was lost and no rejected write was applied.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use crate::workload::clients::{document, member_id};
 use crate::workload::ending::{Final, Held};
 use crate::workload::history::{Content, History, Told};
 
-/// By collection and id, as they were sent.
+/// The JSON text of each document, by collection and id.
 type Documents = BTreeMap<(String, String), String>;
 
 pub fn agreement(history: &History, timeline: &Timeline, end: &Final) -> Verdict {
@@ -47,7 +48,7 @@ pub fn agreement(history: &History, timeline: &Timeline, end: &Final) -> Verdict
     unknown.map_or(Verdict::True, Verdict::Unknown)
 }
 
-/// What two nodes hold differently.
+/// Describes the first document or version list in which two nodes differ.
 fn difference(one: &Held, of_one: &Documents, two: &Held, of_two: &Documents) -> Option<String> {
     let shown = |text: Option<&String>| text.map_or("nothing".to_owned(), |text| text.chars().take(200).collect());
     for place in of_one.keys().chain(of_two.keys()) {
@@ -77,7 +78,8 @@ fn difference(one: &Held, of_one: &Documents, two: &Held, of_two: &Documents) ->
     })
 }
 
-/// What a node holds otherwise than the feed says.
+/// Describes the first document of a node that differs from its last change in the feed. Returns `None` if the feed is
+/// incomplete, because the final state is then unknown.
 fn replayed(history: &History, timeline: &Timeline, held: &Held, documents: &Documents) -> Option<String> {
     let complete_to = timeline.complete_to?;
     if history.last.is_none_or(|last| complete_to < last.saturating_sub(1)) {

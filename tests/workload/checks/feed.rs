@@ -1,5 +1,5 @@
-//! The change feed is the history: in order, without gap or repeat, on every node the same, across reconnects and deaths.
-//! Each acknowledged write is in it, and nothing that was refused or that nobody wrote.
+//! Checks the change feed. Every watcher must receive the same changes in order, without gaps or duplicates, across
+//! reconnections and crashes. The feed must contain every acknowledged write, and no change that was rejected or never sent.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -9,7 +9,7 @@ use super::Verdict;
 use super::timeline::{Timeline, may_be, may_have_happened};
 use crate::workload::history::{Call, Change, Event, Feed, History, Key, Outcome, Told};
 
-/// Of what each watcher was told, in itself and beside the others.
+/// Checks that each watcher's feed is ordered, agrees with the other feeds, and reaches the final write.
 pub fn alike(history: &History, timeline: &Timeline) -> Verdict {
     let mut unknown = None;
     for feed in &history.feeds {
@@ -46,7 +46,7 @@ fn told_to(feed: &Feed) -> Position {
     positions.max().unwrap_or(Position::after(0))
 }
 
-/// Each position once, and upwards.
+/// Checks that the positions of changes strictly increase and that progress events never go backwards.
 fn ordered(feed: &Feed) -> Result<(), String> {
     let mut position = Position::after(0);
     for event in &feed.events {
@@ -64,7 +64,7 @@ fn ordered(feed: &Feed) -> Result<(), String> {
     Ok(())
 }
 
-/// What this one should have been told, or was told otherwise than others.
+/// Describes the first change up to `told_to` that another watcher received and that `feed` lacks or reports differently.
 fn missing(history: &History, feed: &Feed, timeline: &Timeline, told_to: Position) -> Option<String> {
     let own: BTreeMap<Position, Change> = feed
         .events
@@ -100,7 +100,7 @@ fn missing(history: &History, feed: &Feed, timeline: &Timeline, told_to: Positio
     None
 }
 
-/// What came to a watcher near this position.
+/// Formats the events of a feed near `position`, for a failure report.
 fn around(feed: &Feed, position: Position) -> String {
     let at = feed.events.iter().position(|event| match event {
         Event::Change(change) => change.position >= position,
@@ -117,7 +117,8 @@ pub fn shown(history: &History, change: &Change) -> String {
     format!("{} {name} ({}) {:?}", change.position, change.member, change.what)
 }
 
-/// Each acknowledged write is in the feed at its revision, and everything in it is a write that may have happened.
+/// Checks that each acknowledged write is in the feed at its revision, and that each change in the feed matches a write
+/// that was acknowledged or has an unknown outcome.
 pub fn equals(history: &History, timeline: &Timeline) -> Verdict {
     let Some(complete_to) = timeline.complete_to else {
         return Verdict::Unknown("no watcher was told everything".to_owned());
@@ -133,7 +134,7 @@ pub fn equals(history: &History, timeline: &Timeline) -> Verdict {
             continue;
         }
         let changes = at.get(&(rev, call.key)).map_or(&[][..], Vec::as_slice);
-        // A delete of what is not there changes nothing.
+        // Deleting an absent document is acknowledged but produces no change.
         let is_nothing =
             changes.is_empty() && !timeline.at(call.key, rev).is_some_and(|(_, told)| told != Told::Deleted);
         if is_nothing && may_be(call, Told::Deleted) {
@@ -172,10 +173,10 @@ pub fn equals(history: &History, timeline: &Timeline) -> Verdict {
     Verdict::True
 }
 
-/// Who may have made a change.
+/// An index of the writes, to find the calls that may have caused a change.
 struct Writers<'a> {
     by_tag: HashMap<u64, &'a Call>,
-    /// Deletes and restores have no number of their own.
+    /// Deletes and restores, which have no tag.
     others: HashMap<Key, Vec<&'a Call>>,
 }
 

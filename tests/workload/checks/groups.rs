@@ -1,9 +1,10 @@
-//! Groups are seen whole or not at all; and no answer is what there must not be.
+//! Reports the responses that clients recorded as [`Outcome::Wrong`]: torn reads of a group, which break the atomicity of
+//! a bulk write, and all other invalid responses.
 
 use super::Verdict;
 use crate::workload::history::{Call, History, Outcome};
 
-/// What a reader of a group says of one that it did not see whole.
+/// The prefix of the message with which a reader records a partly written group.
 const TORN: &str = "torn: ";
 
 pub fn groups(history: &History) -> Verdict {
@@ -17,7 +18,7 @@ pub fn answers(history: &History) -> Verdict {
 fn wrong(history: &History, title: &str, is: impl Fn(&str) -> bool) -> Verdict {
     let found = history.calls.iter().find(|call| matches!(&call.outcome, Outcome::Wrong(what) if is(what)));
     let Some(found) = found else { return Verdict::True };
-    // And who wrote meanwhile.
+    // Include the concurrent writes in the report.
     let near = |call: &&Call| {
         call.key == found.key && call.op.is_write() && call.start <= found.end && call.end >= found.start
     };

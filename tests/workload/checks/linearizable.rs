@@ -1,12 +1,18 @@
-//! Linearizability of each document, and of each group as one: with the reads that ask for it, and those by lease.
+//! Checks that each document is linearizable. A group counts as one document, because it is written and read atomically.
+//!
+//! Linearizability is compositional (Herlihy and Wing, 1990), so each key is searched separately. This module translates
+//! calls into the steps of the search. Local reads and reads of old versions may be stale, so `views` and `local` check
+//! them instead. Lease reads get a verdict of their own, because they depend on the clocks.
 
 use crate::workload::history::{Call, Fresh, History, Op, Outcome};
 
 use super::search::{Act, Answer, BUDGET, Step, search};
 use super::{Verdict, minimise};
 
-/// What most of the time goes into, so both are found by one pass: whether it holds of all but reads by lease, and of
-/// those.
+/// Returns two verdicts: for the history without lease reads, and for the history with them.
+///
+/// The search dominates the checking time, so it runs with lease reads first. Removing reads from a linearizable history
+/// leaves it linearizable, so a second search is needed only for a key that did not pass.
 pub fn linearizable(history: &History) -> (Verdict, Verdict) {
     let mut given_up = (Vec::new(), Vec::new());
     let by_key = history.by_key();
@@ -44,7 +50,7 @@ pub fn linearizable(history: &History) -> (Verdict, Verdict) {
     (unknown(given_up.0), lease)
 }
 
-/// The smallest table of calls that still have no order.
+/// Formats a minimized counterexample. `steps[i]` is the step of the call `of[i]`.
 fn story(history: &History, of: &[&Call], steps: &[Step]) -> String {
     let shown = minimise::smallest(steps);
     let calls: Vec<&Call> = (0..of.len()).filter(|i| shown.contains(i)).map(|i| of[i]).collect();
@@ -55,7 +61,8 @@ fn story(history: &History, of: &[&Call], steps: &[Step]) -> String {
     )
 }
 
-/// The calls that say something, and what they say.
+/// Returns the calls that constrain the order, and the step of each. Lease reads count only if `with_lease` is set and the
+/// clocks were reliable during the call.
 fn steps<'a>(history: &History, calls: &[&'a Call], with_lease: bool) -> (Vec<&'a Call>, Vec<Step>) {
     let steps = calls.iter().filter_map(|call| {
         let is_lease = matches!(call.op, Op::Read { fresh: Fresh::Lease, .. });
@@ -66,6 +73,7 @@ fn steps<'a>(history: &History, calls: &[&'a Call], with_lease: bool) -> (Vec<&'
     steps.unzip()
 }
 
+/// Translates a call into a step, or returns `None` if the call does not constrain the order.
 fn step(call: &Call, is_group: bool) -> Option<Step> {
     let act = match call.op {
         Op::Save { tag } => Act::Save(tag),
@@ -75,7 +83,7 @@ fn step(call: &Call, is_group: bool) -> Option<Step> {
         Op::Delete => Act::Delete,
         Op::Restore { content, .. } => Act::Restore(content),
         Op::Read { fresh: Fresh::Local, .. } | Op::Version { .. } => return None,
-        // What it is worth shows in its outcome.
+        // A placeholder: the outcome below supplies the value that was read.
         Op::Read { .. } => Act::Never,
     };
     let step = Step { start: call.start, end: call.end, act, place: None, index: None, exact: false };
@@ -86,6 +94,7 @@ fn step(call: &Call, is_group: bool) -> Option<Step> {
         }
         Outcome::Missing => Step { act: Act::Refused { rev: 0 }, ..step },
         Outcome::Conflict { rev } => {
+            // A conflict is invalid if the revision that it reports satisfies the condition, or if there was no condition.
             let is_wrong = match call.op {
                 Op::Create { .. } => rev == 0,
                 Op::Swap { rev: wanted, .. } => rev == wanted && rev != 0,
@@ -93,7 +102,9 @@ fn step(call: &Call, is_group: bool) -> Option<Step> {
             };
             Step { act: if is_wrong { Act::Never } else { Act::Refused { rev } }, ..step }
         }
+        // The write may take effect even after its client gave up, so its interval never ends.
         Outcome::Unknown(_) if call.op.is_write() => Step { end: u64::MAX, ..step },
+        // Failed reads and rejected writes have no effect. The `groups` module reports invalid responses.
         Outcome::Unknown(_) | Outcome::Refused(_) | Outcome::Wrong(_) => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! What one node itself has never goes back on one connection, and has come as far as `min_index` asks.
+//! Checks the guarantees of local reads: they are monotonic on one connection, and they honour `min_index`.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,8 @@ use super::Verdict;
 use super::timeline::Timeline;
 use crate::workload::history::{Call, Fresh, History, Key, Op, Outcome, Told};
 
-/// On one connection nothing is shown that had been superseded by what was shown before.
+/// Checks that no local read returns a state that was already superseded at the connection's floor, which is the highest
+/// revision or index that an earlier read on the connection returned.
 pub fn monotonic(history: &History, timeline: &Timeline) -> Verdict {
     let Some(complete_to) = timeline.complete_to else {
         return Verdict::Unknown("no watcher was told everything".to_owned());
@@ -17,7 +18,8 @@ pub fn monotonic(history: &History, timeline: &Timeline) -> Verdict {
         let Outcome::Seen { content, rev, index } = call.outcome else { continue };
         let is_group = history.names.get(call.key as usize).is_some_and(|name| name.members > 0);
         if let Some((floor, before)) = floors.get(&call.connection).filter(|(floor, _)| *floor <= complete_to) {
-            // The state that was shown, or one in which the document was not there, lasted until then.
+            // The read is stale if the returned state ended at or before the floor. "Not found" is stale if the document
+            // existed at the floor and was never deleted afterwards.
             let changes = timeline.changes_of(call.key);
             let is_old = match (rev, index) {
                 (Some(rev), _) => timeline.after(call.key, rev).is_some_and(|(next, _)| next <= *floor),
@@ -45,9 +47,9 @@ pub fn monotonic(history: &History, timeline: &Timeline) -> Verdict {
     Verdict::True
 }
 
-/// `min_index` is honoured: by the index of the answer, and by what it shows.
+/// Checks that a read with `min_index` reports at least that index, and reflects the acknowledged writes up to it.
 pub fn min_index(history: &History) -> Verdict {
-    // The acknowledged writes of each document, by revision, deletes too.
+    // The acknowledged writes of each document, including deletes, sorted by revision.
     let mut writes: HashMap<Key, Vec<(u64, &Call)>> = HashMap::new();
     for call in &history.calls {
         if let Outcome::Written { rev: Some(rev), .. } = call.outcome {

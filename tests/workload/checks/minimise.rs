@@ -1,18 +1,19 @@
-//! From a history without order to the few calls of it that have none.
+//! Shrinks a history that is not linearizable to a small counterexample.
 //!
-//! Calls are never simply left out, since a read of what nobody wrote is no finding: reads are, and writes become such that
-//! may be anywhere or nowhere. What still has no order then is a story of its own.
+//! Removing a write could create a false violation: a read of a value that no call wrote. Calls are therefore weakened
+//! instead: a read is removed, and a write becomes one that may take effect at any time or never. Weakening only removes
+//! constraints, so a violation that remains is also a violation of the original history.
 
 use std::collections::BTreeSet;
 
 use super::search::{Act, Answer, Step, search};
 
-/// For each try: most are decided at once.
+/// The search budget of each attempt. Most attempts need far less, and one that exceeds it counts as not refuted.
 const BUDGET: usize = 1_000;
 
-/// The places of the calls of the smallest story that is found.
+/// Returns the indices in `steps` of the smallest counterexample found.
 pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
-    // Nothing after the first moment at which there is no order any more.
+    // Truncate the history at the earliest time at which it is no longer linearizable.
     let mut ends: Vec<u64> = steps.iter().map(|step| step.end).collect();
     ends.sort_unstable();
     ends.dedup();
@@ -25,7 +26,7 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
     let first = ends.partition_point(|end| !is_refuted(&until(*end)));
     let mut kept = ends.get(first).map_or(all.clone(), |end| until(*end));
 
-    // Then half by half, quarter by quarter, down to each alone.
+    // Weaken halves, then quarters, and so on down to single calls. Undo each attempt that hides the violation.
     let mut size = kept.len().div_ceil(2).max(1);
     loop {
         let mut at = 0;
@@ -46,7 +47,7 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
         size = size.div_ceil(2);
     }
 
-    // Beside these, who wrote what they saw.
+    // Report the calls that could not be weakened, and the writes whose values they read.
     let firm = |kept: &&Kept| kept.is_firm && kept.step.is_some();
     let mut seen = BTreeSet::new();
     for step in kept.iter().filter(firm).filter_map(|kept| kept.step) {
@@ -64,16 +65,17 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
     kept.iter().enumerate().filter_map(is_shown).collect()
 }
 
-/// What is left of a call.
+/// A call in a candidate counterexample. `step` is `None` if the call was removed.
 #[derive(Clone)]
 struct Kept {
     step: Option<Step>,
-    /// Whether it counts in full.
+    /// Whether the call has not been weakened.
     is_firm: bool,
 }
 
 impl Kept {
-    /// What of it was known at this time.
+    /// Returns the call as it was known at time `end`. Later calls and unfinished reads are removed, and an unfinished write
+    /// has an unknown outcome.
     fn until(&self, end: u64) -> Kept {
         let step = self.step.filter(|step| step.start <= end);
         match step {
@@ -85,7 +87,7 @@ impl Kept {
         }
     }
 
-    /// A read is left out; a write may have been at any time, or not at all.
+    /// Removes a read, or lets a write take effect at any time or never.
     fn weaken(&mut self) {
         self.is_firm = false;
         self.step = self.step.filter(|step| !step.is_read()).map(|step| Step {

@@ -1,4 +1,14 @@
-//! What must hold of a history: one check a file.
+//! The checks of a recorded history, one property per file.
+//!
+//! Most checks rely on three facts. Every save and patch stores a unique tag, so a value identifies its writer. Responses
+//! carry revisions, which are Raft log indices and so order the writes. The change feed lists every write in that order.
+//!
+//! - `linearizable` and `order` use only the clients' calls, and check them against real time.
+//! - `feed` and `once` check that the change feed matches the calls.
+//! - `views`, `local` and `agreement` check reads and the final state against the `timeline` that the feed defines.
+//! - `groups`, `transactions`, `counter`, `queue` and `scenarios` check the workloads of the same names.
+//!
+//! A check that lacks evidence returns [`Verdict::Unknown`], which does not count as a pass in [`Report::holds`].
 
 mod agreement;
 pub mod counter;
@@ -24,17 +34,17 @@ use crate::workload::ending::Final;
 use crate::workload::history::{End, History, Outcome, Protocol, Receipt, ScenarioKind};
 use crate::workload::updates::Reply;
 
-/// Whether something holds.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     True,
-    /// It does not; the smallest story of it.
+    /// The property is violated. Contains a counterexample.
     False(String),
-    /// Nobody can say, and why.
+    /// The check could not decide. Contains the reason.
     Unknown(String),
 }
 
-/// What all checks say.
+/// The verdicts of all checks, and statistics of the history.
 #[derive(Debug, Clone)]
 pub struct Report {
     pub checks: Vec<(&'static str, Verdict)>,
@@ -45,7 +55,7 @@ pub struct Report {
     pub transactions: usize,
     /// Transactions that have written.
     pub committed: usize,
-    /// Those of them whose clients never learned it.
+    /// Committed transactions whose clients never learned the outcome.
     pub unanswered: usize,
     /// How often each kind of scenario was played to its end.
     pub scenarios: Vec<(ScenarioKind, usize)>,
@@ -54,7 +64,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether everything holds: nothing is refuted, and nothing unknown.
+    /// Whether every check passed. An unknown verdict is not a pass.
     pub fn holds(&self) -> bool {
         self.checks.iter().all(|(_, verdict)| *verdict == Verdict::True)
     }
@@ -93,7 +103,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Checks everything.
+/// Runs all checks on a history and the final state of the nodes.
 pub fn check(history: &History, end: &Final) -> Report {
     let timeline = Timeline::of(history);
     let (linearizable, lease) = linearizable::linearizable(history);

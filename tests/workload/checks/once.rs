@@ -1,4 +1,5 @@
-//! Every acknowledged request was applied once, however often it was sent, and its repeats got the same answer.
+//! Checks that every acknowledged write was applied exactly once, however often it was sent, and that its retries received
+//! the same response. Tags are unique, so a write that was applied twice appears twice in the change feed.
 
 use std::collections::HashMap;
 
@@ -20,7 +21,7 @@ pub fn once(history: &History, timeline: &Timeline) -> Verdict {
     let Some(complete_to) = timeline.complete_to else {
         return Verdict::Unknown("no watcher was told everything".to_owned());
     };
-    // How often each number came into a document by its own write.
+    // Collect the revisions at which each tag was written. The first member represents a group.
     let mut saves: HashMap<u64, Vec<u64>> = HashMap::new();
     let mut patches: HashMap<u64, Vec<u64>> = HashMap::new();
     let mut deletes: HashMap<Key, usize> = HashMap::new();
@@ -34,7 +35,7 @@ pub fn once(history: &History, timeline: &Timeline) -> Verdict {
             Told::SavedUnseen => *unseen.entry(change.key).or_default() += 1,
         }
     }
-    // A restore brings a number back.
+    // Each restore may legitimately write an old tag once more.
     let mut restores: HashMap<u64, usize> = HashMap::new();
     for call in history.calls.iter().filter(|call| may_have_happened(call)) {
         if let Op::Restore { content, .. } = call.op {
@@ -52,6 +53,7 @@ pub fn once(history: &History, timeline: &Timeline) -> Verdict {
         if revs.len() > 1 + restores.get(&tag).copied().unwrap_or(0) {
             return Verdict::False(format!("applied at revisions {revs:?}:\n{}", history.table([call])));
         }
+        // A missing tag proves a lost write only if the feed covers its revision and has the content of the key's changes.
         let (is_early, is_hidden) = match call.outcome {
             Outcome::Written { rev, index } => {
                 (rev.or(index).is_some_and(|rev| rev <= complete_to), unseen.contains_key(&call.key))
@@ -62,6 +64,7 @@ pub fn once(history: &History, timeline: &Timeline) -> Verdict {
             return Verdict::False(format!("acknowledged, and never applied:\n{}", history.table([call])));
         }
     }
+    // Deletes have no tag, so only their number can be checked.
     for (key, deleted) in deletes {
         let asked = asked.get(&key).copied().unwrap_or(0);
         if deleted > asked {

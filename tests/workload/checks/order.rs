@@ -1,5 +1,5 @@
-//! Revisions and indices go upwards with time, over all documents: a write that begins when another one is acknowledged
-//! has a higher one, and a read that must see everything reflects at least it.
+//! Checks that revisions respect real time across all documents. Once a write is acknowledged, every write that starts
+//! later must get a higher revision, and every linearizable or lease read that starts later must report at least that index.
 
 use super::Verdict;
 use crate::workload::history::{Call, Fresh, History, Op, Outcome};

@@ -1,23 +1,31 @@
-//! Is there an order of the calls on one document that explains all that was seen?
+//! The linearizability checker for one document: searches for a sequential order of the calls that explains every response.
 //!
-//! The search of Wing and Gong ("Testing and verifying concurrent objects", 1993) with the just-in-time cuts and the memo
-//! of Lowe ("Testing for linearizability", 2017): an order is built call by call, only from those that began before all
-//! others that are left had ended; a set of calls with the state they lead to is looked at once.
+//! The algorithm is the backtracking search of Wing and Gong ("Testing and verifying concurrent objects", 1993), with the
+//! just-in-time linearization and memoization of Lowe ("Testing for linearizability", 2017). It extends an order one call
+//! at a time. A call may come next only if no other remaining call ended before it started, and if the sequential model
+//! (`State`) accepts it. Each configuration, a set of linearized calls with the resulting state, is explored once.
 //!
-//! What makes it fast here is that each write has a number of its own, and acknowledged writes and reads carry a revision,
-//! which is a place in the log. So acknowledged writes come in the order of their revisions, a read that fits is taken at
-//! once. Of the writes whose outcome is not known, those happened of which somebody saw something; of the others only those
-//! are tried that could explain something: an order with others of them can do without these as well.
+//! Every save and patch has a unique tag, and most responses carry a revision, which is a Raft log index. This allows
+//! four shortcuts:
+//!
+//! - Writes with known revisions are tried only in revision order, because the model rejects every other order.
+//! - A read that matches the current state is linearized without branching. It changes nothing, so delaying it cannot help.
+//! - A write with an unknown outcome must have taken effect if a read returned its tag.
+//! - Any other write with an unknown outcome is tried only where it could explain a response. An order that contains such a
+//!   write anywhere else is also valid without it.
+//!
+//! The search returns [`Answer::Linearizable`] only after it has built a complete order, so a mistake in pruning would
+//! cause a false alarm rather than hide a violation.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::workload::history::Content;
 use crate::workload::seed::Seed;
 
-/// How many sets of calls are looked at before the search is given up.
+/// The maximum number of configurations to explore before the search gives up.
 pub const BUDGET: usize = 100_000;
 
-/// What a call did, or saw.
+/// The effect of a write or the observation of a read. The numbers in the writes are tags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Act {
     Save(u64),
@@ -29,31 +37,32 @@ pub enum Act {
     Patch(u64),
     Delete,
     Restore(Content),
-    /// A read of one document.
+    /// A read. `content` is `None` if the document was absent, and `rev` is its revision if the response reported one.
     See {
         content: Option<Content>,
         rev: Option<u64>,
     },
-    /// A condition did not hold, or there was nothing to patch: the document has this revision, 0 where it is not there.
+    /// A failed condition, or a patch of an absent document. It acts as a read of the revision, where 0 means absent.
     Refused {
         rev: u64,
     },
-    /// There must not be such an answer.
+    /// A response that is invalid in every state.
     Never,
 }
 
-/// A call on one document.
+/// A call on one document, with the real-time interval in which it must take effect.
 #[derive(Debug, Clone, Copy)]
 pub struct Step {
     pub start: u64,
-    /// `u64::MAX` where the outcome is not known: it may be anywhere after its start, or nowhere.
+    /// `u64::MAX` if the outcome is unknown: the call may take effect at any time after its start, or never.
     pub end: u64,
     pub act: Act,
-    /// Of a write: its revision, where that is known exactly.
+    /// The revision of a write, if it is known exactly.
     pub place: Option<u64>,
-    /// Of a read: the log index that its answer reflects at least. Of a write without place: an index not below its own.
+    /// For a read, a log index that the response reflects at least. For a write without `place`, an upper bound on its
+    /// revision.
     pub index: Option<u64>,
-    /// Whether a read shows the state at exactly its index.
+    /// Whether a read returns the state at exactly `index`.
     pub exact: bool,
 }
 
@@ -66,7 +75,7 @@ impl Step {
         matches!(self.act, Act::See { .. } | Act::Refused { .. } | Act::Never)
     }
 
-    /// The revision that a read shows.
+    /// The document revision that a read observed.
     fn rev(&self) -> Option<u64> {
         match self.act {
             Act::See { rev, .. } => rev,
@@ -75,7 +84,7 @@ impl Step {
         }
     }
 
-    /// The number that the write puts in.
+    /// The tag that a write stores. Deletes and restores have none.
     pub fn tag(&self) -> Option<u64> {
         match self.act {
             Act::Save(tag) | Act::Create(tag) | Act::Swap { tag, .. } | Act::Patch(tag) => Some(tag),
@@ -88,15 +97,15 @@ impl Step {
 pub enum Answer {
     Linearizable,
     Not,
-    /// The search was given up.
+    /// The search exceeded its budget.
     Unknown,
 }
 
-/// A document, and what is known of its revision.
+/// The sequential model: the content of the document, and what is known about its revision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct State {
     content: Option<Content>,
-    /// The revision, or one that it is above.
+    /// The exact revision if `is_known`, otherwise an exclusive lower bound.
     rev: u64,
     is_known: bool,
 }
@@ -110,12 +119,12 @@ impl State {
         State { content, rev, is_known: false }
     }
 
-    /// Whether the document, which is there, may have this revision.
+    /// Whether the document exists and may have revision `rev`.
     fn has(&self, rev: u64) -> bool {
         self.content.is_some() && if self.is_known { self.rev == rev } else { rev > self.rev }
     }
 
-    /// The state after a step, if it can be the next one.
+    /// Returns the state after `step`, or `None` if the step is impossible in this state.
     fn step(&self, step: &Step) -> Option<State> {
         match step.act {
             Act::See { content, rev } => {
@@ -135,6 +144,7 @@ impl State {
     }
 
     fn write(&self, step: &Step) -> Option<State> {
+        // Revisions strictly increase.
         if step.place.or(step.index).is_some_and(|rev| rev <= self.rev) {
             return None;
         }
@@ -144,7 +154,7 @@ impl State {
             (Act::Swap { tag, rev }, Some(_)) if self.has(rev) => new(tag),
             (Act::Patch(tag), Some(content)) => Some(Content { patched: tag, ..content }),
             (Act::Delete, Some(_)) => None,
-            // It changes nothing, but has its place.
+            // Deleting an absent document changes nothing, but later writes must still have higher revisions.
             (Act::Delete, None) => return Some(State::after(None, self.rev.max(step.place.unwrap_or(0)))),
             (Act::Restore(content), _) => Some(content),
             _ => return None,
@@ -156,26 +166,28 @@ impl State {
     }
 }
 
-/// The calls on one document, sorted.
+/// The calls on one document, and the progress of the search through them.
 struct Search {
-    /// Those that happened, by start.
+    /// The calls that are known to have taken effect, sorted by start. An order must contain all of them.
     sure: Vec<Step>,
-    /// Those that may have, of which nobody saw anything, by start.
+    /// The writes with an unknown outcome that no read is known to have observed, sorted by start. An order may omit them.
     maybe: Vec<Step>,
-    /// The acknowledged writes of which the place is known, by place.
+    /// The indices in `sure` of the writes with a known revision, sorted by revision.
     placed: Vec<usize>,
-    /// Revisions that somebody was told, and of which nobody knows what wrote them.
+    /// The revisions that clients observed but that no write is known to have produced, sorted.
     odd: Vec<u64>,
-    /// By the number that saved a document: the highest revision at which it was seen.
+    /// For the tag of each save, the highest revision at which a read returned it.
     newest: HashMap<u64, u64>,
     done: Vec<bool>,
     done_maybe: Vec<bool>,
-    /// All sure ones before it are done.
+    /// All calls in `sure` before this index are linearized.
     low: usize,
-    /// All placed ones before it are done.
+    /// All writes in `placed` before this index are linearized.
     next_placed: usize,
-    /// What is done, as the sum (exclusive or) of a random number for each: 128 bits, so that two sets do not meet.
+    /// A Zobrist hash of the set of linearized calls: the XOR of a random number for each. With 128 bits, collisions are
+    /// negligible.
     set: u128,
+    /// The configurations already explored, as `set`, `Frame::state` and `Frame::before`.
     memo: HashSet<(u128, State, Option<State>)>,
 }
 
@@ -185,24 +197,26 @@ enum Choice {
     Maybe(usize),
 }
 
-/// A point of the search.
+/// An entry of the backtracking stack.
 struct Frame {
     state: State,
-    /// The state before the writes that may have been, where nothing else has come after them yet.
+    /// If the order currently ends with optional writes (from `maybe`), the state before the first of them.
     before: Option<State>,
-    /// What was done to come here.
+    /// The calls that were linearized on entering this frame. Backtracking undoes them.
     taken: Vec<Choice>,
+    /// The candidates for the next call that have not been tried yet.
     choices: Vec<Choice>,
     low: usize,
     next_placed: usize,
 }
 
-/// Whether there is an order, where the document was not there at first.
+/// Decides whether `steps` are linearizable, starting from an absent document. Explores about `budget` configurations at
+/// most.
 pub fn search(steps: &[Step], budget: usize) -> Answer {
     let mut sure: Vec<Step> = steps.iter().filter(|step| step.is_sure()).copied().collect();
     let maybe = steps.iter().filter(|step| !step.is_sure() && !step.is_read());
     let seen = Seen::of(steps);
-    // What was seen has happened, though its client does not know.
+    // A write whose tag was read took effect, even though its client never learned the outcome.
     let (happened, mut maybe): (Vec<Step>, Vec<Step>) = maybe.copied().partition(|step| seen.has(step));
     sure.extend(happened.into_iter().map(|step| seen.placed(step)));
     sure.sort_by_key(|step| step.start);
@@ -222,13 +236,13 @@ pub fn search(steps: &[Step], budget: usize) -> Answer {
     Search { sure, maybe, placed, odd, newest, done, done_maybe, low: 0, next_placed: 0, set: 0, memo }.run(budget)
 }
 
-/// What of each write somebody saw.
+/// The evidence that reads give about writes. `u64::MAX` stands for an unknown revision.
 struct Seen {
-    /// By number: the lowest revision or index at which it was seen.
+    /// For each tag, the lowest revision or exact index at which a read returned it.
     by: HashMap<u64, u64>,
-    /// By the number that saved it: the highest one.
+    /// For the tag of each save, the highest revision or exact index at which a read returned it.
     newest: HashMap<u64, u64>,
-    /// Just as it was written, and its revision.
+    /// The revision at which each content was written, for reads that reported one.
     own: HashMap<Content, u64>,
 }
 
@@ -252,7 +266,7 @@ impl Seen {
                 _ => {}
             }
         }
-        // These may have two revisions.
+        // A restore writes the same content at another revision, so such a read does not identify the original write's.
         seen.own.retain(|content, _| !restored.contains(content));
         seen
     }
@@ -264,7 +278,7 @@ impl Seen {
         }
     }
 
-    /// The write with its revision, as far as it follows from what was seen.
+    /// Adds to a write the exact revision and the upper bound on it that the reads imply, if any.
     fn placed(&self, step: Step) -> Step {
         let Some(tag) = step.tag() else { return step };
         let own = match step.act {
@@ -321,7 +335,8 @@ impl Search {
         self.set ^= u128::from(number.next()) << 64 | u128::from(number.next());
     }
 
-    /// Takes all reads that fit, then finds out what could come next. `None` where nothing is left to explain.
+    /// Linearizes every read that matches `state`, then collects the candidates for the next call. Returns `None` if the
+    /// order is complete.
     fn enter(&mut self, state: State, mut before: Option<State>, mut taken: Vec<Choice>) -> Option<Frame> {
         let mut choices = Vec::new();
         loop {
@@ -336,7 +351,7 @@ impl Search {
             }
             let next_place = self.placed.get(self.next_placed).and_then(|i| self.sure[*i].place);
             let next_place = next_place.unwrap_or(u64::MAX);
-            // Whoever begins after another one has ended comes after it.
+            // Real-time order: a call cannot come next if it started after another remaining call ended.
             let mut first_end = u64::MAX;
             let mut read = None;
             choices.clear();
@@ -350,14 +365,14 @@ impl Search {
                 }
                 first_end = first_end.min(step.end);
                 if !step.is_read() {
-                    // In the order of the log.
+                    // Of the writes with known revisions, only the lowest can come next.
                     if step.place.is_none_or(|place| place == next_place) {
                         choices.push(Choice::Sure(i));
                     }
                 } else if step.index.max(step.rev()).is_none_or(|rev| rev < next_place)
                     && let Some(next) = state.step(step)
                 {
-                    // Which revision the state has is found out by trying, where it is not known.
+                    // A read that fixes a previously unknown revision changes the state, so it needs a branch.
                     if next == state {
                         read.get_or_insert(i);
                     } else {
@@ -377,8 +392,8 @@ impl Search {
                 }
             }
         }
-        // A write that may have been is there for what comes right after it and could not without it, or for what a patch
-        // leaves of it.
+        // An optional write is needed only if it enables the next call, or if a patch preserves content from it that is
+        // read later. Drop the other writes that were possible without it: another branch tries them.
         if let Some(before) = before {
             let is_shown = state.content.is_some_and(|content| self.is_seen_after(content.saved, state.rev));
             choices.retain(|choice| {
@@ -390,30 +405,32 @@ impl Search {
                 step.is_read() || is_patch || before.step(step).is_none()
             });
         }
-        // The last one is tried first: reads, then what has a place, then what is sure, then what may be.
+        // Choices are popped from the end. Try reads first, then writes with known revisions, then the other certain
+        // writes, then optional ones.
         choices.sort_by_key(|choice| match choice {
             Choice::Maybe(i) => (0, usize::MAX - i),
             Choice::Sure(i) if self.sure[*i].is_read() => (3, usize::MAX - i),
             Choice::Sure(i) if self.sure[*i].place.is_some() => (2, usize::MAX - i),
             Choice::Sure(i) => (1, usize::MAX - i),
         });
+        // This configuration was explored before and did not lead to a complete order.
         if !self.memo.insert((self.set, state, before)) {
             choices.clear();
         }
         Some(Frame { state, before, taken, choices, low: self.low, next_placed: self.next_placed })
     }
 
-    /// Whether what this write saved was seen at a later revision.
+    /// Whether a read returned the content saved with `tag` at a revision above `rev`.
     fn is_seen_after(&self, tag: u64, rev: u64) -> bool {
         self.newest.get(&tag).is_some_and(|newest| *newest > rev)
     }
 
-    /// Those of unknown outcome that could explain something from here on, though nobody saw what they wrote: that the
-    /// document is there, or not there, or a revision that is not known otherwise.
+    /// Adds to `choices` the optional writes that could explain a later response: that the document exists, that
+    /// it is absent, or that it has a revision that no known write produced.
     fn useful(&self, state: &State, first_end: u64, next_place: u64, choices: &mut Vec<Choice>) {
         let next_odd = self.odd.get(self.odd.partition_point(|rev| *rev <= state.rev));
         let is_odd = next_odd.is_some_and(|rev| *rev < next_place);
-        // Of those that do the same the first one is as good as any.
+        // Unobserved writes of the same kind are interchangeable, so the first one suffices.
         let mut kinds = HashSet::new();
         for (i, step) in self.maybe.iter().enumerate() {
             if step.start > first_end {
@@ -425,7 +442,7 @@ impl Search {
             let kind = std::mem::discriminant(&step.act);
             let is_useful = match step.act {
                 Act::Delete => state.content.is_some() && kinds.insert(kind),
-                // It brings back what was seen later, as it was or patched.
+                // The restore could explain a later read of its content, whether patched or not.
                 Act::Restore(content) if self.is_seen_after(content.saved, state.rev) => true,
                 Act::Swap { .. } => is_odd,
                 _ => (is_odd || state.content.is_none()) && kinds.insert(kind),

@@ -1,4 +1,4 @@
-//! What all watchers together were told: the state of each document at each revision.
+//! Merges the feeds of all watchers into the state of each document at each revision.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -6,12 +6,12 @@ use jettra_client::wire::Position;
 
 use crate::workload::history::{Call, Change, Content, Event, History, Key, Op, Outcome, Told};
 
-/// The changes of all, by their position.
+/// The changes that any watcher received, by position.
 pub struct Timeline {
     pub changes: BTreeMap<Position, Change>,
-    /// Of each document (of a group the first one), the revisions that changed it and what they made of it.
+    /// The changes of each document, sorted by revision. The first member represents a group.
     by_key: HashMap<Key, Vec<(u64, Told)>>,
-    /// Everything up to this revision is known; `None` where somebody should know but does not.
+    /// The timeline has every change up to this revision. `None` if every feed had a gap or an invalid event.
     pub complete_to: Option<u64>,
 }
 
@@ -24,6 +24,7 @@ impl Timeline {
             for event in &feed.events {
                 match event {
                     Event::Change(change) => {
+                        // More changes of the same revision may follow, so only the previous revision is complete.
                         told = told.max(change.position.rev.saturating_sub(1));
                         let known = changes.entry(change.position).or_insert(*change);
                         if known.what == Told::SavedUnseen {
@@ -50,30 +51,30 @@ impl Timeline {
         Timeline { changes, by_key, complete_to }
     }
 
-    /// What changed a document, in order.
+    /// Returns the changes of a document, sorted by revision.
     pub fn changes_of(&self, key: Key) -> &[(u64, Told)] {
         self.by_key.get(&key).map_or(&[], Vec::as_slice)
     }
 
-    /// The newest change of a document up to an index.
+    /// Returns the last change of a document at or before `index`.
     pub fn at(&self, key: Key, index: u64) -> Option<(u64, Told)> {
         let changes = self.changes_of(key);
         changes[..changes.partition_point(|(rev, _)| *rev <= index)].last().copied()
     }
 
-    /// The change that a revision made of a document.
+    /// Returns the change of a document at exactly revision `rev`.
     pub fn by(&self, key: Key, rev: u64) -> Option<Told> {
         self.at(key, rev).filter(|(at, _)| *at == rev).map(|(_, told)| told)
     }
 
-    /// The first change of a document after a revision.
+    /// Returns the first change of a document after revision `rev`.
     pub fn after(&self, key: Key, rev: u64) -> Option<(u64, Told)> {
         let changes = self.changes_of(key);
         changes.get(changes.partition_point(|(at, _)| *at <= rev)).copied()
     }
 }
 
-/// Whether a change left this behind, as far as it tells.
+/// Whether `content` can be the state after a change. A save whose content is unknown matches any existing document.
 pub fn is_content(told: Told, content: Option<Content>) -> bool {
     match (told, content) {
         (Told::Saved(told), Some(content)) => told == content,
@@ -83,7 +84,7 @@ pub fn is_content(told: Told, content: Option<Content>) -> bool {
     }
 }
 
-/// What a write, acknowledged or not, would leave behind: whether a change may be its.
+/// Whether the operation of `call` could have produced a change, regardless of the call's outcome.
 pub fn may_be(call: &Call, told: Told) -> bool {
     match (told, call.op) {
         (Told::SavedUnseen, op) => op.is_write() && op != Op::Delete,
@@ -97,7 +98,7 @@ pub fn may_be(call: &Call, told: Told) -> bool {
     }
 }
 
-/// Whether a call may have changed something.
+/// Whether a call is a write that was acknowledged or has an unknown outcome.
 pub fn may_have_happened(call: &Call) -> bool {
     call.op.is_write() && matches!(call.outcome, Outcome::Written { .. } | Outcome::Unknown(_))
 }

@@ -1,16 +1,20 @@
-//! Transactions are as if one had come after the other, in the order of their revisions: each has read what those before it have
-//! left. Nothing is guessed: receipts tell which have happened, and where.
+//! Checks that transactions are serializable in the order of their commit revisions.
+//!
+//! No search is needed, because receipts show which transactions committed and at which revisions. The check replays the
+//! commits in that order on a model. Every transaction's reads must match the model at its snapshot, and those of a
+//! committed writer must also match just before its commit, so it is equivalent to running atomically there.
 
 use std::collections::BTreeSet;
 
 use super::Verdict;
 use crate::workload::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Rows, Transacted};
 
-/// Where a transaction's reads must be true. At one revision, the commit comes before those who begin there.
+/// A point at which a transaction's reads must match the model. A commit sorts before the snapshots at its revision, which
+/// include its writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Moment {
     Commit,
-    /// Of all, also of those that lose or are given up.
+    /// The snapshot. It is checked for all transactions, including those that abort or are abandoned.
     Beginning,
 }
 

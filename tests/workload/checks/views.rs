@@ -1,5 +1,5 @@
-//! Whatever is read, how old it may be, is a state that the document had, and not older than the answer says: beside the
-//! change feed each read has its place.
+//! Checks every read against the change feed. Even a stale read must return a state that the document really had, and
+//! that state must not be older than the index in the response.
 
 use super::Verdict;
 use super::timeline::{Timeline, is_content};
@@ -32,7 +32,7 @@ fn view(history: &History, timeline: &Timeline, complete_to: u64, call: &Call) -
     let key = call.key;
     let is_group = history.names.get(key as usize).is_some_and(|name| name.members > 0);
     match (&call.outcome, call.op) {
-        // A query shows the state at exactly its index.
+        // A group is read by a query, which returns the state at exactly its index.
         (Outcome::Seen { content, index: Some(index), .. }, Op::Read { .. }) if is_group => {
             let at = timeline.at(key, *index).map_or(Told::Deleted, |(_, told)| told);
             if *index <= complete_to && !is_content(at, *content) {

@@ -1,4 +1,5 @@
-//! Documents that belong together: written by one request, with the same number in each, and read by one query.
+//! Clients that test the atomicity of bulk writes. One request saves a group of documents with the same tag, and one query
+//! reads the group, so different tags in a response reveal a torn write.
 
 use reqwest::Method;
 use serde_json::Value;
@@ -8,17 +9,17 @@ use super::{Client, Desk, keyed, plain};
 use crate::transport::Answer;
 use crate::workload::history::{Content, Fresh, Key, Name, Op, Outcome, Way};
 
-/// How many documents belong together.
+/// The number of documents in a group.
 pub const MEMBERS: u8 = 8;
 
-/// The group of a lane: what is hot in this turn.
+/// Returns the group that is currently hot in a lane.
 fn group(desk: &Desk, lane: usize) -> Key {
-    // They sort by turn, so that a query from one turn on begins with its group.
+    // Zero padding sorts the ids by turn, so a query that starts after this prefix returns this group first.
     let id = format!("turn-{:08}", desk.work.turn());
     desk.work.key(&Name { collection: format!("groups-{lane}"), id, members: MEMBERS })
 }
 
-/// The id of one document.
+/// Returns the id of one document of a group.
 pub fn member_id(name: &Name, member: u8) -> String {
     format!("{}-{member}", name.id)
 }
@@ -60,7 +61,8 @@ impl Client for Writer {
     }
 }
 
-/// What the answer to a bulk save says. Its index is that of the write, unless it may be a repeat's.
+/// Interprets the response to a bulk save. Its index is the write's revision only if `exact`: a retry may report
+/// a later one.
 fn saved(name: &Name, op: &Op, ids: &[String], exact: bool, answer: &Answer) -> Outcome {
     if answer.status != 200 {
         return wire::outcome(name, op, answer);
@@ -96,12 +98,12 @@ impl Client for Reader {
     }
 }
 
-/// The group that local readers look at.
+/// Returns the hot group of a lane, for the local readers.
 pub fn hot(desk: &Desk, lane: usize) -> Key {
     group(desk, lane)
 }
 
-/// The query for exactly one group.
+/// Builds the path of the query that reads one group.
 pub fn query(db: &str, name: &Name, op: &Op) -> String {
     let (fresh, min_index) = match op {
         Op::Read { fresh, min_index } => (*fresh, *min_index),
@@ -111,14 +113,14 @@ pub fn query(db: &str, name: &Name, op: &Op) -> String {
     format!("/api/query?db={db}&col={col}&after={id}&limit={limit}&{LIMIT}&{}", wire::freshness(fresh, min_index))
 }
 
-/// What a query for one group shows: whole, not there, or torn.
+/// Interprets the response to a group query: the group is complete, absent or torn.
 pub fn seen(name: &Name, op: &Op, answer: &Answer) -> Outcome {
     if answer.status != 200 {
         return wire::outcome(name, op, answer);
     }
     let index = answer.header("x-jettra-index").and_then(|index| index.parse().ok());
     let Ok(Value::Array(found)) = answer.success() else { return Outcome::Wrong(answer.shown()) };
-    // Where the group is not there, the next one may be.
+    // If the group is absent, the query may return the next group instead.
     let prefix = format!("{}-", name.id);
     let found: Vec<&Value> =
         found.iter().filter(|found| found["_id"].as_str().is_some_and(|id| id.starts_with(&prefix))).collect();

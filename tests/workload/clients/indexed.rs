@@ -1,4 +1,4 @@
-//! Reads by an index: a document is found by its entry, and what is not in the index is not there.
+//! Reads a document through a secondary index. A missing or stale index entry then appears as an incorrect read.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -10,18 +10,18 @@ use crate::workload::directory::{Directory, Target};
 use crate::workload::history::{Key, Name, Op, Outcome, Way};
 use crate::workload::work::Options;
 
-/// The collection that has the index, and the index's name.
+/// The indexed collection.
 pub const COLLECTION: &str = "documents";
 pub const INDEX: &str = "by-id";
 
-/// Makes the index, before clients begin. Its second path is in each write, so that entries come and go.
+/// Creates the index before the clients start. It includes the tag `v`, so every save replaces the document's entry.
 pub async fn make(directory: &Directory) {
     let db = Options::default().database;
     let definition = json!({ "database": db, "collection": COLLECTION, "name": INDEX, "keys": [["_id", 1], ["v", 1]] });
     wire::set_up(directory, "/api/index", &definition).await;
 }
 
-/// One read of a document by its entry, written down.
+/// Reads one document through the index and records the call.
 pub async fn read(desk: &mut Desk, target: &Target, key: Key, op: Op) {
     let Op::Read { fresh, min_index } = op else { return };
     let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
@@ -45,7 +45,7 @@ fn seen(name: &Name, op: &Op, answer: &Answer) -> Outcome {
             index,
         }),
         Ok(more) => Outcome::Wrong(format!("{} documents with the id {}", more.len(), name.id)),
-        // Before the index is made nobody can be asked for it.
+        // A node rejects the hint until the index exists.
         Err(_) if answer.status == 400 => Outcome::Refused("no index".to_owned()),
         Err(_) => wire::outcome(name, op, answer),
     }

@@ -1,5 +1,7 @@
-//! Requests with an `Idempotency-Key`: repeated on the next node until there is a definite answer, and now and then once
-//! more after it: at once, or after others have been made, perhaps under another leader.
+//! Writes with an `Idempotency-Key`, which are retried on the next node until the outcome is definite.
+//!
+//! Some completed requests are sent again, either soon or after other writes and possibly under another leader. The `once`
+//! check requires the same response both times.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,18 +13,18 @@ use super::{Client, Desk};
 use crate::transport::{Answer, RequestBuilder};
 use crate::workload::history::{Call, Key, Op, Outcome, Way};
 
-/// A client gives up after so long; nobody knows then.
+/// After retrying for this long, a client gives up.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// How many requests a client remembers, to ask them again.
+/// The number of completed requests that a client keeps to send again.
 const REMEMBERED: usize = 40;
 
 pub struct Keyed {
     lane: Option<usize>,
-    /// What was answered, oldest first.
+    /// The most recent completed requests, oldest first.
     answered: VecDeque<Answered>,
 }
 
-/// A request that was answered.
+/// A completed request, with its idempotency key and its response.
 pub struct Answered {
     call: Call,
     idempotency: String,
@@ -57,7 +59,7 @@ impl Client for Keyed {
     }
 }
 
-/// The same request once more, on any node.
+/// Sends a completed request again to a random node, and records the response if it is definite.
 async fn ask_again(desk: &mut Desk, answered: &Answered) {
     let Some(target) = desk.node() else { return };
     let (op, name) = (answered.call.op, desk.work.name(answered.call.key));
@@ -70,7 +72,7 @@ async fn ask_again(desk: &mut Desk, answered: &Answered) {
     }
 }
 
-/// A write that is repeated with the same key for as long as nobody knows what came of it.
+/// Sends a write, retries it with the same idempotency key until the outcome is definite or time runs out, and records it.
 pub async fn call(
     desk: &mut Desk,
     key: Key,
@@ -92,7 +94,7 @@ pub async fn call(
                     in_doubt = true;
                     why
                 }
-                // Refused at the door: it says nothing of the attempts before.
+                // A rejected attempt reveals nothing about earlier attempts, so keep retrying.
                 Outcome::Refused(why) if why != "no version" => why,
                 settled => break (exact(&op, settled), Some(shown(&answer))),
             },
@@ -125,7 +127,7 @@ pub async fn call(
     Some(Answered { call, idempotency, said })
 }
 
-/// A repeat of a delete or a bulk save tells the index of the repeat: then the write itself may be older.
+/// Drops the revision of a delete. The response to a retry carries the retry's index, so the delete itself may be older.
 fn exact(op: &Op, outcome: Outcome) -> Outcome {
     match (op, outcome) {
         (Op::Delete, Outcome::Written { index, .. }) => Outcome::Written { rev: None, index },
@@ -133,7 +135,7 @@ fn exact(op: &Op, outcome: Outcome) -> Outcome {
     }
 }
 
-/// What a client sees of an answer.
+/// Formats the parts of a response that must be the same for a retry.
 fn shown(answer: &Answer) -> String {
     format!("{} {:?} {}", answer.status, wire::etag(answer), answer.body)
 }

@@ -1,4 +1,4 @@
-//! Reads of what one node itself has, each over a connection of its own to it.
+//! Local reads over a dedicated connection, because they are guaranteed to be monotonic only within one connection.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use super::wire::{self, Line};
 use super::{Client, Desk, groups};
 use crate::workload::history::{Fresh, Op, Outcome, Way};
 
-/// Reads one node's own state.
+/// A client that reads from one node with `consistency=local`.
 pub struct Local {
     node: String,
-    /// The connection, its number, and where it leads.
+    /// The connection, its number in the history, and the node's URL.
     line: Option<(Line, u32, String)>,
 }
 

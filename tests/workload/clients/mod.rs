@@ -1,7 +1,7 @@
-//! Clients: each kind in a file of its own.
+//! The clients of the workload, one kind per file.
 //!
-//! A client makes one call after the other, and writes each down with what came of it. A new kind (queries over
-//! indexes, transactions, documents that expire) is a new file with a [`Client`].
+//! A client makes its calls sequentially and records each with its outcome. To add a kind, implement [`Client`]
+//! in a new file.
 
 pub mod counter;
 pub mod groups;
@@ -35,13 +35,13 @@ use crate::workload::seed::Seed;
 use crate::workload::updates::{Claim, Increment, Submission};
 use crate::workload::work::Work;
 
-/// Somebody who makes calls.
+/// A generator of calls.
 pub trait Client: Send + 'static {
-    /// Makes a call, or some that belong together, and writes them down. It ends soon, whatever happens to nodes.
+    /// Makes and records one call, or a few related ones. It must return in bounded time even if nodes fail.
     fn step(&mut self, desk: &mut Desk) -> impl Future<Output = ()> + Send;
 }
 
-/// What one client has to work with.
+/// The context of one client: the shared state, its random generator, its connections and its records.
 pub struct Desk {
     pub work: Arc<Work>,
     pub seed: Seed,
@@ -50,7 +50,7 @@ pub struct Desk {
     pub book: Book,
 }
 
-/// What one client remembers.
+/// The part of the history that one client recorded.
 #[derive(Default)]
 pub struct Book {
     pub calls: Vec<Call>,
@@ -62,7 +62,7 @@ pub struct Book {
     pub claims: Vec<Claim>,
 }
 
-/// A call that has begun.
+/// A call in progress.
 pub struct Begun {
     key: Key,
     way: Way,
@@ -76,17 +76,17 @@ impl Desk {
         Desk { work: work.clone(), seed, http: Http::new(&work.directory), number, book: Book::default() }
     }
 
-    /// Notes the time before the first byte is sent.
+    /// Starts a call. Use this before sending anything, so that the recorded interval covers the call's effect.
     pub fn begin(&self, key: Key, way: Way, op: Op) -> Begun {
         Begun { key, way, op, start: self.work.now() }
     }
 
-    /// Writes the call down.
+    /// Ends a call and records it.
     pub fn end(&mut self, begun: Begun, node: &str, outcome: Outcome) {
         self.end_on(begun, node, 0, outcome);
     }
 
-    /// The same for a call over a connection of its own.
+    /// Ends and records a call that used the dedicated connection with the number `connection`.
     pub fn end_on(&mut self, begun: Begun, node: &str, connection: u32, outcome: Outcome) {
         let call = Call {
             client: self.number,
@@ -116,30 +116,30 @@ impl Desk {
         self.book.calls.push(call);
     }
 
-    /// The call that was written down last.
+    /// Returns the most recently recorded call.
     pub fn last(&self) -> Option<Call> {
         self.book.calls.last().cloned()
     }
 
-    /// Writes down what the same request was told again.
+    /// Records both responses to a request that was sent again.
     pub fn repeated(&mut self, call: Call, first: &str, again: &str) {
         self.book.repeats.push(Repeat { call, first: first.to_owned(), again: again.to_owned() });
     }
 
-    /// One of the nodes; `None` while there are none.
+    /// Picks a random node, or returns `None` if the directory is empty.
     pub fn node(&mut self) -> Option<Target> {
         let targets = self.work.directory.targets();
         (!targets.is_empty()).then(|| self.seed.pick(&targets).clone())
     }
 
-    /// The node after this one.
+    /// Returns the node that follows `name` in the directory, wrapping around.
     pub fn node_after(&mut self, name: &str) -> Option<Target> {
         let targets = self.work.directory.targets();
         let at = targets.iter().position(|target| target.name == name).map_or(0, |at| at + 1);
         (!targets.is_empty()).then(|| targets[at % targets.len()].clone())
     }
 
-    /// The hot document of this lane, or any cold one.
+    /// Returns the hot document of `lane`, or a random cold document if there is no lane.
     pub fn document(&mut self, lane: Option<usize>) -> Key {
         match lane {
             Some(lane) => self.hot(lane),
@@ -147,7 +147,7 @@ impl Desk {
         }
     }
 
-    /// The hot document of a lane.
+    /// Returns the document that is currently hot in a lane. The clients of a lane contend for it.
     pub fn hot(&self, lane: usize) -> Key {
         let id = format!("hot-{lane}-{}", self.work.turn());
         self.work.key(&Name { collection: "documents".to_owned(), id, members: 0 })
@@ -159,7 +159,7 @@ impl Desk {
         self.work.key(&Name { collection: "documents".to_owned(), id, members: 0 })
     }
 
-    /// What to do with a document: mostly writes that can meet each other.
+    /// Picks a random write. Conditional writes are frequent, so that concurrent clients conflict.
     pub fn write(&mut self, key: Key) -> Op {
         let tag = self.work.tag();
         match self.seed.below(10) {
@@ -171,7 +171,7 @@ impl Desk {
         }
     }
 
-    /// A read that should see all that was acknowledged.
+    /// Picks a linearizable or lease read. Both must reflect all acknowledged writes.
     pub fn read(&mut self) -> Op {
         let fresh = if self.seed.chance(70) { Fresh::Linearizable } else { Fresh::Lease };
         let min_index = self.seed.chance(15).then(|| self.work.newest());
@@ -179,7 +179,7 @@ impl Desk {
     }
 }
 
-/// Writes one document more, whatever it takes within a minute, and gives its revision: all others have lower ones.
+/// Makes the final write, which marks the end of the history, and returns its revision. Retries for up to a minute.
 pub async fn last_write(work: &Arc<Work>) -> Option<u64> {
     let http = Http::new(&work.directory);
     let body = json!({ "_id": "last", "v": 0, "pad": "" }).to_string();

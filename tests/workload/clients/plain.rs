@@ -1,4 +1,4 @@
-//! Single requests without a key: what is not answered stays unknown.
+//! Requests that are sent once, without an idempotency key. A write whose response is lost has an unknown outcome.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -9,13 +9,13 @@ use crate::transport::Answer;
 use crate::workload::directory::Target;
 use crate::workload::history::{Key, Op, Outcome, Way};
 
-/// Writes, reads, restores.
+/// A client that writes, reads and restores single documents.
 pub struct Plain {
     lane: Option<usize>,
 }
 
 impl Plain {
-    /// On the hot documents of this lane.
+    /// Creates a client for the hot documents of `lane`.
     pub fn on(lane: usize) -> Self {
         Plain { lane: Some(lane) }
     }
@@ -43,7 +43,7 @@ impl Client for Plain {
     }
 }
 
-/// One call on one document, written down.
+/// Makes one call on one document and records it.
 pub async fn call(desk: &mut Desk, target: &Target, key: Key, op: Op) {
     let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
     let request = wire::request(&desk.http, &desk.work.directory, &target.url, &db, &name, &op);
@@ -52,7 +52,7 @@ pub async fn call(desk: &mut Desk, target: &Target, key: Key, op: Op) {
     desk.end(begun, &target.name, outcome);
 }
 
-/// What one attempt says.
+/// Converts the result of a single attempt into an outcome. A lost read has no effect, so it counts as rejected.
 pub fn settled(op: &Op, sent: Sent, outcome: impl FnOnce(&Answer) -> Outcome) -> Outcome {
     match sent {
         Sent::Answer(answer) => outcome(&answer),
@@ -61,7 +61,7 @@ pub fn settled(op: &Op, sent: Sent, outcome: impl FnOnce(&Answer) -> Outcome) ->
     }
 }
 
-/// Looks for a superseded state and makes it the newest again.
+/// Reads a previous version of a document and then restores it.
 async fn restore(desk: &mut Desk, target: &Target, key: Key) {
     let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
     let (col, id) = (&name.collection, &name.id);
@@ -70,7 +70,7 @@ async fn restore(desk: &mut Desk, target: &Target, key: Key) {
     let get = |path: &str| desk.http.request(&directory, Method::GET, &format!("{}{path}?{place}", target.url));
     let Sent::Answer(listed) = wire::send(get("/api/versions")).await else { return };
     let Ok(Value::Array(versions)) = listed.success() else { return };
-    // Mostly one of the newest: those are there still when it is asked for.
+    // Choose among the newest versions, which are unlikely to be pruned before the restore arrives.
     let versions: Vec<&str> = versions.iter().take(10).filter_map(Value::as_str).collect();
     if versions.is_empty() {
         return;

@@ -1,4 +1,4 @@
-//! Reads that must see all that was acknowledged, on every node.
+//! Clients that send linearizable and lease reads to random nodes.
 
 use super::{Client, Desk, indexed, plain};
 

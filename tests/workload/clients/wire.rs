@@ -1,4 +1,4 @@
-//! Requests, and what their answers mean.
+//! Builds HTTP requests and converts their responses into outcomes.
 
 use std::time::Duration;
 
@@ -14,22 +14,22 @@ use crate::transport::{self, Answer, HttpError, Pool, RequestBuilder};
 use crate::workload::directory::Directory;
 use crate::workload::history::{Content, Fresh, Name, Op, Outcome};
 
-/// How long a node may take, by its own reckoning.
+/// The query parameter that sets the server-side timeout of a request.
 pub const LIMIT: &str = "timeout=3s";
-/// The same: so long may a node go on with a request that its client has given up.
+/// The duration in [`LIMIT`]. A node may keep working on a request for this long after its client gave up.
 pub const LIMIT_TIME: Duration = Duration::from_secs(3);
-/// How long a client waits: a node that hangs is left.
+/// The client-side timeout, after which a client abandons a stalled node.
 pub const PATIENCE: Duration = Duration::from_secs(5);
 /// How long a read is retried after the faults have ended.
 const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(60);
 const SETUP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What became of a request.
+/// The result of sending a request once.
 pub enum Sent {
     Answer(Answer),
-    /// There was no connection, so it was never sent.
+    /// The connection failed, so the request was certainly not sent.
     Never(String),
-    /// It may have arrived.
+    /// No response arrived, but the request may have reached the node.
     Lost(String),
 }
 
@@ -95,7 +95,7 @@ pub async fn final_read(http: &Http, directory: &Directory, path: &str) -> Optio
     None
 }
 
-/// A connection of its own to one node, for requests one after the other.
+/// A dedicated connection to one node, for sequential requests.
 pub struct Line {
     sender: SendRequest<Empty<bytes::Bytes>>,
     host: String,
@@ -116,7 +116,7 @@ impl Line {
         Ok(Line { sender, host })
     }
 
-    /// An error ends the connection.
+    /// Sends a GET. The caller must discard the connection after an error.
     pub async fn get(&mut self, directory: &Directory, path: &str) -> Result<Answer, String> {
         let mut request = hyper::Request::get(path).header("host", &self.host);
         if let Some(header) = directory.authorization() {
@@ -133,8 +133,8 @@ impl Line {
     }
 }
 
-/// What a document of this number is filled up with, so that what is torn or mixed up shows: mostly little, now and then
-/// some KiB.
+/// Derives a document's padding from its tag, so that a reader can detect torn or mixed-up content. Most paddings are
+/// short, and a few are several KiB.
 fn padding(tag: u64) -> String {
     let chance = tag.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
     let length = match chance % 100 {
@@ -146,12 +146,12 @@ fn padding(tag: u64) -> String {
     std::iter::repeat_n(letter, usize::try_from(length.min(transport::MAX_PADDING)).unwrap()).collect()
 }
 
-/// The document that the write of this number saves.
+/// Builds the document that the write with `tag` saves.
 pub fn body(id: &str, tag: u64) -> Value {
     json!({ "_id": id, "v": tag, "pad": padding(tag) })
 }
 
-/// What stands in a document, if that is what a write wrote.
+/// Extracts the tags from a document. Fails if its id or padding shows that no write produced it.
 pub fn document(id: &str, value: &Value) -> Result<Content, String> {
     let number = |field: &str| value[field].as_u64();
     let (Some(saved), Some(pad)) = (number("v"), value["pad"].as_str()) else {
@@ -170,13 +170,13 @@ fn short(value: &Value) -> String {
     value.to_string().chars().take(120).collect()
 }
 
-/// The request of an operation on one document.
+/// Builds the request for an operation on one document.
 pub fn request(http: &Http, directory: &Directory, url: &str, db: &str, name: &Name, op: &Op) -> RequestBuilder {
     let (col, id) = (&name.collection, &name.id);
     let place = format!("db={db}&col={col}&id={id}&{LIMIT}");
     let doc = |method, more: &str| http.request(directory, method, &format!("{url}/api/doc?{place}{more}"));
     match *op {
-        // Half of them the one way, half the other.
+        // Exercise both endpoints: POST for even tags and PUT for odd ones.
         Op::Save { tag } if tag % 2 == 0 => {
             let url = format!("{url}/api/doc?db={db}&col={col}&{LIMIT}");
             http.request(directory, Method::POST, &url).body(body(id, tag).to_string())
@@ -193,7 +193,7 @@ pub fn request(http: &Http, directory: &Directory, url: &str, db: &str, name: &N
     }
 }
 
-/// The parameters that say how new a read must be.
+/// Builds the query parameters for the consistency level of a read.
 pub fn freshness(fresh: Fresh, min_index: Option<u64>) -> String {
     let fresh = match fresh {
         Fresh::Linearizable => "linearizable",
@@ -204,8 +204,8 @@ pub fn freshness(fresh: Fresh, min_index: Option<u64>) -> String {
     format!("consistency={fresh}{min_index}")
 }
 
-/// What an answer says of the operation. The contract: `timeout` and `internal` promise nothing, every other error means
-/// that nothing was done.
+/// Interprets a response by the API's contract: after `timeout` or `internal` the outcome of a write is unknown, and every
+/// other error means that it had no effect.
 pub fn outcome(name: &Name, op: &Op, answer: &Answer) -> Outcome {
     let index = answer.header("x-jettra-index").and_then(|index| index.parse().ok());
     let Ok(value) = serde_json::from_str::<Value>(&answer.body) else {
@@ -229,7 +229,7 @@ pub fn outcome(name: &Name, op: &Op, answer: &Answer) -> Outcome {
 }
 
 fn written(op: &Op, value: &Value, answer: &Answer, index: Option<u64>) -> Outcome {
-    // A delete tells no revision; its index is that of the write.
+    // A delete returns no revision, but the index of the response is that of the write.
     let rev = if *op == Op::Delete { index } else { value["rev"].as_u64() };
     let Some(rev) = rev else { return Outcome::Wrong(format!("no revision: {}", answer.shown())) };
     if etag(answer).is_some_and(|etag| etag != rev) {
@@ -242,7 +242,7 @@ pub fn etag(answer: &Answer) -> Option<u64> {
     answer.header("etag")?.trim_matches('"').parse().ok()
 }
 
-/// What an error says of the operation.
+/// Interprets an error response.
 pub fn refusal(op: &Op, code: Option<ErrorCode>, rev: Option<u64>, index: Option<u64>, shown: String) -> Outcome {
     match (code, op) {
         (Some(ErrorCode::NotFound), Op::Read { .. }) => Outcome::Seen { content: None, rev: None, index },

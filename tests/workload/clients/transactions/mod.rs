@@ -1,6 +1,8 @@
-//! Transactions that read some documents and write others, so that the wrong order shows: each write carries its transaction's
-//! number, and each transaction remembers what it has read. One that writes also writes a receipt, which nobody changes: that tells
-//! in the end whether it has happened, and at which revision, whatever its client was told.
+//! Transactions whose reads and writes expose serialization anomalies.
+//!
+//! Each transaction records its reads and stores its tag in the rows that it writes. A writing transaction also creates a
+//! receipt, a document that is never changed. At the end, the receipt shows whether the transaction committed and at which
+//! revision, even if its client never found out.
 //!
 //! This file chooses the reads and writes; a [`Transport`] sends them.
 
@@ -16,17 +18,18 @@ use super::wire::{self, Http};
 use crate::workload::history::{ACCOUNTS, End, Read, Receipt, Row, Rows, Transacted};
 use crate::workload::work::Work;
 
-/// They have a database of their own: watchers are told the others' changes.
+/// Transactions use a separate database, so that their changes stay out of the watchers' feeds.
 pub const DATABASE: &str = "transactions";
 /// The collection of the rows, which has an index on `group`.
 pub const COLLECTION: &str = "c";
 const RECEIPTS: &str = "receipts";
-/// Documents of a group.
+/// The number of rows in a group.
 const MEMBERS: usize = 3;
-/// The groups below this one are for any use.
+/// The groups below this number have no invariant, so random writes may change them.
 const FREE: usize = ACCOUNTS;
-/// The group of the lists, and how many of its last items each keeps.
+/// The group of the rows that hold lists.
 const LISTS: usize = ACCOUNTS + 1;
+/// The maximum length of a list. Older items are dropped.
 const ITEMS: usize = 8;
 const COMMIT_ATTEMPTS: usize = 12;
 
@@ -87,7 +90,7 @@ struct Open<'a, T> {
     done: Transacted,
 }
 
-/// A group, and a member of it.
+/// The position of a row: its group, and its index in the group.
 type Place = (usize, usize);
 
 fn id((group, member): Place) -> String {
@@ -114,7 +117,7 @@ impl<T: Transport> Open<'_, T> {
         Some(())
     }
 
-    /// Money goes from one account to another. One that is not there has none, and debts are allowed: the sum is always 0.
+    /// Transfers money between two accounts. A missing account holds 0 and balances may be negative, so the sum is always 0.
     async fn transfer(&mut self) -> Option<()> {
         let (from, to) = self.pair(ACCOUNTS);
         let amount = 1 + self.desk.seed.below(100) as i64;
@@ -125,14 +128,14 @@ impl<T: Transport> Open<'_, T> {
         Some(())
     }
 
-    /// One of two may leave where both are there.
+    /// Reads two rows, and deletes one if both exist or saves it otherwise. Under write skew, two transactions delete both.
     async fn write_skew(&mut self) -> Option<()> {
         let (own, other) = self.pair(0);
         let there = [self.read(own).await?, self.read(other).await?];
         self.write(own, there.contains(&None).then(Row::default)).await
     }
 
-    /// One may enter a group that is empty.
+    /// Inserts a row if its group is empty, and deletes it otherwise. Without phantom protection, two transactions insert.
     async fn phantom(&mut self) -> Option<()> {
         let (own, _) = self.pair(1);
         let is_empty = self.query(Some(own.0)).await?.is_empty();
@@ -153,7 +156,7 @@ impl<T: Transport> Open<'_, T> {
         self.write(place, Some(Row { list, ..Row::default() })).await
     }
 
-    /// Reads, then writes that have nothing to do with them, or none.
+    /// Makes one to three random reads, then up to two unrelated writes.
     async fn anything(&mut self) -> Option<()> {
         for _ in 0..=self.desk.seed.below(2) {
             let place = (self.desk.seed.below(LISTS + 1), self.desk.seed.below(MEMBERS));
@@ -171,7 +174,7 @@ impl<T: Transport> Open<'_, T> {
         Some(())
     }
 
-    /// Two members of a group.
+    /// Picks two different rows of a group.
     fn pair(&mut self, group: usize) -> (Place, Place) {
         let one = self.desk.seed.below(MEMBERS);
         ((group, one), (group, (one + 1 + self.desk.seed.below(MEMBERS - 1)) % MEMBERS))
@@ -183,14 +186,14 @@ impl<T: Transport> Open<'_, T> {
         Some(row)
     }
 
-    /// A group, by the index; or all documents.
+    /// Queries one group through the index, or all rows, and records the result.
     async fn query(&mut self, group: Option<usize>) -> Option<Rows> {
         let found = self.transport.find(self.desk, group).await?;
         self.done.reads.push(Read::Many(group, found.clone()));
         Some(found)
     }
 
-    /// Saves a document, or deletes it.
+    /// Saves a row, or deletes it if `row` is `None`, and records the write.
     async fn write(&mut self, place: Place, row: Option<Row>) -> Option<()> {
         let row = row.map(|row| Row { group: place.0, by: self.done.tag, ..row });
         self.transport.put(self.desk, COLLECTION, &id(place), row.as_ref()).await?;
@@ -209,7 +212,7 @@ pub fn rows(documents: &Value) -> Option<Rows> {
     Some(documents.as_array()?.iter().map(with_id).collect())
 }
 
-/// Looks for the receipts of those that wrote, once nobody writes any more.
+/// Fetches the receipt of every transaction that wrote. Call this only after all clients have stopped.
 pub async fn find_receipts(work: &Work, transactions: &mut [Transacted]) {
     let http = Http::new(&work.directory);
     let mut writers: Vec<_> = transactions.iter_mut().filter(|done| !done.writes.is_empty()).collect();
