@@ -1,4 +1,4 @@
-//! One node on its own: nothing that it acknowledged is lost by a power cut, wherever that falls.
+//! Checks that a single node loses no acknowledged write, wherever the power is cut.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,36 +14,36 @@ use crate::seed::Seed;
 use crate::told::{Clients, Story, Told, known};
 use crate::tree::Op;
 
-/// How long a sync takes on the recorded disk: long enough that an answer before its end is seen.
+/// The duration of a sync on the recording disk. It is long enough to expose a response that is sent before the sync ends.
 pub const SYNC: Duration = Duration::from_millis(2);
-/// More than a file of the log holds.
+/// The number of 1 MiB writes that overflows a log segment.
 const ROTATION_MIB: usize = 9;
-/// Operations from the making or removal of a file of the log until all of that is on disk, about.
+/// The approximate number of operations from the creation or removal of a log segment until that change is durable.
 const AROUND: usize = 10;
 
-/// What was done and what was told.
+/// The disk operations of a node, and the writes that its clients made meanwhile.
 pub struct Run {
     pub recording: Arc<[Op]>,
     pub story: Vec<Told>,
 }
 
-/// What is recorded.
+/// The parameters of a recording.
 pub struct Plan {
-    /// How often it is started.
+    /// How many times the node is started and killed, at most 3.
     pub lives: usize,
-    /// Writes of each of its lives.
+    /// The number of writes after each start.
     pub writes: usize,
     pub lies: Lies,
-    /// Whether it begins a second file of its log.
+    /// Whether to fill the log so that the node starts a new segment.
     pub rotates: bool,
 }
 
-/// Records a node that takes writes, makes durable points, purges its log, is killed and goes on.
+/// Records a node that accepts writes, checkpoints, purges its log, and is killed and restarted.
 async fn record(seed: &Seed, plan: Plan) -> Run {
     record_with(seed, plan, |_| {}).await
 }
 
-/// The same with a node that is prepared before it starts.
+/// Like [`record`], but calls `prepare` on the node before its first start.
 pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -> Run {
     let disk = Arc::new(Disk::mount(SYNC));
     disk.lie(plan.lies);
@@ -59,7 +59,7 @@ pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -
             fill_log(&node).await;
         }
         clients.go_on(plan.writes.div_ceil(2)).await;
-        // In the middle of writing.
+        // Kill the node while writes are in flight.
         node.kill();
         clients.stop().await;
     }
@@ -67,12 +67,12 @@ pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -
     Run { recording: disk.recording().into(), story }
 }
 
-/// With bounds so small that the log is purged all the time.
+/// Node settings with retention limits so small that the log is purged constantly.
 pub fn settings(data: &std::path::Path) -> serde_json::Value {
     json!({ "DataDir": data, "LogRetainEntries": 10, "LogRetainBytes": 1 << 20 })
 }
 
-/// Writes that are refused when they are applied take room in the log and none in the state.
+/// Grows the log but not the state, with writes whose condition fails when they are applied.
 async fn fill_log(node: &Node) {
     let http = Http::new(30 * SECOND);
     for n in 0..ROTATION_MIB {
@@ -84,14 +84,15 @@ async fn fill_log(node: &Node) {
 }
 
 impl Run {
-    /// Why what was left is not what was told before the cut.
+    /// Opens a crash state in this process, and fails if it is corrupt or lacks a write that was acknowledged
+    /// before the cut.
     fn contradiction(&self, left: &Left) -> Result<(), String> {
         let dir = left.store();
         let (data, known) = (dir.path().join("data"), known(&self.story, left.at));
         if !data.is_dir() && known.is_empty() {
             return Ok(());
         }
-        // The folder's own name would make each finding another one.
+        // Remove the temporary path, so that equal failures are grouped together.
         let opened = open::open(&data).map_err(|why| why.replace(&dir.path().display().to_string(), ""))?;
         for known in known.values() {
             let found = opened.document(&known.last.id)?;
@@ -100,7 +101,7 @@ impl Run {
         opened.verify().map_err(|why| why.replace(&dir.path().display().to_string(), ""))
     }
 
-    /// The same as the program sees it.
+    /// Starts the real server on a crash state, and checks the acknowledged writes over HTTP.
     async fn contradiction_of_program(&self, left: &Left) -> Result<(), String> {
         let dir = left.store();
         let mut node = Node::new(dir.path(), "alone", settings(&dir.path().join("data")));
@@ -116,7 +117,8 @@ impl Run {
         Ok(())
     }
 
-    /// Looks at the states of all `is_chosen` moments, and starts the program on each `nth`.
+    /// Checks the crash states at the cut points that `is_chosen` selects, with `drawn` random states at each.
+    /// Also starts the real server on about one state in `nth`.
     pub fn look(&self, seed: &Seed, drawn: usize, nth: usize, is_chosen: impl FnMut(usize) -> bool) -> Findings {
         let mut findings = Findings::new(&self.recording);
         let runtime = tokio::runtime::Handle::current();
@@ -202,8 +204,8 @@ async fn a_kill_before_a_directory_sync_survives_a_restart_and_a_power_cut() {
     run.look(&seed, 80, 1000, |at| at == removal + 1).none();
 }
 
-/// All moments, or each `POWER_EVERY`th:
-/// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`
+/// Checks every cut point, or one in `POWER_EVERY`. Run it with
+/// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes many minutes"]
 async fn soak_every_point_of_a_long_run_of_a_node() {

@@ -1,4 +1,4 @@
-//! Cuts the power at the moments of a recording, and looks at what is left.
+//! Enumerates the crash states of a recording, and collects the failures found in them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,11 +9,11 @@ use crate::model::Platter;
 use crate::seed::Seed;
 use crate::tree::{Op, Tree};
 
-/// What is left of a disk.
+/// A crash state: the contents of the disk after a power cut.
 pub struct Left {
-    /// Behind how many operations the power was cut.
+    /// The cut point: the number of operations before the power was cut.
     pub at: usize,
-    /// Which of the states that are possible then.
+    /// Which of the possible states at that point this is.
     pub which: Which,
     pub tree: Tree,
 }
@@ -22,14 +22,17 @@ pub struct Left {
 pub enum Which {
     /// Only what was synced.
     Synced,
-    /// All that was done.
+    /// Every operation, synced or not.
     Everything,
-    /// A part of what was not synced, from this seed.
+    /// The synced operations and a random part of the others, drawn from this seed.
     Some(#[allow(dead_code, reason = "people read it")] u64),
 }
 
-/// Calls `look` with states that a power cut can leave of `recording`, of those moments that `is_chosen`; at each with the
-/// least and the most that may be left, and `drawn` states between them. States in which nothing new may be are left out.
+/// Calls `look` with crash states at each cut point that `is_chosen` selects: the synced state, the complete state, and
+/// `drawn` random states between them.
+///
+/// To avoid duplicates, the synced state is visited only at the first chosen point after it changed, and the complete
+/// state is skipped directly after an effective sync.
 pub fn each(
     recording: &[Op],
     seed: &mut Seed,
@@ -64,21 +67,21 @@ pub fn each(
 }
 
 impl Left {
-    /// Writes it into a new folder.
+    /// Writes the state to a new temporary directory.
     pub fn store(&self) -> tempfile::TempDir {
         let dir = tempfile::Builder::new().prefix("jettra-cut-").tempdir_in(fast()).unwrap();
         self.tree.store(dir.path());
         dir
     }
 
-    /// Keeps it for whoever looks for the cause, and says where.
+    /// Writes the state to a directory that outlives the test, for debugging, and returns its path.
     pub fn keep(&self) -> PathBuf {
         let kept = tempfile::Builder::new().prefix("jettra-power-failure-").tempdir().unwrap().keep();
         self.tree.store(&kept);
         kept
     }
 
-    /// What a person needs to know of it.
+    /// Describes the cut and the operations just before it, and saves the state with [`Left::keep`].
     pub fn shown(&self, recording: &[Op]) -> String {
         let from = self.at.saturating_sub(8);
         let tree = self.tree.clone();
@@ -95,17 +98,17 @@ impl Left {
     }
 }
 
-/// What was found in the states of a recording.
+/// The failures found in the crash states of a recording.
 pub struct Findings {
     recording: Arc<[Op]>,
     states: usize,
     began: Instant,
     told: Instant,
-    /// How often each was found, and the first one in full.
+    /// For each kind of failure (its message without digits), the count and the first report.
     found: BTreeMap<String, (usize, String)>,
 }
 
-/// How often a long run says how far it is.
+/// The interval between progress reports.
 const PROGRESS: Duration = Duration::from_secs(10);
 
 impl Findings {
@@ -114,12 +117,12 @@ impl Findings {
         Findings { recording: recording.clone(), states: 0, began: now, told: now, found: BTreeMap::new() }
     }
 
-    /// How many looks there were.
+    /// The number of checks recorded so far.
     pub fn states(&self) -> usize {
         self.states
     }
 
-    /// What a look at `left` has found.
+    /// Records the result of checking the state `left`.
     pub fn add(&mut self, left: &Left, outcome: Result<(), String>) {
         self.states += 1;
         if let Err(why) = outcome {
@@ -139,18 +142,18 @@ impl Findings {
         }
     }
 
-    /// How often something was found.
+    /// The number of failed checks.
     pub fn count(&self) -> usize {
         self.found.values().map(|(count, _)| count).sum()
     }
 
-    /// One of them.
+    /// The report of one failure, or an empty string if there is none.
     #[cfg(feature = "planted-bugs")]
     pub fn first(&self) -> &str {
         self.found.values().next().map_or("", |(_, why)| why)
     }
 
-    /// Fails where anything was found.
+    /// Prints a summary, and panics if any check failed.
     pub fn none(self) {
         println!("{} operations, {} states in {:?}", self.recording.len(), self.states, self.began.elapsed());
         let found: Vec<String> = self.found.values().map(|(count, why)| format!("{count} times: {why}")).collect();
@@ -158,7 +161,7 @@ impl Findings {
     }
 }
 
-/// `POWER_SEED`, or this one, or a new one, which is said.
+/// Chooses and prints the seed: `POWER_SEED` if it is set, otherwise `fixed`, otherwise one from the clock.
 pub fn seed(fixed: Option<u64>) -> Seed {
     let given = std::env::var("POWER_SEED").ok().map(|seed| seed.parse().expect("POWER_SEED is a number"));
     let now = || u64::from(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().subsec_nanos());
@@ -167,16 +170,16 @@ pub fn seed(fixed: Option<u64>) -> Seed {
     Seed::new(seed)
 }
 
-/// Each `POWER_EVERY`th moment, or each.
+/// Selects one cut point in `POWER_EVERY`, or all of them if that is not set.
 pub fn each_nth() -> impl FnMut(usize) -> bool {
     let nth = std::env::var("POWER_EVERY").map_or(1, |nth| nth.parse().expect("POWER_EVERY is a number"));
     move |at: usize| at.is_multiple_of(nth)
 }
 
-/// Room for a state and its copy.
+/// The free space, in bytes, that a crash state and its copy need.
 const ROOM: u64 = 1 << 30;
 
-/// A folder in memory where there is one with room: these files need to survive nothing.
+/// Returns the parent directory for crash states. They need no durability, so it is in memory if there is enough space.
 pub fn fast() -> PathBuf {
     let shm = Path::new("/dev/shm");
     let free = nix::sys::statvfs::statvfs(shm).map_or(0, |shm| shm.blocks_available() * shm.fragment_size());

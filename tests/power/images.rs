@@ -1,9 +1,9 @@
 //! Three nodes on block devices that are copied while the nodes are paused under load, and started from the copies: real
 //! file systems, whose journals are replayed.
 //!
-//! Each node's data lie in an ext4 of its own, in an image file that is mounted through a loop device. The images lie in an
-//! xfs, which copies a file at one moment without copying its blocks (`cp --reflink=always`): such a copy is what a disk
-//! would hold if the power had been cut then.
+//! Each node's data is on its own ext4 file system, in an image file that is mounted through a loop device. The images are
+//! on XFS, which copies a file atomically by sharing its blocks (`cp --reflink=always`). Such a copy equals the contents of
+//! a disk after a power cut at that instant.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,7 +21,7 @@ const SIZE: usize = 3;
 /// Rounds of copies.
 const ROUNDS: usize = 3;
 
-/// What was mounted, which is unmounted in the other order whatever happens.
+/// The mounted images. Dropping this unmounts them in reverse order, even after a panic.
 struct Mounts {
     dir: tempfile::TempDir,
     mounted: Vec<PathBuf>,
@@ -30,7 +30,7 @@ struct Mounts {
 impl Drop for Mounts {
     fn drop(&mut self) {
         for path in self.mounted.iter().rev() {
-            // Lazily: its loop device goes with its last user.
+            // With a lazy unmount, the loop device is released when its last user exits.
             if let Err(e) = run("umount", &["--lazy", &text(path)]) {
                 eprintln!("{} could not be unmounted: {e}", path.display());
             }
@@ -51,7 +51,7 @@ fn run(program: &str, arguments: &[&str]) -> Result<(), String> {
 }
 
 impl Mounts {
-    /// The outer file system, in which copies cost nothing.
+    /// Creates and mounts the outer XFS file system.
     fn new() -> Result<Mounts, String> {
         let prefix = format!("jettra-images-{}-", std::process::id());
         let dir = tempfile::Builder::new().prefix(&prefix).tempdir().map_err(|e| e.to_string())?;
@@ -63,7 +63,7 @@ impl Mounts {
         Ok(mounts)
     }
 
-    /// Mounts an image under a name.
+    /// Mounts an image on a new directory called `name`, and returns its path.
     fn mount(&mut self, image: &Path, name: &str) -> Result<PathBuf, String> {
         let at = self.dir.path().join(name);
         std::fs::create_dir(&at).map_err(|e| e.to_string())?;
@@ -76,7 +76,7 @@ impl Mounts {
         self.dir.path().join("outer").join(format!("{name}.img"))
     }
 
-    /// A new ext4 in an image of its own.
+    /// Creates and mounts a new ext4 image.
     fn make(&mut self, name: &str) -> Result<PathBuf, String> {
         let image = self.image(name);
         sparse(&image, 1 << 30)?;
@@ -84,7 +84,7 @@ impl Mounts {
         self.mount(&image, name)
     }
 
-    /// Copies the image as it is at one moment.
+    /// Copies an image atomically.
     fn copy(&self, name: &str, copy: &str) -> Result<(), String> {
         run("cp", &["--reflink=always", &text(&self.image(name)), &text(&self.image(copy))])
     }
@@ -104,7 +104,7 @@ fn config(place: usize, data: &Path) -> Value {
     config
 }
 
-/// `cargo test --test power -- --ignored --nocapture images` as root, with xfsprogs.
+/// Run this as root, with xfsprogs installed: `cargo test --test power -- --ignored --nocapture images`.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root, loop devices and mkfs.xfs (xfsprogs)"]
 async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
@@ -153,7 +153,7 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
         let acknowledged = known(&story, at);
         assert!(!acknowledged.is_empty());
         compare(&mut cluster, &acknowledged).await.unwrap();
-        // What was acknowledged after the copying is not in the copies: the comparison would see it.
+        // Writes acknowledged after the copy must be reported as missing. This shows that the check can fail.
         assert!(read(&cluster, &known(&story, usize::MAX)).await.is_err());
         println!("round {round}: {} documents are as acknowledged", acknowledged.len());
         for node in &mut cluster.nodes {
@@ -162,7 +162,7 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
     }
 }
 
-/// The images of all nodes, mounted, and where.
+/// Creates and mounts an image for each node, and returns the mount points.
 fn prepare() -> Result<(Mounts, Vec<PathBuf>), String> {
     let mut mounts = Mounts::new()?;
     let homes = (0..SIZE).map(|place| mounts.make(&name(place))).collect::<Result<_, _>>()?;

@@ -1,4 +1,5 @@
-//! The layer itself: that it is a file system, and that it loses what may be lost and keeps what may not.
+//! Tests of the harness itself: the recording disk behaves as a file system, and the crash model can lose unsynced data
+//! but never synced data.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -12,7 +13,7 @@ use crate::mount::{Disk, Lies};
 use crate::seed::Seed;
 use crate::tree::{Op, Tree};
 
-/// What the disk may hold after a power cut now.
+/// Replays the disk's recording so far into the crash model.
 fn platter(disk: &Disk) -> Platter {
     let mut platter = Platter::new();
     for op in disk.recording() {
@@ -21,14 +22,14 @@ fn platter(disk: &Disk) -> Platter {
     platter
 }
 
-/// A file's content in a state; `None` where it is not there.
+/// Returns the content of a file in a crash state, or `None` if the file does not exist.
 fn content(tree: &Tree, path: &str) -> Option<Vec<u8>> {
     let dir = tempfile::tempdir().unwrap();
     tree.store(dir.path());
     fs::read(dir.path().join(path)).ok()
 }
 
-/// The contents that a file has in many states of the same moment.
+/// Returns the distinct contents of a file in 300 random crash states.
 fn contents(platter: &Platter, path: &str) -> BTreeSet<Option<Vec<u8>>> {
     let mut seed = Seed::new(1);
     (0..300).map(|_| content(&platter.some(&mut seed), path)).collect()
@@ -60,7 +61,7 @@ fn it_is_a_file_system_as_any_other() {
     file.set_len(5).unwrap();
     assert_eq!(fs::read(root.join("a/b/f")).unwrap(), [7; 5]);
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o640);
-    // A lock is taken once.
+    // File locks are exclusive.
     let lock = File::create(root.join("lock")).unwrap();
     lock.try_lock().unwrap();
     assert!(File::open(root.join("lock")).unwrap().try_lock().is_err());
@@ -70,7 +71,7 @@ fn it_is_a_file_system_as_any_other() {
     fs::write(root.join("h"), "new").unwrap();
     fs::rename(root.join("h"), root.join("g")).unwrap();
     assert_eq!(fs::read(root.join("g")).unwrap(), b"new");
-    // What is open stays readable without its name.
+    // An open file stays readable after it is unlinked.
     file.read_exact_at(&mut read[..5], 0).unwrap();
     for n in 0..500 {
         fs::write(root.join(format!("a/{n}")), [1]).unwrap();
@@ -126,7 +127,7 @@ fn a_write_is_torn_between_sectors_and_never_within_one() {
     let last = |content: &[u8]| content[1800] == b'x';
     let kinds: BTreeSet<_> = contents.iter().flatten().map(|content| (first(content), last(content))).collect();
     assert_eq!(kinds.len(), 4, "the first sector without the last, and the last without the first");
-    // Where the file has grown and the sector is not there, it is zeros or the file's end.
+    // If the sector that extends the file is lost, the file either ends early or reads as zeros there.
     let tails: BTreeSet<_> = contents.iter().flatten().map(|content| content.get(2048).copied()).collect();
     assert_eq!(tails, BTreeSet::from([None, Some(0), Some(b'x')]));
 }
@@ -141,7 +142,7 @@ fn a_rename_leaves_the_old_file_or_the_new_one_and_does_not_sync_it() {
     sync_dir(disk.path());
     fs::write(&fresh, "new").unwrap();
     fs::rename(&fresh, &path).unwrap();
-    // A file that was not synced before its rename: its size may be there without its content.
+    // The file was not synced before the rename, so it may be empty, or have its size but not its content.
     let old_new_or_nothing = [b"old".to_vec(), b"new".to_vec(), Vec::new(), vec![0; 3]].map(Some);
     assert_eq!(contents(&platter(&disk), "f"), old_new_or_nothing.into());
 
@@ -165,7 +166,7 @@ fn a_directory_whose_own_name_was_not_synced_goes_with_all_that_is_in_it() {
     assert_eq!(contents(&platter(&disk), "dir/f"), [None, Some(b"synced".to_vec())].into());
     sync_dir(disk.path());
     assert_eq!(contents(&platter(&disk), "dir/f"), [Some(b"synced".to_vec())].into());
-    // Moved elsewhere, it is in one of the two: one sync is enough for both.
+    // A move between directories is atomic: syncing the destination also makes the removal from the source durable.
     fs::create_dir(disk.path().join("other")).unwrap();
     fs::rename(dir.join("f"), disk.path().join("other/f")).unwrap();
     sync_dir(&disk.path().join("other"));

@@ -1,27 +1,28 @@
-//! What does a power cut leave of what nodes have acknowledged?
+//! Checks that acknowledged writes survive a power cut.
 //!
-//! A process that is killed loses nothing that it has written: the system's page cache has it. So here nodes run on a
-//! file system that writes down each write and each sync, and the states in which a power cut can leave a disk are made
-//! from that, at every write and sync: all must be there that was acknowledged before.
+//! Killing a process does not test this, because its unsynced writes survive in the page cache. These tests run nodes on a
+//! file system that records every write and sync. From the recording they build crash states: the disk contents that a
+//! power cut after any operation could leave. Clients note the position in the recording at which each acknowledgement
+//! arrived, so the tests know which writes each crash state must contain.
 //!
-//! Where a state is not as it must be, the failure names the operations before the cut and the folder in which that
-//! state is kept: start a node on it, or `jettra-server repair --data-dir` it.
+//! A failure lists the operations before the cut, and the directory in which the crash state is saved. To investigate,
+//! start a node on that directory or pass it to `jettra-server repair --data-dir`.
 //! `docs/internals/fault-tests.md` has the commands.
 //!
 //! # Layout
 //!
-//! - `tree`: files and directories in memory, and the operations on them
-//! - `mount`: a file system that records, for a real process to work on
-//! - `model`: what a power cut leaves of a recording
-//! - `layer`: tests of these three
-//! - `told`: clients that write, and what they were told when
-//! - `cuts`: the states of a recording, one after the other
-//! - `open`: what is left of a node, opened in this process
+//! - `tree`: an in-memory file tree and its operations
+//! - `mount`: a FUSE file system that records the operations of a real process
+//! - `model`: the crash model, which defines what a power cut may lose
+//! - `layer`: tests of the three modules above
+//! - `told`: the writing clients and their acknowledgements
+//! - `cuts`: enumeration of the crash states of a recording
+//! - `open`: recovery of a node's data directory within the test process
 //! - `alone`: one node
 //! - `compaction`: one node with tiny tables, also under I/O errors
-//! - `trio`: three nodes that lose their power together
-//! - `images`: three nodes on block devices that are copied while they work
-//! - `planted`: bugs that were put in on purpose are found
+//! - `trio`: three nodes that lose power simultaneously
+//! - `images`: three nodes on real file systems whose block devices are copied under load
+//! - `planted`: injected bugs, which show that the tests can fail
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 #[path = "../common/mod.rs"]

@@ -1,52 +1,50 @@
-//! What a power cut leaves of what a program did.
+//! The crash model: the states in which a power cut can leave a disk.
 //!
-//! # What a disk and a file system promise
+//! # Assumed guarantees
 //!
-//! Only this is counted on, which is what POSIX says and what ext4, xfs and btrfs have in common (T. Pillai et al., "All
-//! File Systems Are Not Created Equal", OSDI 2014, section 2, whose tool ALICE makes states as this does):
+//! The model assumes only what POSIX requires and what ext4, XFS and btrfs have in common. See T. Pillai et al., "All File
+//! Systems Are Not Created Equal", OSDI 2014, section 2, whose tool ALICE builds crash states in the same way.
 //!
-//! - **A file's content** is on disk through what was written before an `fsync` or `fdatasync` of it began, once that has
-//!   ended; also its size. What was written later may be there or not, in any order and each sector of 512 bytes for
-//!   itself: writes are torn between sectors and never within one. A sector is written from the page cache, so it
-//!   includes all earlier writes to it. Where a file has grown and a sector was not written,
-//!   it reads as zeros: ext4 and xfs never show what others had stored there.
-//! - **A name** (created, removed, renamed) is on disk once its directory was synced after that. Before, it may be there or
-//!   not, whether the file itself was synced or not. ext4 and xfs keep the names of a directory in the order of their
-//!   journal, so that a later one is never there without an earlier one, and commit all earlier ones with most syncs of
-//!   whatever file; btrfs promises neither, and a state here may have any of them.
-//! - **A rename over a file** leaves the old one or the new one under that name, never none; a rename is whole, also
-//!   between directories.
-//! - **A rename does not sync what it renames**: the new name may be there with the old, or with no, content. (ext4 hurries to
-//!   write such a file; that is a courtesy.)
-//! - What reached the disk stays. A disk that says it has synced and has not is played by [`Lies`](crate::mount::Lies).
+//! - **File content and size** are durable once an `fsync` or `fdatasync` that started after the write has completed.
+//!   Unsynced writes may persist in any order, and each 512-byte sector independently: writes are torn between sectors and
+//!   never within one. A sector is written from the page cache, so it includes all earlier writes to it. If a file has
+//!   grown and a sector was not written, it reads as zeros, because ext4 and XFS never expose stale data.
+//! - **A directory entry** (created, removed or renamed) is durable once its directory has been synced. Until then it may
+//!   or may not persist, even if the file itself was synced. ext4 and XFS persist entries in journal order, and most syncs
+//!   of any file commit all earlier entries. btrfs guarantees neither, so the model allows any subset.
+//! - **A rename is atomic**, even between directories. A rename over a file leaves the old or the new file under that name.
+//! - **A rename does not sync the file**: the new name may have old content or none. ext4 flushes such a file early, but
+//!   that is not a guarantee.
+//! - **Synced data is never lost.** [`Lies`](crate::mount::Lies) simulates a disk that acknowledges syncs without
+//!   doing them.
 //!
-//! So from a recording there follow, at each moment, the least that may be left ([`Platter::synced`]), the most
-//! ([`Platter::everything`]) and what lies between them, drawn from a seed ([`Platter::some`]).
+//! At each point of a recording, the model gives the minimal surviving state ([`Platter::synced`]), the maximal one
+//! ([`Platter::everything`]), and random states between them ([`Platter::some`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::seed::Seed;
 use crate::tree::{Ino, Op, Tree};
 
-/// What a disk writes whole or not at all.
+/// The unit of atomic writes, in bytes.
 const SECTOR: u64 = 512;
 
-/// A disk at a moment of a recording: what is certainly on it, and what may be.
+/// A disk at one point of a recording: its durable contents, and the operations that a power cut may lose.
 pub struct Platter {
     durable: Tree,
-    /// What was not synced, with its place in the recording, in order.
+    /// The unsynced operations in order, each with its index in the recording.
     pending: Vec<(usize, Op)>,
-    /// How many operations were played.
+    /// The number of operations replayed so far.
     played: usize,
 }
 
 impl Platter {
-    /// An empty disk before the first operation.
+    /// Creates an empty disk.
     pub fn new() -> Platter {
         Platter { durable: Tree::new(), pending: Vec::new(), played: 0 }
     }
 
-    /// The next operation of the recording. Returns whether it has changed what is certainly on disk.
+    /// Replays the next operation of the recording. Returns whether it was a sync that made something durable.
     pub fn play(&mut self, op: &Op) -> bool {
         let settled = match op {
             Op::SyncFile { ino, asked } => self.settle(|place, op| place < *asked && op.content_of() == Some(*ino)),
@@ -60,7 +58,7 @@ impl Platter {
         settled
     }
 
-    /// Whether there is anything that may be lost.
+    /// Whether all operations so far are durable.
     pub fn is_settled(&self) -> bool {
         self.pending.is_empty()
     }
@@ -73,7 +71,8 @@ impl Platter {
         self.pending.len() < before
     }
 
-    /// A rename between two directories is whole: who syncs one of them takes along what the other one needs for it.
+    /// Makes durable the entry changes in `dir` before index `asked`. A rename between directories is atomic, so
+    /// it also makes the earlier changes in the other directory durable.
     fn settle_names(&mut self, dir: Ino, asked: usize) -> bool {
         let mut dirs = BTreeSet::from([dir]);
         let mut taken = BTreeSet::new();
@@ -87,19 +86,19 @@ impl Platter {
         self.settle(|place, _| taken.contains(&place))
     }
 
-    /// Only what was synced.
+    /// Returns the state in which only synced operations survive.
     pub fn synced(&self) -> Tree {
         self.durable.clone()
     }
 
-    /// All that was done, synced or not.
+    /// Returns the state in which all operations survive.
     pub fn everything(&self) -> Tree {
         let mut tree = self.durable.clone();
         self.pending.iter().for_each(|(_, op)| tree.apply(op));
         tree
     }
 
-    /// What was synced and a part of the rest, which the seed picks.
+    /// Returns a state in which the synced operations and a random part of the others survive.
     pub fn some(&self, seed: &mut Seed) -> Tree {
         let mut tree = self.durable.clone();
         let names = Names::draw(seed, self.pending.len());
@@ -122,13 +121,13 @@ impl Platter {
     }
 }
 
-/// Which names reached the disk that were not synced.
+/// Which unsynced changes to directory entries survive.
 enum Names {
     None,
     All,
-    /// The first so many operations: the order of a journal.
+    /// Those among the first `n` pending operations, as with an ordered journal.
     Until(usize),
-    /// Any: so many of a hundred.
+    /// Each independently, with this probability in percent.
     Any(usize),
 }
 
@@ -155,13 +154,13 @@ impl Names {
 /// Writes that are only in the page cache, by file and sector: their offsets and bytes, in order.
 type Cached<'a> = BTreeMap<(Ino, u64), Vec<(u64, &'a [u8])>>;
 
-/// Which bytes reached the disk that were not synced.
+/// Which unsynced changes to file contents survive.
 enum Data {
     None,
     All,
-    /// All of the first so many operations, and the beginning of the next one.
+    /// Those among the first `n` pending operations, and a prefix of the next write.
     Until(usize),
-    /// Any sector: so many of a hundred.
+    /// Each sector independently, with this probability in percent.
     Any(usize),
 }
 
@@ -201,7 +200,7 @@ impl Data {
         for (s, (from, to)) in sectors.iter().enumerate() {
             let is_there = match self {
                 Data::Until(end) if n == *end => s < cut,
-                // One draw for each sector.
+                // `Data::Any` draws again for each sector.
                 _ => self.is_there(seed, n),
             };
             let offset = at + *from as u64;
@@ -212,7 +211,7 @@ impl Data {
                 size = *to;
             }
         }
-        // The size is kept apart from the content: it may speak of sectors that were never written.
+        // The size is metadata and may persist without the data, which then reads as zeros.
         if size < bytes.len() && !matches!(self, Data::None) && n <= self.end() && seed.chance(25) {
             let end = usize::try_from(at).unwrap() + bytes.len();
             let file = tree.bytes(ino);
@@ -227,7 +226,7 @@ impl Data {
     }
 }
 
-/// Where `length` bytes at `at` of a file are cut by the borders of its sectors: from and to, within the bytes.
+/// Splits a write of `length` bytes at file offset `at` on sector boundaries. The ranges are relative to the write's start.
 fn sectors(at: u64, length: usize) -> Vec<(usize, usize)> {
     let mut cuts = Vec::new();
     let mut from = 0;
@@ -241,7 +240,7 @@ fn sectors(at: u64, length: usize) -> Vec<(usize, usize)> {
 }
 
 impl Op {
-    /// The file whose content it changes.
+    /// The file whose content or size the operation changes.
     fn content_of(&self) -> Option<Ino> {
         match self {
             Op::Write { ino, .. } | Op::Resize { ino, .. } => Some(*ino),
@@ -249,7 +248,7 @@ impl Op {
         }
     }
 
-    /// The directories whose names it changes.
+    /// The directories whose entries the operation changes.
     fn dirs(&self) -> Vec<Ino> {
         match self {
             Op::Create { dir, .. } | Op::Remove { dir, .. } => vec![*dir],

@@ -1,8 +1,7 @@
-//! A file system for a program under test: it works as any other, and writes down what is done to it.
+//! A FUSE file system that this process serves from memory, and that records every change.
 //!
-//! It is a FUSE file system that this process serves from memory. The kernel passes each `write` on when it is called, so
-//! the recording has all of them in their order; each sync takes a while, as on a disk, and is written down when it has
-//! ended, with the moment at which it was asked for.
+//! The kernel forwards each `write` immediately, so the recording has all writes in order. A sync takes time, as on a real
+//! disk. It is recorded when it completes, together with the position at which it was requested.
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -20,20 +19,20 @@ use fuser::{
 use crate::told::Moment;
 use crate::tree::{Content, Ino, Op, ROOT, Tree};
 
-/// What the kernel may keep: all changes go through it.
+/// How long the kernel may cache entries and attributes. They cannot go stale, because all changes pass through it.
 const FOR_LONG: Duration = Duration::from_secs(3600);
-/// How the mounts are called in the system's list, with the number of their process.
+/// The prefix of the source name in the mount table. The id of the serving process follows it.
 const SOURCE: &str = "jettra-power-";
-/// Free blocks of 4 KiB, as the program is told.
+/// The free space that `statfs` reports, in blocks of 4 KiB.
 const FREE_BLOCKS: u64 = 16 << 20;
 
-/// Which syncs the disk says to have done and has not: a disk that lies, or a program that forgot them.
+/// Which syncs the disk acknowledges without performing them. This simulates a faulty disk or a program that omits them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lies {
     None,
-    /// Those of files.
+    /// Syncs of files.
     Files,
-    /// Those of directories.
+    /// Syncs of directories.
     Names,
     All,
 }
@@ -47,7 +46,7 @@ pub struct Fault {
     pub error: Errno,
 }
 
-/// A mounted file system and its recording. Unmounted when it is dropped: end what works in it before.
+/// A mounted file system and its recording. Dropping it unmounts it, so stop the processes that use it first.
 pub struct Disk {
     shared: Arc<Mutex<Shared>>,
     session: Option<BackgroundSession>,
@@ -62,12 +61,12 @@ struct Shared {
     fault: Option<Fault>,
     injected_errors: usize,
     next_ino: Ino,
-    /// What open directories showed when they were opened.
+    /// The entries of each open directory at the time it was opened, by handle.
     listings: std::collections::BTreeMap<u64, Vec<(Ino, bool, OsString)>>,
     next_listing: u64,
 }
 
-/// A sync under way.
+/// A sync in progress.
 struct Sync {
     ino: Ino,
     is_dir: bool,
@@ -81,7 +80,7 @@ struct Served {
 }
 
 impl Disk {
-    /// A new, empty disk, each of whose syncs takes so long.
+    /// Mounts an empty disk on which each sync takes `sync_takes`.
     pub fn mount(sync_takes: Duration) -> Disk {
         unmount_left_behind();
         let dir = tempfile::Builder::new().prefix("jettra-power-").tempdir().unwrap();
@@ -107,23 +106,23 @@ impl Disk {
         Disk { shared, session: Some(session), mounted, _dir: dir }
     }
 
-    /// Where it is mounted.
+    /// The mount point.
     pub fn path(&self) -> &Path {
         &self.mounted
     }
 
-    /// How many operations were written down up to now.
+    /// The number of operations recorded so far.
     pub fn position(&self) -> usize {
         self.shared.lock().unwrap().recording.len()
     }
 
-    /// The same for clients.
+    /// Returns a logical clock for clients, which reads [`Disk::position`].
     pub fn moment(self: &Arc<Self>) -> Moment {
         let disk = self.clone();
         Arc::new(move || disk.position())
     }
 
-    /// From now on it lies so.
+    /// Sets which syncs the disk skips from this point on.
     pub fn lie(&self, lies: Lies) {
         self.shared.lock().unwrap().lies = lies;
     }
@@ -141,12 +140,12 @@ impl Disk {
         self.shared.lock().unwrap().injected_errors
     }
 
-    /// What was done up to now.
+    /// Returns a copy of the operations recorded so far.
     pub fn recording(&self) -> Vec<Op> {
         self.shared.lock().unwrap().recording.clone()
     }
 
-    /// What the program sees now.
+    /// Returns the files as a running program sees them, including unsynced changes.
     pub fn tree(&self) -> Tree {
         self.shared.lock().unwrap().tree.clone()
     }
@@ -154,7 +153,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // Lazily, so that a process that is still in it does not keep it.
+        // The unmount is lazy, so it succeeds even if a process still uses the file system.
         unmount(&self.mounted);
         drop(self.session.take());
     }
@@ -168,7 +167,7 @@ fn unmount(path: &Path) {
     }
 }
 
-/// What is mounted now: source and place.
+/// Lists the source and mount point of every mounted file system.
 fn mounts() -> Vec<(String, PathBuf)> {
     let table = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let row = |line: &str| {
@@ -178,7 +177,7 @@ fn mounts() -> Vec<(String, PathBuf)> {
     table.lines().filter_map(row).collect()
 }
 
-/// A process of tests that was killed leaves its mount, which nobody serves any more.
+/// Removes the dead mounts of test processes that were killed.
 fn unmount_left_behind() {
     for (source, path) in mounts() {
         let pid = source.strip_prefix(SOURCE).and_then(|pid| pid.parse::<u32>().ok());
@@ -188,7 +187,7 @@ fn unmount_left_behind() {
     }
 }
 
-/// Ends syncs one after the other, as a disk does, while other work goes on.
+/// Starts a thread that completes syncs one at a time, as a disk does, while other operations continue.
 fn flusher(shared: Arc<Mutex<Shared>>, takes: Duration) -> Sender<Sync> {
     let (sender, syncs) = channel::<Sync>();
     std::thread::spawn(move || {
@@ -229,7 +228,7 @@ impl Shared {
         Err(fault.error)
     }
 
-    /// Does it and writes it down.
+    /// Applies an operation and appends it to the recording.
     fn record(&mut self, op: Op) {
         self.tree.apply(&op);
         self.recording.push(op);

@@ -1,4 +1,4 @@
-//! What is left of a node after a power cut, opened with the functions that the node itself uses, in this process.
+//! Recovers a node's data directory within the test process, using the server's own functions.
 
 use std::path::Path;
 
@@ -8,22 +8,22 @@ use jettra_server::on_disk::{
 };
 use jettra_server::sealed;
 
-/// Memory for a state that is looked at.
+/// The cache size of an opened state store.
 const CACHE_BYTES: usize = 16 << 20;
 
-/// A node's data as its log and its state give them together.
+/// A node's data after its log has been replayed onto its state.
 pub struct Opened {
-    /// Its number in Raft; `None` where it was no member of a cluster yet.
+    /// The node's Raft id, or `None` if it had not joined a cluster yet.
     pub raft_id: Option<u64>,
-    /// The term of its last vote.
+    /// The term of the node's last persisted vote.
     pub vote_term: u64,
     state: Option<State>,
 }
 
-/// Opens the data directory, which changes it as a start would.
+/// Opens a data directory and replays its log. This modifies the directory, as starting a node would.
 ///
 /// # Errors
-/// What the node would say where it refused to start.
+/// Fails if a node would refuse to start: a file is corrupt or missing, or the log and the state do not match.
 pub fn open(data: &Path) -> Result<Opened, String> {
     let identity = match sealed::bytes_of(&identity::path(data)).map_err(|e| e.to_string())? {
         Some(bytes) => Some(sealed::read_json::<Identity>(&bytes).ok_or("node.json is damaged")?),
@@ -66,7 +66,7 @@ impl Opened {
         state.verify().map(drop).map_err(|e| e.to_string())
     }
 
-    /// A document's revision and text.
+    /// Returns the revision and JSON text of a test document, if it exists.
     pub fn document(&self, id: &str) -> Result<Option<(u64, String)>, String> {
         let Some(state) = &self.state else { return Ok(None) };
         let (db, col) = (DatabaseName::parse("power").unwrap(), CollectionName::parse("cut").unwrap());

@@ -1,5 +1,4 @@
-//! Bugs that were put in on purpose, each of which a power cut must bring to light:
-//! `.ci/long injected-bugs:power`
+//! Shows that the power-cut tests detect injected durability bugs. Run these tests with `.ci/long injected-bugs:power`.
 
 use jettra_server::planted::Bug;
 

@@ -1,4 +1,4 @@
-//! Clients that write to nodes on a recorded disk, and what they were told when.
+//! Clients that write to nodes on a recording disk, and note when each write was sent and acknowledged.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -10,39 +10,39 @@ use serde_json::json;
 use crate::common::{Answer, Http, SECOND, send};
 use crate::seed::Seed;
 
-/// A write of a client, and what it was told.
+/// A write of a client, and its acknowledgement.
 #[derive(Debug, Clone)]
 pub struct Told {
-    /// The moment when it was sent.
+    /// The [`Moment`] at which the write was sent.
     pub sent: usize,
-    /// The moment when the answer was there; `None` where none came.
+    /// The [`Moment`] at which the acknowledgement arrived, or `None` if the write failed or had no response.
     pub at: Option<usize>,
     pub id: String,
-    /// The revision that the answer named.
+    /// The acknowledged revision, or 0 if there is none.
     pub rev: u64,
-    /// The number and the size of what was saved; `None` where the document was to be deleted.
+    /// The `number` and `size` from which [`body`] built the document, or `None` for a delete.
     pub saved: Option<(u64, usize)>,
 }
 
-/// Tells the moment: how many operations a disk has seen, or anything else that grows.
+/// A monotonic clock on the same scale as the cut points, usually the number of recorded disk operations.
 pub type Moment = Arc<dyn Fn() -> usize + Send + Sync>;
 
-/// All that clients were told, oldest first.
+/// The writes of all clients, in the order of their completion.
 pub type Story = Arc<Mutex<Vec<Told>>>;
 
-/// The sizes of documents, in bytes: also around what a sector and a page hold.
+/// Padding sizes in bytes. Several are near the size of a sector or a page.
 const SIZES: [usize; 12] = [1, 1, 40, 300, 470, 512, 900, 4_000, 4_096, 20_000, 100_000, 300_000];
-/// Documents of each client, which it writes again and again.
+/// The number of documents that each client overwrites repeatedly.
 const DOCUMENTS: usize = 8;
 
-/// The document as it is saved and comes back.
+/// Builds the JSON text of a document. A read must return exactly this text.
 pub fn body(id: &str, number: u64, size: usize) -> String {
     let pad: String =
         (0..size).map(|n| char::from(b'a' + u8::try_from((n / 7 + size + number as usize) % 26).unwrap())).collect();
     json!({ "_id": id, "number": number, "pad": pad }).to_string()
 }
 
-/// Clients at work.
+/// A set of running clients.
 pub struct Clients {
     stop: Arc<AtomicBool>,
     done: Arc<AtomicUsize>,
@@ -50,7 +50,8 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Starts `count` of them; each writes its own documents on any of `urls`, and adds to `story` what it is told.
+    /// Starts `count` clients. Each writes its own documents, moves to the next of `urls` after a failure, and appends its
+    /// writes to `story`.
     pub fn start(count: usize, run: &str, urls: Vec<String>, now: Moment, story: &Story, seed: &Seed) -> Clients {
         let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let tasks = (0..count)
@@ -71,7 +72,7 @@ impl Clients {
         Clients { stop, done, tasks }
     }
 
-    /// Waits until so many more writes were acknowledged.
+    /// Waits until `more` further writes are acknowledged.
     pub async fn go_on(&self, more: usize) {
         let end = self.done.load(Ordering::Relaxed) + more;
         crate::common::eventually(60 * SECOND, "writing goes on", async || match self.done.load(Ordering::Relaxed) {
@@ -121,7 +122,7 @@ impl Client {
             let rev = match &answer {
                 Ok(answer) if answer.status == 200 && is_deleted => answer.number("x-jettra-index"),
                 Ok(answer) if answer.status == 200 => answer.ok()["rev"].as_u64().expect("a revision"),
-                // There is none to delete.
+                // The document to delete did not exist.
                 Ok(answer) if answer.status == 404 => continue,
                 _ => 0,
             };
@@ -137,14 +138,15 @@ impl Client {
     }
 }
 
-/// What must be there of a document after a power cut.
+/// The minimum state of one document that must survive a power cut.
 pub struct Known<'a> {
+    /// The last write that was acknowledged before the cut.
     pub last: &'a Told,
-    /// Whether a later delete was under way, or had no answer.
+    /// Whether a delete was sent but not acknowledged before the cut, so that the document may legitimately be absent.
     pub may_be_gone: bool,
 }
 
-/// What must be there after a cut at the moment `at`: the last that was told of each document.
+/// Returns, for each document, the last write that was acknowledged at or before the cut point `at`.
 pub fn known(story: &[Told], at: usize) -> BTreeMap<&str, Known<'_>> {
     let mut known: BTreeMap<&str, Known<'_>> = BTreeMap::new();
     for told in story.iter().filter(|told| told.at.is_some_and(|answered| answered <= at)) {
@@ -162,10 +164,8 @@ pub fn known(story: &[Told], at: usize) -> BTreeMap<&str, Known<'_>> {
 }
 
 impl Known<'_> {
-    /// Compares what is there, a revision and a document; a later write than the last one that was told may be.
-    ///
-    /// # Errors
-    /// What is wrong with it.
+    /// Checks the revision and text that survived against the last acknowledged write. A later revision is accepted, because
+    /// an unacknowledged write may have persisted.
     pub fn compare(&self, found: Option<(u64, &str)>) -> Result<(), String> {
         let Told { id, rev, saved, .. } = self.last;
         match (saved, found) {
@@ -179,10 +179,7 @@ impl Known<'_> {
         }
     }
 
-    /// The same with what a node answers when it is asked for the document.
-    ///
-    /// # Errors
-    /// What is wrong with it.
+    /// Like [`Known::compare`], for a node's response to a read of the document.
     pub fn compare_answer(&self, answer: &Answer) -> Result<(), String> {
         match answer.status {
             200 => {

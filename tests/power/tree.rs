@@ -1,4 +1,4 @@
-//! Files and directories in memory, and what a program does to them, one operation at a time.
+//! An in-memory file tree, and the operations that change it.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -6,32 +6,32 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The number of a file or directory; never given again.
+/// An inode number. Numbers are never reused.
 pub type Ino = u64;
 
-/// The directory that all others are in.
+/// The inode of the root directory.
 pub const ROOT: Ino = 1;
 
-/// What a program did, in the order in which it did it.
+/// A recorded file system operation.
 #[derive(Debug, Clone)]
 pub enum Op {
-    /// A new, empty file or directory.
+    /// Creates an empty file or directory.
     Create { dir: Ino, name: OsString, ino: Ino, is_dir: bool, mode: u32 },
-    /// A name that is gone, of a file or a directory.
+    /// Removes the entry of a file or directory.
     Remove { dir: Ino, name: OsString, ino: Ino },
-    /// A name that became another one, in place of what had that.
+    /// Moves an entry, replacing any entry at the destination.
     Rename { from: (Ino, OsString), to: (Ino, OsString), ino: Ino },
-    /// Bytes written at a place.
+    /// Writes bytes at offset `at`.
     Write { ino: Ino, at: u64, data: Arc<[u8]> },
-    /// Another size.
+    /// Truncates or extends a file.
     Resize { ino: Ino, size: u64 },
-    /// An fsync or fdatasync of a file that has ended; it was asked for when there were so many operations.
+    /// A completed `fsync` or `fdatasync` of a file. It covers only the `asked` operations that preceded its start.
     SyncFile { ino: Ino, asked: usize },
-    /// An fsync of a directory that has ended.
+    /// A completed `fsync` of a directory. It covers only the `asked` operations that preceded its start.
     SyncDir { dir: Ino, asked: usize },
 }
 
-/// What is behind a number.
+/// A file or directory, independent of its name.
 #[derive(Debug, Clone)]
 pub struct Inode {
     pub mode: u32,
@@ -44,7 +44,7 @@ pub enum Content {
     Dir(Arc<BTreeMap<OsString, Ino>>),
 }
 
-/// All files and directories. A clone costs little: contents are shared until one of the two changes.
+/// All files and directories. Cloning is cheap, because contents are copied on write.
 #[derive(Debug, Clone)]
 pub struct Tree {
     inodes: BTreeMap<Ino, Inode>,
@@ -57,7 +57,7 @@ impl Content {
 }
 
 impl Tree {
-    /// An empty directory.
+    /// Creates a tree with an empty root directory.
     pub fn new() -> Tree {
         let root = Inode { mode: 0o700, content: Content::empty(true) };
         Tree { inodes: BTreeMap::from([(ROOT, root)]) }
@@ -71,7 +71,7 @@ impl Tree {
         self.inodes.get_mut(&ino)
     }
 
-    /// What a directory has under a name.
+    /// Returns the inode of the entry `name` in `dir`.
     pub fn look_up(&self, dir: Ino, name: &OsStr) -> Option<Ino> {
         self.entries(dir)?.get(name).copied()
     }
@@ -90,8 +90,8 @@ impl Tree {
         }
     }
 
-    /// Does it, where that is possible; a name that is not what it was for the program stays as it is. The content of a
-    /// file may be there before its name is.
+    /// Applies an operation, tolerating the loss of earlier ones. A change to an entry is skipped if the entry is not in the
+    /// state that the program saw. A file's content may be written before the file has an entry.
     pub fn apply(&mut self, op: &Op) {
         match op {
             Op::Create { dir, name, ino, is_dir, mode } => {
@@ -116,7 +116,7 @@ impl Tree {
         }
     }
 
-    /// Puts bytes at a place of a file, which grows with zeros where it is shorter.
+    /// Writes `data` at offset `at`, extending the file with zeros if necessary.
     pub fn write(&mut self, ino: Ino, at: u64, data: &[u8]) {
         let bytes = self.bytes(ino);
         let at = usize::try_from(at).unwrap();
@@ -145,7 +145,7 @@ impl Tree {
         self.inodes.entry(ino).or_insert_with(|| Inode { mode, content: Content::empty(is_dir) })
     }
 
-    /// Writes all that has a name into the folder `to`, which is there and empty.
+    /// Copies everything reachable from the root into the existing, empty directory `to`.
     pub fn store(&self, to: &Path) {
         self.store_dir(ROOT, to);
     }
@@ -166,7 +166,7 @@ impl Tree {
 }
 
 impl Tree {
-    /// The path at which a number lies, for people.
+    /// Returns the path of an inode, or a placeholder if it has no entry.
     pub fn path_of(&self, ino: Ino) -> String {
         if ino == ROOT {
             return String::new();
@@ -183,7 +183,7 @@ impl Tree {
 }
 
 impl Op {
-    /// What it does, for people, where files are called as in `tree`.
+    /// Describes the operation for a failure report, with the paths that the inodes have in `tree`.
     pub fn shown(&self, tree: &Tree) -> String {
         let path = |ino: &Ino| tree.path_of(*ino);
         match self {

@@ -1,4 +1,7 @@
-//! Three nodes whose power is cut at the same moment: what was acknowledged, voted and joined stays.
+//! Cuts the power of three nodes simultaneously. Acknowledged writes, votes and memberships must survive.
+//!
+//! The nodes share one recording disk, so a cut point is the same instant for all of them. An acknowledged write must
+//! survive on a majority, because only then is every future leader certain to have it.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -19,31 +22,31 @@ use crate::seed::Seed;
 use crate::told::{Clients, Known, Story, Told, known};
 use crate::tree::Op;
 
-/// How long a sync takes on the recorded disk.
+/// The duration of a sync on the recording disk.
 const SYNC: Duration = Duration::from_millis(1);
 /// Nodes of the cluster.
 const SIZE: usize = 3;
 const MAJORITY: usize = 2;
-/// More states than there are.
+/// A value of `nth` with which the cluster is never restarted.
 const NEVER: usize = usize::MAX;
 
-/// What a node said that it must still stand to after a power cut.
+/// An observed fact about Raft state that must survive a power cut.
 #[derive(Debug, Clone)]
 enum Promise {
-    /// The node at this place is a member, with this Raft id.
+    /// The node with index `place` became a member with this Raft id.
     Joined { place: usize, raft_id: u64 },
-    /// The node at this place voted in this term.
+    /// The node with index `place` granted a vote in this term.
     Voted { place: usize, term: u64 },
-    /// There was a leader in this term: a majority voted.
+    /// A leader was seen in this term, so a majority must have persisted a vote.
     Led { term: u64 },
 }
 
-/// What was done and what was told.
+/// The disk operations of a cluster, and the writes and promises observed meanwhile.
 pub struct Run {
     cluster: Cluster,
     pub recording: Arc<[Op]>,
     story: Vec<Told>,
-    /// With the number of operations that the disk had seen by then.
+    /// Each promise, with the length of the recording when it was observed.
     promises: Vec<(usize, Promise)>,
 }
 
@@ -60,8 +63,8 @@ pub fn name(place: usize) -> String {
     format!("node{}", place + 1)
 }
 
-/// Records a cluster that begins, takes writes, brings a node up by a snapshot, votes and loses its leader, until the
-/// power is cut while it acknowledges.
+/// Records a cluster that forms, accepts writes, sends a snapshot to a follower, votes, and loses its leader. The recording
+/// ends while writes are in flight.
 pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> Run {
     let disk = Arc::new(Disk::mount(SYNC));
     let root = disk.path().to_owned();
@@ -69,7 +72,7 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     let mut promises = Vec::new();
     for place in 0..SIZE {
         let node = &mut cluster.nodes[place];
-        // Where tests look for a node's data.
+        // The test helpers expect a node's data at this path.
         std::os::unix::fs::symlink(root.join(name(place)), node.dir().join("data")).unwrap();
         prepare(node);
         cluster.nodes[place].start().await;
@@ -88,12 +91,12 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     let clients = Clients::start(3, "c", urls, disk.moment(), &story, seed);
     clients.go_on(writes).await;
 
-    // One that the log does not reach any more is brought up by a snapshot.
+    // Stop a follower until the leader has purged the entries that it needs, so that it must install a snapshot.
     let left_behind = cluster.followers().await[0];
     let seen = cluster.nodes[left_behind].log().matches("receiving a snapshot").count();
     cluster.nodes[left_behind].kill();
     let leader = cluster.leader().await;
-    // It may have entries that no client was told of yet; and the log reaches it as long as the one behind them is there.
+    // The follower may have unacknowledged entries, so use the leader's last index. The entry after that must be purged too.
     let next = cluster.nodes[leader].figure::<u64>("jettra_raft_last_index").await.unwrap() + 1;
     eventually(LIMIT, "the log is purged", async || {
         let first: u64 = cluster.nodes[leader].figure("jettra_log_first_index").await?;
@@ -108,7 +111,7 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     .await;
     cluster.settled().await;
 
-    // A candidate asks it for its vote, and gets it.
+    // Make that follower grant a vote, which it must then remember.
     let term = vote(&cluster, left_behind).await;
     promises.push((disk.position(), Promise::Voted { place: left_behind, term }));
     clients.go_on(writes / 2).await;
@@ -124,14 +127,14 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     clients.stop().await;
     promises.extend(watch.stop().await);
     promises.sort_by_key(|(at, _)| *at);
-    // What came after the cut was told nobody who could still rely on it.
+    // Promises observed after the end of the recording apply to no cut point.
     let end = recording.len();
     promises.retain(|(at, _)| *at <= end);
     let story = std::mem::take(&mut *story.lock().unwrap());
     Run { cluster, recording, story, promises }
 }
 
-/// Speaks to the node at `place` as a candidate in a new term, for another member, until it grants its vote. Returns the
+/// Requests a vote in a new term from the node at `place`, on behalf of another member, until it is granted. Returns the
 /// term.
 async fn vote(cluster: &Cluster, place: usize) -> u64 {
     let node = &cluster.nodes[place];
@@ -145,7 +148,7 @@ async fn vote(cluster: &Cluster, place: usize) -> u64 {
             "cluster": cluster_id, "from": from, "to": to,
             "body": {
                 "vote": { "leader_id": { "term": term, "voted_for": from }, "committed": false },
-                // As one who has everything, in a hand-over: that needs no silence of the leader.
+                // Claim a longer log and a leadership transfer, so that the vote is granted although the leader is alive.
                 "last_log_id": { "leader_id": term - 1, "index": 1_u64 << 40 },
                 "leadership_transfer": true,
             },
@@ -157,7 +160,7 @@ async fn vote(cluster: &Cluster, place: usize) -> u64 {
     .await
 }
 
-/// Looks for leaders all the time.
+/// A background task that polls the nodes and records each term in which it sees a leader.
 struct Terms {
     stop: Arc<AtomicBool>,
     task: tokio::task::JoinHandle<Vec<(usize, Promise)>>,
@@ -196,7 +199,7 @@ impl Terms {
     }
 }
 
-/// Starts all nodes, and reads on each what was acknowledged.
+/// Starts all nodes, and checks that each returns the acknowledged writes.
 pub async fn compare(cluster: &mut Cluster, known: &BTreeMap<&str, Known<'_>>) -> Result<(), String> {
     for node in &mut cluster.nodes {
         node.start().await;
@@ -205,7 +208,7 @@ pub async fn compare(cluster: &mut Cluster, known: &BTreeMap<&str, Known<'_>>) -
     read(cluster, known).await
 }
 
-/// Reads on each node what was acknowledged.
+/// Checks that each node returns the acknowledged writes.
 pub async fn read(cluster: &Cluster, known: &BTreeMap<&str, Known<'_>>) -> Result<(), String> {
     for node in &cluster.nodes {
         for known in known.values() {
@@ -217,7 +220,7 @@ pub async fn read(cluster: &Cluster, known: &BTreeMap<&str, Known<'_>>) -> Resul
 }
 
 impl Run {
-    /// Why what was left is not what was told and promised before the cut.
+    /// Opens a crash state in this process. Fails if it breaks a promise, or if an acknowledged write is not on a majority.
     fn contradiction(&self, left: &Left) -> Result<(), String> {
         let dir = left.store();
         let known = known(&self.story, left.at);
@@ -263,7 +266,7 @@ impl Run {
         Ok(())
     }
 
-    /// Starts the cluster from what was left, and compares what each node answers.
+    /// Starts the real cluster on a crash state, and checks the acknowledged writes over HTTP.
     async fn restart(&mut self, left: &Left) -> Result<(), String> {
         let dir = left.store();
         for (place, node) in self.cluster.nodes.iter_mut().enumerate() {
@@ -277,7 +280,8 @@ impl Run {
         compared.unwrap_or_else(|_| Err("the cluster does not start: why is above".to_owned()))
     }
 
-    /// Looks at the states of all `is_chosen` moments, and starts the cluster on each `nth`.
+    /// Checks the crash states at the cut points that `is_chosen` selects, with `drawn` random states at each.
+    /// Also restarts the cluster on one in `nth` of the states in which all nodes have joined.
     pub fn look(&mut self, seed: &Seed, drawn: usize, nth: usize, is_chosen: impl FnMut(usize) -> bool) -> Findings {
         let recording = self.recording.clone();
         let mut findings = Findings::new(&recording);
@@ -307,12 +311,12 @@ async fn acknowledged_writes_survive_a_power_cut_of_all_nodes() {
     let mut run = record(&seed, 30, |_| {}).await;
     let (mut chosen, end) = (seed.fork("moments"), run.recording.len());
     run.look(&seed, 1, NEVER, |_| chosen.below(end / 10) == 0).none();
-    // In the end they were cut off while they acknowledged.
+    // Also restart the cluster from the last cut point, at which writes were in flight.
     run.look(&seed, 2, 2, |at| at == end).none();
 }
 
-/// All moments, or each `POWER_EVERY`th:
-/// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`
+/// Checks every cut point, or one in `POWER_EVERY`. Run it with
+/// `POWER_SEED=… cargo test --release --test power -- --ignored --nocapture every_point`.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes hours"]
 async fn soak_every_point_of_a_long_run_of_three_nodes() {
