@@ -1,32 +1,32 @@
-//! The harness in namespaces of its own.
+//! Runs a test in its own Linux namespaces.
 //!
-//! What it makes (network devices, small disks, processes that may be frozen at the moment) must be gone when it ends,
-//! however it ends, and must be in nobody's way meanwhile. So a test runs its own program again in new namespaces for
-//! network, mounts and processes: the kernel takes all that with the process that they were made for. Without root it
-//! tries to be root in a user namespace. If that is not allowed either, the test fails.
+//! The harness creates network devices, small file systems and processes that may be frozen. They must not disturb the
+//! host, and must disappear however the test ends. A test therefore runs its own binary again in new network, mount and PID
+//! namespaces, which the kernel destroys when that process exits. Without root, it also creates a user namespace. If that
+//! is not allowed either, the test fails.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
-/// Set for the program inside.
+/// The environment variable that marks the process inside the namespaces.
 const INSIDE: &str = "JETTRA_FAULTS_APART";
 
-/// What makes the namespaces. Frozen nodes die with the first process of theirs, which is the harness.
+/// The arguments of `unshare`. The harness becomes PID 1, so its exit kills all nodes, even frozen ones.
 const NAMESPACES: [&str; 6] = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
-/// What makes 127.0.0.1 of a new namespace work, as arguments of `ip`.
+/// The arguments of `ip` that enable 127.0.0.1 in a new network namespace.
 const LOOPBACK: [&str; 4] = ["link", "set", "lo", "up"];
 
-/// Whether this process has namespaces of its own, in which it is root.
+/// Whether this process is the one inside the namespaces.
 fn is_apart() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// Runs `body`, which is the test `test` (its whole path), in namespaces of their own.
+/// Runs `body` in new namespaces. `test` must be the full path of the calling test.
 pub fn run(test: &str, body: impl AsyncFnOnce()) {
     if is_apart() {
         end_with_who_began_this();
-        // Clocks that are wrong leave files there when their process is killed.
+        // libfaketime leaves files in /dev/shm when its process is killed.
         mount_shared_memory();
         Command::new("ip").args(LOOPBACK).status().expect("ip is needed for this test: install iproute2");
         on_a_runtime(body);
@@ -64,7 +64,7 @@ fn on_a_runtime(body: impl AsyncFnOnce()) {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap().block_on(body());
 }
 
-/// Ends this process, and so all in its namespaces, once the process outside is gone.
+/// Exits this process, and with it the namespaces, when the outer process dies and thereby closes standard input.
 fn end_with_who_began_this() {
     std::thread::spawn(|| {
         std::io::stdin().read_to_end(&mut Vec::new()).ok();

@@ -11,7 +11,7 @@ use crate::workload::directory::{Directory, Target};
 /// How long the comparison may take.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Has the cluster compare digests now, and looks what came of it. `None` where there is nobody to compare with.
+/// Triggers a digest comparison in the cluster and waits for the result. Returns `None` if there are fewer than two nodes.
 pub async fn compare(directory: &Directory) -> Option<Result<(), String>> {
     let http = &Http::new(directory);
     let targets = directory.targets();

@@ -1,4 +1,4 @@
-//! The figures of many runs, added up: each run adds a line to a file, and a table is made of all of them.
+//! Statistics over many runs. Each run appends a JSON line to a file, and the sum of all lines is printed as a table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::report::{Verdict, percentiles};
 
-/// What there is to tell of runs, one or many.
+/// The statistics of one run, or the sum over several.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Figures {
     seeds: BTreeSet<u64>,
     runs: usize,
-    /// Runs in which something did not hold, or nobody can say whether it did.
+    /// The number of runs with a violation or an undecided check.
     failed: usize,
-    /// How long faults happened, in seconds.
+    /// The total duration of fault injection, in seconds.
     seconds: u64,
     faults: BTreeMap<String, usize>,
     operations: usize,
@@ -52,13 +52,13 @@ impl From<&Verdict> for Figures {
 }
 
 impl Figures {
-    /// Adds this to the file at `path`, as a line of its own.
+    /// Appends these statistics to the file at `path` as one line.
     pub fn keep(&self, path: &Path) -> std::io::Result<()> {
         let line = format!("{}\n", serde_json::to_string(self)?);
         std::fs::File::options().create(true).append(true).open(path)?.write_all(line.as_bytes())
     }
 
-    /// The sum of all lines of the file at `path`.
+    /// Reads the file at `path` and sums its lines.
     pub fn read(path: &Path) -> std::io::Result<Figures> {
         let mut sum = Figures::default();
         for line in std::fs::read_to_string(path)?.lines() {

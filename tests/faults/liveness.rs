@@ -7,16 +7,15 @@ use crate::machines::Leader;
 use crate::timeline::Entry;
 use crate::world::World;
 
-/// How long it may take after everything is well until each node takes a write, on a machine that is not busy with
-/// other things.
+/// The time within which each node must accept a write after healing, in the `local` environment on an idle machine.
 const AT_ONCE: Duration = Duration::from_secs(3);
 
-/// How long it may take until all members are ACTIVE voters again, everywhere.
+/// The time within which every node must again see all members as active voters.
 const WHOLE: Duration = Duration::from_secs(30);
 
 const LINEARIZABLE_READ: &str = "/api/dbs";
 
-/// After everything is put right: how long it took until every node had taken a write.
+/// Checks that the cluster recovers after all faults have ended. Returns the time until every node had accepted a write.
 pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
     let (began, starvation) = (Instant::now(), &world.starvation);
     for machine in &world.machines.all {
@@ -29,7 +28,7 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
         Environment::Local => AT_ONCE,
         environment => world.availability.bound() + environment.transfer_time(),
     };
-    // What takes longer is waited for, so that the failure tells how long.
+    // Keep waiting past the bound, so that a failure can report the actual time.
     let end = bound + 20 * AT_ONCE;
     let each = world.machines.all.iter().map(|machine| async move {
         let mut seen = String::new();
@@ -111,13 +110,13 @@ async fn settles(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// For `time`, nothing is done to the cluster: its leader must stay.
+/// Checks that the leader does not change during `time` without faults. A change on an overloaded machine is tolerated.
 pub async fn leader_stays(world: &World, time: Duration) -> Result<(), String> {
     let mut before: Option<Leader> = None;
     let end = Instant::now() + time;
     while Instant::now() < end {
         tokio::time::sleep(Duration::from_millis(200)).await;
-        // Nobody: it was too busy to answer, or there is none; then another one follows.
+        // The leader may be too busy to respond. If it was really lost, a later poll finds its successor.
         let Some(now) = world.leader().await else { continue };
         if let Some(before) = &before
             && now != *before

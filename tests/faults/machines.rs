@@ -1,4 +1,4 @@
-//! The nodes of a run, each on what is for it a machine of its own.
+//! The nodes of a run, each with its own process, directory and address.
 
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -49,30 +49,30 @@ fn extra_settings() -> serde_json::Map<String, Value> {
     crate::setting("FAULTS_SETTINGS", json!({})).as_object().expect("FAULTS_SETTINGS is a JSON object").clone()
 }
 
-/// A node and where it runs.
+/// A node, with the means to send it requests and inspect its files.
 pub struct Machine {
-    /// 0, 1, …: also its place in the network.
+    /// The node's index, starting at 0, in [`Machines::all`] and in the network.
     pub place: usize,
     pub name: String,
-    /// Whoever starts, ends or changes the node has it. What is asked of it goes past this.
+    /// Locked to start, stop or reconfigure the node. Requests do not take the lock.
     pub node: Mutex<Node>,
-    /// Where it keeps its log of what it does, and its data.
+    /// The directory that contains the node's log file and data directory.
     dir: PathBuf,
     process_info: Arc<ProcessInfo>,
-    /// For clients, and for other nodes.
+    /// The URL for clients and the URL for other nodes.
     urls: RwLock<(String, String)>,
     mongo_address: Option<String>,
     http: Http,
     authorization: String,
 }
 
-/// All of them.
+/// All machines of a run, and their addresses for clients.
 pub struct Machines {
     pub all: Vec<Arc<Machine>>,
     pub directory: Directory,
 }
 
-/// A node that says that it leads.
+/// A node that claims to be the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leader {
     pub place: usize,
@@ -86,7 +86,7 @@ impl std::fmt::Display for Leader {
 }
 
 impl Machines {
-    /// A cluster of `count` nodes below `root`, all of them voters, with further settings. `prepare` sees each before it
+    /// Starts a cluster of `count` voters under `root`, with additional `settings`. Calls `prepare` on each node before it
     /// starts.
     pub async fn start(
         root: &Path,
@@ -116,7 +116,7 @@ impl Machines {
             node.run_program(Some(program()));
             prepare(place, &mut node);
             node.start().await;
-            // What it was told once counts no more: with an empty disk it would begin another cluster.
+            // Otherwise the first node would bootstrap a second cluster after its disk is wiped.
             node.configure("Bootstrap", false);
             all.push(Arc::new(Machine {
                 place,
@@ -161,7 +161,7 @@ impl Machines {
         self.all.iter().filter_map(first_panic).collect()
     }
 
-    /// Tells clients where the nodes are now.
+    /// Publishes the nodes' current addresses to the clients.
     pub fn tell(&self) {
         let targets = self.all.iter().map(|machine| Target {
             name: machine.name.clone(),
@@ -171,7 +171,7 @@ impl Machines {
         self.directory.set(targets.collect());
     }
 
-    /// The node that leads, if any says so: the one of the highest term.
+    /// Returns the node with the highest term among those that claim to be the leader.
     pub async fn leader(&self) -> Option<Leader> {
         let running = self.all.iter().filter(|machine| machine.running_process().is_some());
         let mut asked: FuturesUnordered<_> = running
@@ -191,7 +191,7 @@ impl Machines {
         }
     }
 
-    /// Waits until every node says that all are ACTIVE voters of one leader.
+    /// Waits until every node sees all members as active voters, and all nodes agree on the leader.
     pub async fn are_whole(&self, limit: Duration) -> Result<(), String> {
         let end = Instant::now() + limit;
         loop {
@@ -220,22 +220,22 @@ impl Machines {
 }
 
 impl Machine {
-    /// Where clients reach the node.
+    /// The URL at which clients reach the node.
     pub fn url(&self) -> String {
         self.urls.read().unwrap().0.clone()
     }
 
-    /// Where other nodes reach it, and as what it is registered.
+    /// The URL under which the node is registered, and at which other nodes reach it.
     pub fn peer_url(&self) -> String {
         self.urls.read().unwrap().1.clone()
     }
 
-    /// What is asked goes to where the node is from now on.
+    /// Updates the URLs after the node's port has changed.
     pub fn has_moved(&self, node: &Node) {
         *self.urls.write().unwrap() = (node.url(), node.peer_url());
     }
 
-    /// Asks the node, however it is; the error says why nothing came.
+    /// Sends an authenticated request to the node. An error means that no response arrived.
     pub async fn ask(&self, method: Method, path: &str, body: String, limit: Duration) -> Result<Answer, String> {
         let request = self.http.request(method, &format!("{}{path}", self.url())).body(body);
         let request = request.header("Authorization", &self.authorization).timeout(limit);
@@ -280,12 +280,12 @@ impl Machine {
         &self.dir
     }
 
-    /// How much the node has written to its log.
+    /// The size in bytes of the node's log file (not its Raft log).
     pub fn log_length(&self) -> u64 {
         std::fs::metadata(self.dir.join("log")).map_or(0, |found| found.len())
     }
 
-    /// What it has written there since then.
+    /// Returns the text of the log file from byte `length` on.
     pub fn log_since(&self, length: u64) -> String {
         let mut text = Vec::new();
         if let Ok(mut file) = std::fs::File::open(self.dir.join("log")) {
@@ -295,7 +295,7 @@ impl Machine {
         String::from_utf8_lossy(&text).into_owned()
     }
 
-    /// Removes all that the node, which does not run, has stored. Its directory stays: it may be a disk of its own.
+    /// Deletes the data of a stopped node. The data directory itself remains, because it may be a mount point.
     pub fn wipe(&self) {
         for entry in std::fs::read_dir(self.dir.join("data")).unwrap() {
             let path = entry.unwrap().path();
@@ -303,12 +303,12 @@ impl Machine {
         }
     }
 
-    /// The cluster as the node sees it.
+    /// Returns the node's view of the cluster.
     pub async fn cluster(&self) -> Result<Value, String> {
         self.get("/api/cluster", STATUS_TIMEOUT).await?.success()
     }
 
-    /// Writes a document of the harness's own; whether that was acknowledged in time.
+    /// Writes a probe document through this node, and fails unless it is acknowledged within `limit`.
     pub async fn writes(&self, limit: Duration) -> Result<(), String> {
         let body = json!({ "_id": self.name, "at": "now" });
         self.post("/api/doc?db=harness&col=probes", body, limit).await?.success().map(drop)

@@ -1,23 +1,23 @@
-//! Does a cluster lose, double or show stale data, whatever happens to it?
+//! Fault tests: check that a cluster never loses or duplicates a write, or serves a stale read, while things fail.
 //!
-//! Real processes on real disks, from a seed and a number of minutes: clients write and read and remember what they
-//! were told, faults happen to machines, network, disks and clocks, and in the end checks read what was remembered.
+//! A run starts real server processes and is defined by a seed and a duration. Clients record their requests and responses
+//! while the harness injects faults into processes, the network, disks and clocks. The recorded history is then checked.
 //! `docs/internals/fault-tests.md` is the guide.
 //!
 //! # Layout
 //!
-//! - `apart`: the harness in namespaces of its own
-//! - `network`: the network between nodes, which does what it is told: of packets, or of streams
-//! - `machines`: the nodes of a run; `places`: what single ones have for themselves
+//! - `apart`: runs a test in its own Linux namespaces
+//! - `network`: the controllable network between nodes, at the level of packets or TCP streams
+//! - `machines`: the nodes of a run; `places`: the special disks and clocks of individual nodes
 //! - `environment`: latencies, slow disks and other conditions that last for a whole run
-//! - `world`: what faults are done to, and who has what
-//! - `faults`: what can happen, each kind a file or a row
-//! - `timeline`: what was done, and when
-//! - `starvation`: how busy the machine is with other things
+//! - `world`: the targets of faults, and the claims that keep faults from interfering with each other
+//! - `faults`: the kinds of faults
+//! - `timeline`: the log of injected faults
+//! - `starvation`: measures the load on the test machine, to extend time limits
 //! - `availability`: writes during faults; `liveness`: recovery after them; `resources`: memory, files and log size
-//! - `run`: a cluster, clients, faults from a seed, and what must hold in the end
-//! - `report`: what a run says; `figures`: what many say together
-//! - `planted`: bugs on purpose, which must be found
+//! - `run`: drives a run from the start of the cluster to the final checks
+//! - `report`: the result of one run; `figures`: statistics over many runs
+//! - `planted`: injected bugs, which the checks must detect
 //! - `workload`: the clients and checks that the simulator shares; `transport`: their sockets
 //! - `clients`: the other clients; `digests`: the final comparison of the nodes
 //! - `archive`: continuous backup to S3, and its checks
@@ -73,7 +73,7 @@ fn setting<T: std::str::FromStr<Err: std::fmt::Display>>(name: &str, default: T)
     value.parse().unwrap_or_else(|error| panic!("invalid {name} {value:?}: {error}"))
 }
 
-/// A number that nobody has chosen.
+/// Derives an arbitrary seed from the clock and the process id.
 fn fresh_seed() -> u64 {
     u64::from(std::time::UNIX_EPOCH.elapsed().unwrap().subsec_nanos()) ^ u64::from(std::process::id())
 }
@@ -130,7 +130,7 @@ fn soak_bit_flips() {
     });
 }
 
-/// The table of all runs that wrote their figures into the file `FAULTS_FIGURES`.
+/// Prints a summary of all runs that were recorded in the file `FAULTS_FIGURES`.
 #[test]
 #[ignore = "prints what runs have left"]
 fn manual_table_of_figures() {

@@ -1,4 +1,4 @@
-//! What the nodes of a run have for themselves: small disks, slow disks, a clock.
+//! The special disks and clocks of individual nodes: small disks, slow disks, and a clock that can jump.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,7 +12,7 @@ use crate::workload::seed::Seed;
 const SMALL_MIB: u64 = 384;
 const SMALL_GROWTH_MIB: u64 = 32;
 
-/// The same for the space above the reserve in `tight-disks`.
+/// The free space above the reserve in `tight-disks`, in MiB, and how much is added for each minute of a run.
 const HEADROOM_MIB: u64 = 64;
 const HEADROOM_GROWTH_MIB: u64 = 2;
 

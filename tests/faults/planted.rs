@@ -1,4 +1,4 @@
-//! Bugs that are put in on purpose, one at a time: a check that finds none of them is no check.
+//! Injects known bugs one at a time, to show that the fault runs can detect them.
 //!
 //! They need the server of `tests/run`, which has the feature `planted-bugs`. The power tests find the bugs that only a
 //! power cut shows.
@@ -10,15 +10,15 @@ use jettra_server::planted::Bug;
 use crate::run::{self, Options};
 use crate::{apart, restarted_voter, setting};
 
-/// A bug is looked for in runs of this length, each from the next seed …
+/// The length of each run that searches for a bug.
 const RUN: Duration = Duration::from_secs(60);
-/// … as many times as this.
+/// The maximum number of runs per bug. Each uses the next seed.
 const RUNS: u64 = 10;
 
 /// Bugs that fault runs cannot show. The power tests find the first, and a test below finds the second.
 const FOUND_ELSEWHERE: [Bug; 2] = [Bug::UnsyncedEntry, Bug::VoteTooEarly];
 
-/// How a run is to be that shall find `bug`.
+/// Returns the options of a run that should detect `bug`.
 fn options(bug: Bug, seed: u64) -> Options {
     let mut options = Options { seed, bug: Some(bug), length: RUN, ..Options::default() };
     if bug == Bug::ForgetAVote {
@@ -27,8 +27,8 @@ fn options(bug: Bug, seed: u64) -> Options {
     options
 }
 
-/// Runs each bug until a check finds it, and prints a table row for it. `FAULTS_BUG` names one;
-/// `FAULTS_SEED` is the first seed.
+/// Runs each bug until a check finds it, and prints a table row for it. `FAULTS_BUG` selects a single bug, and
+/// `FAULTS_SEED` sets the first seed.
 #[test]
 #[ignore = "takes half an hour"]
 fn soak_every_planted_bug_is_found() {
@@ -76,7 +76,7 @@ async fn find(bug: Bug) -> Option<(u64, String)> {
     None
 }
 
-/// A failure's first line, not longer than a row can be.
+/// Returns the first line of a failure, truncated to fit a table row.
 fn headline(failure: &str) -> String {
     failure.lines().next().unwrap_or_default().chars().take(160).collect()
 }

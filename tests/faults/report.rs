@@ -1,4 +1,4 @@
-//! What a run says in the end.
+//! The result of a run, and its printed report.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,19 +10,19 @@ use crate::environment::Environment;
 use crate::resources::Usage;
 use crate::workload::checks::Report;
 
-/// What happened in a run, and what does not hold.
+/// The measurements and failures of a run.
 pub struct Verdict {
     pub environment: Environment,
     pub seed: u64,
     pub nodes: usize,
     pub length: Duration,
-    /// What does not hold, in words; none is a good run.
+    /// A description of each failure. The run passed if this is empty.
     pub failures: Vec<String>,
-    /// How often each kind of fault happened.
+    /// The number of injected faults of each kind.
     pub faults: BTreeMap<&'static str, usize>,
     /// The only kinds of faults that were allowed; empty for all.
     pub only: Vec<String>,
-    /// What clients were told, and what checks found in it; none where it could not be looked at.
+    /// The results of the history checks, or `None` if they could not be completed.
     pub report: Option<Report>,
     /// A summary of the checks of continuous backup, if they ran and passed.
     pub archive: Option<String>,
@@ -36,7 +36,7 @@ pub struct Verdict {
     pub most: Usage,
     pub end: Usage,
     pub timeline: String,
-    /// Where all that the nodes left is; after a failure, or where it is wanted.
+    /// The directory with the nodes' files, if it was kept because the run failed or `FAULTS_KEEP` is set.
     pub kept: Option<PathBuf>,
 }
 
@@ -45,7 +45,7 @@ impl Verdict {
         self.failures.is_empty()
     }
 
-    /// The command that does the same again.
+    /// Returns the command that repeats the run.
     fn command(&self) -> String {
         let minutes = self.length.as_secs_f64() / 60.0;
         let only = if self.only.is_empty() { String::new() } else { format!(" FAULTS_ONLY='{}'", self.only.join(",")) };
@@ -108,7 +108,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// The middle one, and those that few exceed.
+/// Formats the median, the 95th percentile and the maximum of `times`.
 pub fn percentiles(times: &[Duration]) -> String {
     let mut times = times.to_vec();
     times.sort();

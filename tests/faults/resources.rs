@@ -1,4 +1,5 @@
-//! What nodes take of the machine: bounded, and back to where it was.
+//! Checks for resource leaks: memory, threads and open files must return to near their initial levels, and the Raft log must
+//! stay bounded.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use crate::world::World;
 
-/// What one process takes.
+/// The resource usage of one process.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Usage {
     /// Resident, in KiB.
@@ -18,18 +19,18 @@ pub struct Usage {
     pub files: u64,
 }
 
-/// A process may have so many KiB more than at the beginning: caches fill, the log keeps its newest entries.
+/// The allowed growth of resident memory, in KiB. Caches fill up, and the log keeps its newest entries in memory.
 const MEMORY_MORE: u64 = 256 << 10;
 
-/// Threads for blocking work and connections that are kept come and go.
+/// The allowed growth in threads and, below, open files. Blocking threads and pooled connections come and go.
 const THREADS_MORE: u64 = 24;
 const FILES_MORE: u64 = 64;
 
-/// How long connections that nobody needs may stay, and threads.
+/// How long to wait for idle connections and threads to go away.
 const SETTLES: Duration = Duration::from_secs(30);
 
 impl Usage {
-    /// What a process takes now; nothing where there is none.
+    /// Measures a process, or returns `None` if it does not exist.
     fn of(pid: u32) -> Option<Usage> {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
         let number = |name: &str| {
@@ -73,18 +74,18 @@ fn is_existing_table(target: &Path) -> bool {
     is_table && !target.to_string_lossy().ends_with(" (deleted)")
 }
 
-/// The most that a node takes now.
+/// Returns the highest current usage of each resource among the nodes.
 pub async fn most(world: &World) -> Usage {
     let mut most = Usage::default();
     for machine in &world.machines.all {
-        // Who holds a node for long has it frozen or ended.
+        // Skip a locked node: a fault that holds the lock for long has frozen or stopped it.
         let Ok(node) = machine.node.try_lock() else { continue };
         most = most.max(node.pid().and_then(Usage::of).unwrap_or_default());
     }
     most
 }
 
-/// Waits until no node takes more than at the beginning, but for what may be.
+/// Waits until every node's usage is within the allowed growth over `beginning`.
 pub async fn are_back(world: &World, beginning: Usage) -> Result<Usage, String> {
     let bound = Usage {
         memory: beginning.memory + MEMORY_MORE,

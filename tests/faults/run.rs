@@ -1,4 +1,4 @@
-//! A run: a cluster, clients, faults from a seed, and what must hold in the end.
+//! Drives one run: starts a cluster and its clients, injects faults chosen from a seed, and runs the final checks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,21 +32,21 @@ use crate::workload::ending::Final;
 use crate::workload::seed::Seed;
 use crate::world::{Claim, World};
 
-/// How a run is to be.
+/// The parameters of a run.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub environment: Environment,
     pub seed: u64,
     pub nodes: usize,
-    /// How long faults happen; beginning and end come on top.
+    /// How long faults are injected. Setup and the final checks take additional time.
     pub length: Duration,
-    /// Whether it tells each few seconds how far it is.
+    /// Whether to print progress, and to include the faults that do not suit short runs.
     pub long: bool,
-    /// The only kinds of faults; none: all.
+    /// The names of the allowed kinds of faults. If this is empty, all are allowed.
     pub only: Vec<String>,
     /// The nodes' longest election time-out in `local`; other environments use the server's default.
     pub election: Duration,
-    /// What is wrong with the nodes on purpose.
+    /// The bug to inject into the nodes.
     pub bug: Option<Bug>,
 }
 
@@ -65,10 +65,10 @@ impl Default for Options {
     }
 }
 
-/// How long a cluster is left alone before the first fault.
+/// The fault-free period at the start, in which the leader must not change.
 const QUIET: Duration = Duration::from_secs(4);
 
-/// How long putting right may take: starts, members that come back.
+/// How long faults may take to undo themselves, for example by restarting nodes or adding members again.
 const PUT_RIGHT: Duration = Duration::from_secs(180);
 
 /// What makes snapshots large: bytes of a document, and how many. Paced runs have fewer, because every backup,
@@ -82,7 +82,7 @@ struct Run {
     timeline: Timeline,
     kinds: Vec<Box<dyn Fault>>,
     seed: Seed,
-    /// What goes on, with what it has claimed.
+    /// The tasks of the active faults.
     deeds: JoinSet<Ended>,
     names: BTreeMap<usize, &'static str>,
     verdict: Verdict,
@@ -93,14 +93,14 @@ struct Run {
     long: bool,
 }
 
-/// A fault that is over.
+/// The result of a finished fault, and the claims to release.
 struct Ended {
     number: usize,
     claimed: Vec<Claim>,
     outcome: Result<(), String>,
 }
 
-/// Does a whole run. What does not hold is in the verdict; only what the harness itself cannot do panics.
+/// Performs a complete run. Violations are reported in the verdict, so a panic means that the harness itself failed.
 pub async fn run(options: &Options) -> Verdict {
     let dir = tempfile::Builder::new().prefix("jettra-faults-").tempdir().unwrap();
     let mut run = Run::begin(options, &dir).await;
@@ -201,7 +201,7 @@ impl Run {
         }
     }
 
-    /// A quiet time, then rounds: faults for a while, then everything is put right and must work.
+    /// Runs a quiet period and then rounds of faults. After each round, all faults are undone and the cluster must recover.
     async fn go(&mut self, length: Duration) {
         if let Err(failure) = liveness::leader_stays(&self.world, QUIET).await {
             self.verdict.failures.push(failure);
@@ -220,7 +220,7 @@ impl Run {
             let is_patient = self.seed.chance(if self.world.environment == Environment::Local { 35 } else { 70 });
             self.begin_round(is_patient);
             let round = self.seed.between(Duration::from_secs(8), Duration::from_secs(25));
-            // Some rounds leave the cluster time to work between two faults, some hardly any.
+            // Vary the intensity: some rounds let the cluster work between faults, and others hardly do.
             let (at_once, pause) = *self.seed.pick(&[(1, 2_500), (1, 800), (2, 2_500), (2, 1_200), (3, 1_200)]);
             self.faults_until(end.min(Instant::now() + round), at_once, Duration::from_millis(pause)).await;
             self.put_right().await;
@@ -256,7 +256,7 @@ impl Run {
         }
     }
 
-    /// Up to `at_once` faults overlap; up to `pause` is between the beginnings of two.
+    /// Injects faults until `end`. At most `at_once` overlap, and attempts to start one are at most `pause` apart.
     async fn faults_until(&mut self, end: Instant, at_once: usize, pause: Duration) {
         let mut told = Instant::now();
         while Instant::now() < end && self.verdict.holds() && self.world.availability.failure().is_none() {
@@ -281,7 +281,8 @@ impl Run {
         }
     }
 
-    /// Nodes that no fault has must not have ended. Only this task lets faults have them.
+    /// Reports any node that has exited although no fault has claimed it. This cannot race with a new fault,
+    /// because only this task starts faults.
     async fn all_run(&mut self) {
         for machine in &self.world.machines.all {
             if self.world.is_free(Claim::Machine(machine.place))
@@ -296,7 +297,7 @@ impl Run {
     /// Begins a fault that is possible now, if there is one: of the kind `named`, or of any.
     async fn begin_one(&mut self, named: Option<&str>) {
         let leader = self.world.leader().await;
-        // What others have is not to be had: then another one is drawn.
+        // If other faults hold the claims that this one needs, draw again.
         for _ in 0..5 {
             let chosen = self.kinds.iter().find(|kind| Some(kind.name()) == named);
             let kind = chosen.map_or_else(|| drawn(&self.kinds, &mut self.seed), |kind| &**kind);
@@ -328,7 +329,7 @@ impl Run {
         self.verdict.failures.extend(ended.outcome.err());
     }
 
-    /// Ends what goes on; then every node must take a write.
+    /// Ends all active faults, then checks availability, log sizes and recovery.
     async fn put_right(&mut self) {
         let entry = self.timeline.entry(0, "all");
         self.end_faults(&entry).await;
@@ -352,7 +353,7 @@ impl Run {
         self.world.heal(true);
         entry.note("is put right");
         if !self.verdict.holds() {
-            // Whoever is dead may never come back.
+            // After a failure, a fault might wait forever for a dead node, so abort the tasks.
             self.deeds.shutdown().await;
             return;
         }
@@ -380,7 +381,7 @@ impl Run {
         );
     }
 
-    /// After a failure, what clients saw is of interest still: that needs nodes.
+    /// Restarts or resumes all nodes. The history is worth checking even after a failure, and that needs running nodes.
     async fn start_again(&mut self) {
         for machine in &self.world.machines.all {
             let starts = async {
@@ -396,7 +397,7 @@ impl Run {
         }
     }
 
-    /// What clients saw.
+    /// Stops the clients, collects the final state and checks the history.
     async fn found(&self, clients: workload::Running) -> checks::Report {
         let history = clients.stop().await;
         let mut end = Final::gather(&self.world.machines.directory, &history).await;
@@ -463,7 +464,7 @@ impl Run {
     }
 }
 
-/// Documents that make snapshots take a while.
+/// Writes large documents, so that snapshot transfers last long enough to be interrupted.
 async fn load(machines: &Machines, count: usize) {
     let text = "x".repeat(LARGE);
     for n in 0..count {
@@ -475,7 +476,7 @@ async fn load(machines: &Machines, count: usize) {
     }
 }
 
-/// One kind, by weight.
+/// Picks a random kind of fault, by weight.
 fn drawn<'a>(kinds: &'a [Box<dyn Fault>], seed: &mut Seed) -> &'a dyn Fault {
     let all: usize = kinds.iter().map(|kind| kind.weight()).sum();
     let mut at = seed.below(all);
@@ -488,7 +489,7 @@ fn drawn<'a>(kinds: &'a [Box<dyn Fault>], seed: &mut Seed) -> &'a dyn Fault {
     unreachable!("a number below the sum of weights")
 }
 
-/// What a panic said.
+/// Returns the message of a panic.
 fn said(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("a panic").to_owned()

@@ -1,4 +1,4 @@
-//! Clusters of three of which one node dies, or looks dead.
+//! Scenarios in which one of three nodes dies or appears to be dead.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use crate::workload::history::History;
 use crate::workload::seed::Seed;
 use crate::workload::{Options, Running};
 
-/// What clients know of a cluster.
+/// Builds the clients' directory of the cluster's nodes.
 fn directory(cluster: &Cluster) -> Directory {
     let directory = Directory::new(Connector, None);
     let target = |node: &Node| Target { name: node.id.clone(), url: node.url(), mongo_address: node.mongo_address() };
@@ -26,7 +26,7 @@ fn directory(cluster: &Cluster) -> Directory {
     directory
 }
 
-/// Waits until so many operations more were done.
+/// Waits until the clients have completed `more` further operations.
 async fn go_on(running: &Running, more: u64) {
     let (before, begun) = (running.counts().operations, Instant::now());
     while running.counts().operations < before + more {
@@ -35,7 +35,7 @@ async fn go_on(running: &Running, more: u64) {
     }
 }
 
-/// Runs a seed's calls while `faults` happen.
+/// Runs the workload while `faults` executes, and returns the history and the final state.
 async fn run(cluster: &mut Cluster, seed: u64, faults: impl AsyncFnOnce(&mut Cluster, &Running)) -> (History, Final) {
     let directory = directory(cluster);
     indexed::make(&directory).await;
@@ -67,13 +67,13 @@ async fn what_clients_saw_while_a_leader_was_killed_holds() {
     assert!(report.holds() && report.idle_workloads().next().is_none(), "{report}");
 }
 
-/// A cluster of three whose connections go through a network that can be disturbed.
+/// Starts three nodes that reach each other through controllable proxies.
 async fn behind_doors() -> (Network, Cluster) {
     let network = Network::of_streams(3, &Seed::new(1)).unwrap();
     let mut cluster = Cluster::unregistered(|n| (n <= 3).then(|| member_config(&format!("node{n}"), n == 1))).await;
     for place in 0..3 {
         network.connect(place, &mut cluster.nodes[place]);
-        // Not given to who is behind a door.
+        // A node behind a proxy is not handed the secret when it joins, so configure it.
         cluster.nodes[place].configure("ClusterSecret", "a secret of all nodes");
         cluster.nodes[place].start().await;
     }
@@ -84,9 +84,9 @@ async fn behind_doors() -> (Network, Cluster) {
     (network, cluster)
 }
 
-/// One voter alone took the leader for dead, and is not heeded. From then on it must elect nobody else while it hears the leader,
-/// whose lease rests on it. On a machine that stands still for a moment nobody hears the leader, which then may lose its place:
-/// it has to keep it once in a few rounds.
+/// One voter wrongly considers the leader dead and fails to replace it. Once it is in contact with the leader again, it must
+/// not vote for another node, because the leader's lease depends on it. A stall of the test machine can cause a legitimate
+/// election, so one success in five attempts is enough.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_one_voter_took_for_dead_keeps_it() {
     let (network, cluster) = behind_doors().await;
@@ -101,7 +101,7 @@ async fn a_leader_that_one_voter_took_for_dead_keeps_it() {
     panic!("it lost its place in each round: {lost:#?}");
 }
 
-/// Whether the leader leads on after one voter took it for dead, also when the other one no longer hears it.
+/// Checks that the leader stays in office after one voter considered it dead, even when the other voter is then partitioned.
 async fn keeps_its_place(network: &Network, cluster: &Cluster) -> Result<(), String> {
     let leader = cluster.leader().await;
     let [one, other] = [1, 2].map(|next| (leader + next) % 3);
@@ -115,7 +115,7 @@ async fn keeps_its_place(network: &Network, cluster: &Cluster) -> Result<(), Str
         if now == before { Ok(()) } else { Err(format!("{now:?} after {before:?}, though {why}")) }
     };
     let expelled = network.links().expel_from(leader, one);
-    // Longer than it takes to give it up, and to ask the other one for votes.
+    // Wait long enough for the voter to give up on the leader and request a vote from the other one.
     tokio::time::sleep(SECOND).await;
     drop(expelled);
     cluster.settled().await;
@@ -130,8 +130,8 @@ async fn keeps_its_place(network: &Network, cluster: &Cluster) -> Result<(), Str
     Ok(())
 }
 
-/// The others elect a new leader as soon as its connections broke and its port refuses; by then it must have stopped to
-/// answer by its lease.
+/// Followers elect a new leader as soon as the old one's connections break and its port refuses connections. By then, the
+/// old leader must have stopped serving lease reads.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_only_looks_dead_answers_nothing_old_by_its_lease() {
     let (network, cluster) = behind_doors().await;

@@ -1,26 +1,26 @@
-//! How busy the machine is with other things: what must be done in time is given more of it then.
+//! Measures the load on the test machine, so that time limits can be extended when it is busy.
 
 use std::collections::VecDeque;
 use std::os::unix::fs::FileExt as _;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// How often a thread of the harness wakes to see how late it is.
+/// The interval at which a thread wakes up to measure its scheduling delay.
 const TICK: Duration = Duration::from_millis(20);
 
-/// How long what was measured counts.
+/// How long a measurement is retained.
 const MEMORY: Duration = Duration::from_secs(10);
 
-/// How long it waits between two flushes, which show whether the disk stands still.
+/// The interval between the syncs that detect a stalled disk.
 const DISK_TICK: Duration = Duration::from_millis(100);
 
-/// Measures while it lives.
+/// Measures CPU and disk delays in the background until it is dropped.
 pub struct Starvation {
     processors: Delays,
     disk: Delays,
 }
 
-/// How late a thread was, and when, that sleeps and does one thing in turns. It ends when this is dropped.
+/// The recent delays of a thread that alternates between sleeping and one step of work. Dropping this ends the thread.
 struct Delays(Arc<Mutex<VecDeque<(Instant, Duration)>>>);
 
 impl Delays {
@@ -55,19 +55,19 @@ impl Starvation {
         Starvation { processors: Delays::of(TICK, || {}), disk: Delays::of(DISK_TICK, flush) }
     }
 
-    /// How late a thread has woken at most, of late.
+    /// Returns the longest recent scheduling delay.
     pub fn latest(&self) -> Duration {
         self.processors.longest()
     }
 
-    /// How many percent of the time something has waited for a processor, of late; 0 where the system does not tell.
+    /// Returns the percentage of the last 10 s in which a task waited for a CPU, or 0 if the kernel does not report it.
     pub fn pressure() -> f64 {
         let told = std::fs::read_to_string("/proc/pressure/cpu").unwrap_or_default();
         let average = told.split_whitespace().find_map(|word| word.strip_prefix("avg10="));
         average.and_then(|average| average.parse().ok()).unwrap_or(0.0)
     }
 
-    /// So many times longer may something take.
+    /// Returns the factor, at least 1, by which time limits should be stretched.
     pub fn factor(&self) -> f64 {
         1.0 + Self::pressure() / 20.0 + self.latest().as_secs_f64() * 10.0
     }

@@ -1,10 +1,10 @@
-//! What was done, and when.
+//! A timestamped log of the harness's actions, for failure reports.
 
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// All faults of a run in the order in which they happened.
+/// The events of a run in chronological order.
 #[derive(Clone)]
 pub struct Timeline {
     origin: Instant,
@@ -13,13 +13,13 @@ pub struct Timeline {
 
 struct Event {
     at: Duration,
-    /// Which fault, from 1; 0 is the run itself.
+    /// The number of the fault, starting at 1, or 0 for an event of the run itself.
     number: usize,
     name: &'static str,
     text: String,
 }
 
-/// One fault of the timeline.
+/// A handle with which one fault adds events to the timeline.
 #[derive(Clone)]
 pub struct Entry {
     timeline: Timeline,
@@ -32,12 +32,12 @@ impl Timeline {
         Timeline { origin: Instant::now(), events: Arc::default() }
     }
 
-    /// The fault of this number.
+    /// Returns the handle for the fault with this number and name.
     pub fn entry(&self, number: usize, name: &'static str) -> Entry {
         Entry { timeline: self.clone(), number, name }
     }
 
-    /// Since the beginning.
+    /// The time since the run began.
     pub fn elapsed(&self) -> Duration {
         self.origin.elapsed()
     }

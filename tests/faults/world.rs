@@ -1,4 +1,4 @@
-//! What faults are done to, and who has what at the moment.
+//! The targets of faults, and the claims that active faults hold on them.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -17,19 +17,18 @@ use crate::places::{Places, fsync_file};
 use crate::starvation::Starvation;
 use crate::timeline::Entry;
 
-/// Something that only one fault may have at a time. So what one fault does, another does not undo, and in the end the
-/// cluster can come back: whoever has a machine gives it back running, whoever has the membership gives it back as it
-/// was.
+/// A resource that only one fault may hold at a time, so that faults do not undo each other and the cluster can recover. A
+/// fault must release a machine with its node running, and the membership in its original state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Claim {
     Machine(usize),
     /// Which links are cut.
     Cuts,
-    /// How bad links are.
+    /// The impairments of links.
     Weather,
-    /// Who belongs to the cluster, and as what.
+    /// The set of members and their roles.
     Membership,
-    /// The clock that can be set.
+    /// The wall clock of the node that runs with libfaketime.
     Clock,
     /// The free space of all disks.
     Space,
@@ -42,7 +41,7 @@ pub enum Claim {
 /// What a run must have for a fault to be possible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
-    /// A node whose clock can be set.
+    /// A node that runs with libfaketime, so that its clock can jump.
     Clock,
     /// A program to upgrade to.
     Upgrade,
@@ -67,11 +66,11 @@ pub struct World {
     pub archive: Option<Archive>,
     pub starvation: Arc<Starvation>,
     pub availability: Arc<Availability>,
-    /// The nodes' longest election time-out.
+    /// The nodes' maximum election timeout.
     pub election: Duration,
-    /// The program of the next version.
+    /// The server binary to upgrade to, from `FAULTS_NEXT_PROGRAM`.
     pub next_version: Option<PathBuf>,
-    /// Whether the nodes have become, or are becoming, the next version.
+    /// Whether the rolling upgrade has started.
     pub upgraded: AtomicBool,
     /// Whether faults outlast the outages that they cause in this round.
     pub is_patient: AtomicBool,
@@ -83,7 +82,7 @@ pub struct World {
     doubted: Mutex<Vec<Exemption>>,
     claims: Mutex<BTreeSet<Claim>>,
     healing: watch::Sender<bool>,
-    /// How long it took after leaders were lost until something was written again.
+    /// The measured times from the loss of a leader to the next acknowledged write.
     pub failovers: Mutex<Vec<Duration>>,
 }
 
@@ -181,12 +180,12 @@ impl World {
         &self.machines.all[place]
     }
 
-    /// Whether nobody has this.
+    /// Whether no fault holds this claim.
     pub fn is_free(&self, claim: Claim) -> bool {
         !self.claims.lock().unwrap().contains(&claim)
     }
 
-    /// Takes all of these, or none where somebody has one.
+    /// Takes all the claims, or none if any is already held. Returns whether it took them.
     pub fn claim(&self, wanted: &[Claim]) -> bool {
         let mut claims = self.claims.lock().unwrap();
         let free = wanted.iter().all(|claim| !claims.contains(claim));
@@ -201,7 +200,7 @@ impl World {
         claims.retain(|claim| !claimed.contains(claim));
     }
 
-    /// Begins or ends the time in which faults end as soon as they can.
+    /// Starts or ends the healing phase, in which faults undo themselves as soon as they can.
     pub fn heal(&self, healing: bool) {
         self.healing.send_replace(healing);
     }

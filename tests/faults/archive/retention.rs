@@ -235,7 +235,7 @@ mod tests {
         accepts_with_log(&[], listings)
     }
 
-    /// The same, if the event log records these backups in this order.
+    /// Like `accepts`, with an event log that records the backups `logged` in this order.
     fn accepts_with_log<const N: usize>(logged: &[&str], listings: [Listing; N]) -> bool {
         let mut check = RetentionCheck::default();
         check.propose(Policy::SHORTEST);

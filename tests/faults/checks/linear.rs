@@ -51,7 +51,7 @@ fn what_is_not_known_may_have_happened_any_time_later_or_never() {
     begun().call((5, 6), READ, seen(saved(2), 11)).holds(LINEARIZABLE);
     let late = begun().call((5, 6), READ, seen(saved(1), 10)).call((7, 8), READ, seen(saved(2), 12));
     late.holds(LINEARIZABLE);
-    // But once only, and not before it was asked for.
+    // Once observed, the write cannot be undone, and it cannot take effect before it was sent.
     let back = begun().call((5, 6), READ, seen(saved(2), 11)).call((7, 8), READ, seen(saved(1), 12));
     back.refuted(LINEARIZABLE, &[]);
     let early = Story::new().call((0, 1), READ, seen(saved(2), 4)).call((2, 3), save(2), unknown());
@@ -161,7 +161,7 @@ fn what_would_take_for_ever_is_given_up() {
         index: None,
         exact: false,
     };
-    // Of writes without places, all at once, one comes last, and no two do.
+    // Concurrent writes with unknown revisions may take effect in any order, but only one of them can be last.
     let mut few: Vec<Step> = (0..8).map(save).collect();
     few.push(see(saved(3), 200));
     assert_eq!(search(&few, BUDGET), Answer::Linearizable);

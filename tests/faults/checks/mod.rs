@@ -1,4 +1,4 @@
-//! Each check finds what it is for, and only that.
+//! Tests of the history checks: each must detect the violations that it is meant for, and accept valid histories.
 
 mod counter;
 mod linear;
@@ -14,12 +14,12 @@ use crate::workload::checks::{Report, Verdict, check};
 use crate::workload::ending::Final;
 use crate::workload::history::{Call, Change, Content, Event, Feed, Fresh, History, Name, Op, Outcome, Told, Way};
 
-/// The one document of most stories.
+/// The key of the single document that most tests use.
 const DOCUMENT: u32 = 0;
-/// A group of two documents.
+/// The key of a group of two documents.
 const GROUP: u32 = 1;
 
-/// A history that is written by hand: times in milliseconds.
+/// A builder for test histories. Times are in milliseconds.
 struct Story(History);
 
 impl Story {
@@ -47,13 +47,13 @@ impl Story {
         self.on(DOCUMENT, at, op, outcome)
     }
 
-    /// The last one went over a connection of its own.
+    /// Assigns the latest call to a dedicated connection.
     fn over(mut self, connection: u32) -> Self {
         self.0.calls.last_mut().unwrap().connection = connection;
         self
     }
 
-    /// What the watcher of a node was told.
+    /// Adds the feed of a node's watcher.
     fn told(mut self, node: &str, events: &[Event]) -> Self {
         self.0.feeds.push(Feed { node: node.into(), events: events.to_vec(), is_gone: false });
         self
@@ -79,7 +79,7 @@ impl Story {
         assert_eq!(self.verdict(name), Verdict::True);
     }
 
-    /// The check finds it, and its story says all of this.
+    /// Asserts that the check `name` fails, with a counterexample that contains every string in `says`.
     #[track_caller]
     fn refuted(&self, name: &str, says: &[&str]) {
         let Verdict::False(story) = self.verdict(name) else {

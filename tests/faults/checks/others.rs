@@ -41,7 +41,7 @@ fn a_node_does_not_go_back_on_one_connection() {
     begun().call((2, 3), LOCAL, seen(saved(1), 10)).over(2).holds(MONOTONIC);
     begun().call((2, 3), LOCAL, seen(saved(1), 10)).over(1).refuted(MONOTONIC, &["node1/1", "before 11"]);
     begun().call((2, 3), LOCAL, seen(None, 11)).over(1).refuted(MONOTONIC, &["not there"]);
-    // Of one document and then of another.
+    // Monotonicity also holds across different documents.
     let query = |content: Option<Content>, index| Outcome::Seen { content, rev: None, index: Some(index) };
     let ahead = || Story::new().told("node1", &feed).on(GROUP, (0, 1), LOCAL, query(saved(5), 12)).over(1);
     ahead().call((2, 3), LOCAL, seen(saved(2), 11)).over(1).holds(MONOTONIC);
@@ -76,7 +76,7 @@ fn watchers_are_told_each_change_once_and_in_order() {
         .refuted(ALIKE, &["11.0 was told after 11"]);
     story(&[told_save(10, 1), told_save(11, 3), progress(12)]).refuted(ALIKE, &["11.0"]);
     story(&[told_save(10, 1), told_save(11, 2), progress(11)]).refuted(ALIKE, &["up to 11 and not up to 12"]);
-    // What is no longer kept is left out, and nothing else.
+    // A save may omit content that is no longer retained, but it must not turn into a delete.
     story(&[told_save(10, 1), change(11, Told::SavedUnseen), progress(12)]).holds(ALIKE);
     story(&[told_save(10, 1), change(11, Told::Deleted), progress(12)]).refuted(ALIKE, &["11.0"]);
     let compacted = story(&[Event::Compacted, told_save(11, 2), progress(12)]);
@@ -99,7 +99,7 @@ fn the_feed_has_each_acknowledged_write_and_no_other() {
     begun().call((2, 3), Op::Delete, written(11)).holds(EQUALS);
     begun().call((2, 3), Op::Delete, unknown()).holds(EQUALS);
     begun().refuted(EQUALS, &["nobody wrote", "Deleted"]);
-    // A delete of what is not there is in no feed.
+    // Deleting an absent document produces no change.
     begun().call((2, 3), Op::Delete, written(11)).call((4, 5), Op::Delete, written(12)).holds(EQUALS);
     let missing = begun().call((2, 3), Op::Delete, written(11)).call((4, 5), Op::Save { tag: 2 }, written(12));
     missing.refuted(EQUALS, &["save v2", "nothing"]);
@@ -149,7 +149,7 @@ fn each_read_is_a_state_that_there_was_and_as_new_as_it_says() {
     let read = |outcome| Story::new().told("node1", &feed).call((0, 1), LOCAL, outcome);
     let at = |content: Option<Content>, rev: Option<u64>, index| Outcome::Seen { content, rev, index: Some(index) };
     read(at(saved(1), Some(10), 10)).holds(VIEWS);
-    // Newer than it says is fine, older is not.
+    // A read may be newer than its index, but not older.
     read(at(saved(2), Some(11), 10)).holds(VIEWS);
     read(at(saved(1), Some(10), 11)).refuted(VIEWS, &["older than the answer's index"]);
     read(at(saved(2), Some(10), 10)).refuted(VIEWS, &["no change of revision 10"]);

@@ -1,4 +1,4 @@
-//! Histories of a document that is linearizable are accepted, and with one fault of each kind they are not.
+//! Property tests of the checks. Random histories of a correct model must pass, and must fail after one injected anomaly.
 
 use std::time::Instant;
 
@@ -7,30 +7,30 @@ use proptest::prelude::*;
 use super::*;
 use crate::workload::seed::Seed;
 
-/// What a simulated cluster does wrong, once.
+/// An anomaly that the model produces once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     None,
-    /// A read shows what was overwritten before it began.
+    /// A read returns a value that was overwritten before the read started.
     Stale,
-    /// The last write is acknowledged and not done.
+    /// The last write is acknowledged but not applied.
     Lost,
-    /// A write that was overwritten is done again.
+    /// An overwritten write is applied again.
     Twice,
 }
 
-/// A call under way.
+/// A call in progress.
 struct Open {
     op: Op,
     start: u64,
-    /// What came of it, once it has.
+    /// The result, once the call has taken effect.
     outcome: Option<Outcome>,
 }
 
-/// One document, as a log would make it.
+/// A model of one document, which applies operations sequentially as a log does.
 struct Cluster {
     rev: u64,
-    /// All states since the beginning, with their revisions.
+    /// Every state so far, with its revision.
     states: Vec<(u64, Option<Content>)>,
     events: Vec<Event>,
 }
@@ -72,7 +72,7 @@ impl Cluster {
     }
 }
 
-/// How many clients make how many calls, and of how many in 100 they do not learn what came of them.
+/// The numbers of clients and calls, and the chance in percent that a write's request is delayed or its response lost.
 #[derive(Clone, Copy)]
 struct Scale {
     clients: usize,
@@ -80,12 +80,12 @@ struct Scale {
     unknown: usize,
 }
 
-/// What several clients do with one document; `None` where the fault did not come about.
+/// Generates a history of concurrent clients on one document. Returns `None` if there was no opportunity to inject `fault`.
 fn simulate(seed: &mut Seed, key: u32, scale: Scale, fault: Fault, tag: &mut u64) -> Option<Simulated> {
     let Scale { clients, calls, unknown: share } = scale;
     let mut cluster = Cluster { rev: 0, states: vec![(0, None)], events: Vec::new() };
     let mut open: Vec<Option<Open>> = (0..clients).map(|_| None).collect();
-    // Given up by their clients, but still on their way.
+    // Writes that their clients abandoned, but that may still take effect.
     let mut late: Vec<Op> = Vec::new();
     let mut done: Vec<Call> = Vec::new();
     let mut is_done = fault == Fault::None;
@@ -130,7 +130,7 @@ fn simulate(seed: &mut Seed, key: u32, scale: Scale, fault: Fault, tag: &mut u64
         let Some(call) = open else { continue };
         done.push(call_of(client, key, &call, now, unknown()));
     }
-    // Two writes and a read, one after the other.
+    // End with two sequential writes and a read, which make a lost or repeated write observable.
     let mut then = |op, outcome| {
         now += 10;
         done.push(call_of(0, key, &Open { op, start: now, outcome: None }, now + 5, outcome));
@@ -182,12 +182,12 @@ fn call_of(client: usize, key: u32, call: &Open, end: u64, outcome: Outcome) -> 
     Call { client, key, node, way: Way::Plain, connection: 0, op, start, end, outcome }
 }
 
-/// The state before one of `rev` that was acknowledged before `start`.
+/// Returns a stale read of the state before revision `rev`, if the write of `rev` was acknowledged before `start`.
 fn overwritten(cluster: &Cluster, done: &[Call], start: u64, rev: u64) -> Option<Outcome> {
     let acknowledged = |call: &&Call| call.end < start && call.outcome == written(rev);
     done.iter().find(acknowledged)?;
     let at = cluster.states.iter().position(|(at, _)| *at == rev)?;
-    // An absence has no revision, and a delete that nobody knows of could explain it.
+    // A stale "not found" would not be a certain violation, because a delete with an unknown outcome could explain it.
     let (rev, content) = cluster.states[at - 1];
     content.map(|_| Outcome::Seen { content, rev: Some(rev), index: None })
 }
@@ -201,7 +201,7 @@ fn history_of(simulated: Simulated) -> Story {
     story.told("node1", &events).last(simulated.rev)
 }
 
-/// Whether each document is linearizable.
+/// The index of the linearizability check in a report.
 const LINEARIZABLE: usize = 0;
 
 proptest! {
@@ -212,7 +212,7 @@ proptest! {
         let simulated = simulate(&mut Seed::new(seed), DOCUMENT, Scale { clients, calls, unknown: 5 }, Fault::None, &mut 0).unwrap();
         let story = history_of(simulated);
         let report = story.report();
-        // Nobody was asked what it holds in the end.
+        // Skip the last check, `agreement`, because the model has no final node states.
         let of_all = &report.checks[..report.checks.len() - 1];
         prop_assert!(of_all.iter().all(|(_, verdict)| *verdict == Verdict::True), "{}", report);
     }
@@ -250,6 +250,6 @@ fn many_operations_are_judged_in_seconds() {
     let verdicts = crate::workload::checks::linearizable::linearizable(&story.0);
     println!("{} operations in {:?}", story.0.calls.len(), begun.elapsed());
     assert_eq!(verdicts, (Verdict::True, Verdict::True));
-    // Much more than it takes, on a machine that has other things to do.
+    // The limit is generous, to allow for a busy machine.
     assert!(begun.elapsed().as_secs() < 60, "{:?}", begun.elapsed());
 }

@@ -8,7 +8,8 @@ fn row(by: u64) -> Row {
     Row { by, ..Row::default() }
 }
 
-/// It began at `since`, read whose writes some documents had, and was committed at `rev`, which is its number too.
+/// Builds a transaction that began at `since` and committed at `rev`, which is also its tag. `reads` gives the tag that it
+/// saw in each document.
 fn done(since: u64, rev: u64, reads: &[(&str, Option<u64>)], writes: &[&str]) -> Transacted {
     Transacted {
         tag: rev,

@@ -32,7 +32,7 @@ pub async fn prepare_updates(directory: &Directory) {
     mongo::prepare(directory).await;
 }
 
-/// Sets one client to work.
+/// Runs one client until the workload stops.
 fn spawn(work: &Arc<Work>, seed: &Seed, number: u32, mut client: impl Client) -> JoinHandle<Book> {
     let mut desk = Desk::new(work, seed, number);
     tokio::spawn(async move {
@@ -44,8 +44,8 @@ fn spawn(work: &Arc<Work>, seed: &Seed, number: u32, mut client: impl Client) ->
     })
 }
 
-/// Sets all clients to work: six on each hot document and group, four on the cold ones, and one reader of its own state a
-/// node.
+/// Starts all clients: in each lane six for the document and three for the group, four for the cold documents, one local
+/// reader per node, and those that the options enable.
 pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
     let mut number = 0;
     let mut next = || {
@@ -104,7 +104,7 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
 /// The numbers of the local readers begin here.
 const FIRST_LOCAL: u32 = 1_000;
 
-/// Sets one reader to work for each node that there is, or comes.
+/// Starts one local reader for each node, including nodes that are added later.
 fn start_local_readers(work: &Arc<Work>, seed: &Seed) -> JoinHandle<Book> {
     let work = work.clone();
     let seed = seed.clone();

@@ -1,4 +1,4 @@
-//! Writes and reads through `jettra-client`, which numbers its writes in a session and repeats them itself.
+//! Writes and reads through `jettra-client`, which numbers the writes of a session and retries them automatically.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::workload::history::{Fresh, Key, Name, Op, Outcome, Way};
 
 pub struct Session {
     lane: Option<usize>,
-    /// The client, and the nodes that it was made for. Where these move, it is made anew, with a session of its own.
+    /// The client, with the node addresses that it was built for. If they change, a new client starts a new session.
     client: Option<(Vec<Target>, JettraClient)>,
 }
 
@@ -47,7 +47,7 @@ impl Session {
 fn build(urls: &[&str], directory: &Directory) -> JettraClient {
     let mut builder = JettraClient::builder()
         .urls(urls.iter().copied())
-        // Nodes know one another over ways that faults cut.
+        // Discovery would return the peer URLs, which may lead through links that faults cut.
         .discover(false)
         .attempt_timeout(Duration::from_millis(700))
         .deadline(Duration::from_secs(8));
@@ -65,7 +65,7 @@ impl Client for Session {
         let key = desk.document(self.lane);
         let Some(client) = self.client(desk) else { return };
         let op = if desk.seed.chance(20) { desk.read() } else { desk.write(key) };
-        // Now and then two at once, so that numbers of one session overtake one another.
+        // Sometimes make two calls concurrently, so that a session's sequence numbers arrive out of order.
         if desk.seed.chance(30) {
             let (other, second) = (desk.cold(), Op::Save { tag: desk.work.tag() });
             let both = (desk.begin(key, Way::Session, op), desk.begin(other, Way::Session, second));

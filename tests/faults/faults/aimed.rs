@@ -1,4 +1,4 @@
-//! Killed in the middle of something: a node is watched until it is at it.
+//! Faults that watch a node and kill it during a snapshot transfer or a log purge.
 
 use std::ffi::OsString;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::{Aim, Deed, Fault, Which, millis, seconds, start};
 use crate::machines::Machine;
 use crate::world::World;
 
-/// How long something may take to begin; then the fault is none.
+/// How long to wait for the targeted operation to start.
 const BEGINS: Duration = seconds(15);
 
 pub fn all() -> Vec<Box<dyn Fault>> {
@@ -21,22 +21,22 @@ pub fn all() -> Vec<Box<dyn Fault>> {
     ]
 }
 
-/// A follower is away for so long that it needs a snapshot; then one of the two is killed.
+/// Keeps a follower down until it needs a snapshot, then kills the follower or the leader during the transfer.
 struct Snapshot {
     name: &'static str,
     step: Step,
-    /// How long after it has begun at most.
+    /// The maximum delay between the start of the step and the kill.
     later: Duration,
 }
 
-/// What somebody is killed in the middle of.
+/// A phase of a snapshot transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// The leader sends.
     Sending,
     /// The follower receives.
     Receiving,
-    /// The follower puts what it has received in the place of what it had.
+    /// The follower replaces its state with the snapshot.
     Installing,
 }
 
@@ -82,7 +82,7 @@ impl Fault for Snapshot {
     }
 }
 
-/// Waits until a node that was launched answers.
+/// Waits until a launched node responds. Fails if the node exits or takes too long.
 pub async fn answers(machine: &Machine, world: &World) -> Result<(), String> {
     let end = Instant::now() + seconds(30).mul_f64(world.starvation.factor());
     while machine.get("/livez", seconds(1)).await.is_err() {
@@ -97,7 +97,7 @@ pub async fn answers(machine: &Machine, world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// A number of Prometheus.
+/// Reads a Prometheus metric from a node.
 pub async fn metric(machine: &Machine, name: &str) -> Option<f64> {
     let text = machine.get("/metrics", seconds(1)).await.ok()?.body;
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
@@ -110,7 +110,7 @@ async fn grow_log(machine: &Machine) {
     tokio::time::sleep(millis(150)).await;
 }
 
-/// Writes at the leader until its log begins behind `last`.
+/// Writes to the leader until it has purged log entry `last`. Returns false after a timeout or when healing starts.
 pub async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> bool {
     let end = Instant::now() + BEGINS;
     while Instant::now() < end && !world.is_healing() {
@@ -122,7 +122,7 @@ pub async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> b
     false
 }
 
-/// Waits until a node, whose log had `from` bytes before, is at it.
+/// Waits until a node reaches `step`, searching its log file from byte `from`. Returns false after a timeout.
 pub async fn begins(machine: &Machine, from: u64, step: Step) -> bool {
     let (end, line) = (Instant::now() + BEGINS, if step == Step::Sending { "sending" } else { "receiving" });
     while !machine.log_since(from).contains(&format!("{line} a snapshot")) {
@@ -141,7 +141,7 @@ pub async fn begins(machine: &Machine, from: u64, step: Step) -> bool {
     true
 }
 
-/// The files beside a node's states that say which of them is in use, and when each was written.
+/// Lists the pointer files that select a node's current state directory, with their modification times.
 fn pointers(machine: &Machine) -> Vec<(OsString, Option<SystemTime>)> {
     let entries = std::fs::read_dir(machine.dir().join("data/state")).into_iter().flatten().flatten();
     let mut files: Vec<_> = entries
@@ -152,7 +152,7 @@ fn pointers(machine: &Machine) -> Vec<(OsString, Option<SystemTime>)> {
     files
 }
 
-/// A node is killed right when its log has lost its beginning.
+/// Kills a node just after it has purged the start of its Raft log.
 struct Purging;
 
 impl Fault for Purging {

@@ -1,4 +1,4 @@
-//! A clock that jumps: the time of day, not the one that only counts.
+//! Makes a node's wall clock jump. Its monotonic clock is not affected.
 
 use super::{Aim, Deed, Fault, seconds};
 use crate::places::clock_file;

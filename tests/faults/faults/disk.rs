@@ -1,4 +1,4 @@
-//! A disk that is full.
+//! Fills a node's disk.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ impl Fault for Full {
         aim.take(Claim::Machine(place))?;
         let machine = aim.world.machine(place).clone();
         let (world, entry, seed) = (aim.world.clone(), aim.entry.clone(), &mut aim.seed);
-        // To the last byte, or so that little fits.
+        // Leave no space, or only a little.
         let left = *seed.pick(&[0, 64 << 10, 700 << 10, 3 << 20]);
         let time = seed.between(millis(500), seconds(6));
         Some(Box::pin(async move {
@@ -44,8 +44,8 @@ impl Fault for Full {
     }
 }
 
-/// Waits until the node goes on, or starts it where it has ended: it ends rather than going on with what it could not
-/// write, at once or a moment later.
+/// Waits until the node applies writes again, or restarts it if it has exited. A node may exit after a failed write, even a
+/// little later, but its log must then say that the disk is full.
 async fn goes_on(world: &World, machine: &Machine, entry: &Entry) -> Result<(), String> {
     let end = Instant::now() + seconds(60).mul_f64(world.starvation.factor()) + world.environment.transfer_time();
     loop {
@@ -70,7 +70,7 @@ async fn goes_on(world: &World, machine: &Machine, entry: &Entry) -> Result<(), 
     }
 }
 
-/// Whether the node has, in its own state, something that was written after there was room.
+/// Writes through another node, and checks that this node applies the write.
 async fn follows(world: &World, machine: &Machine) -> Option<()> {
     let other = world.machines.all.iter().find(|other| other.place != machine.place)?;
     let body = json!({ "_id": "room" });
@@ -80,7 +80,7 @@ async fn follows(world: &World, machine: &Machine) -> Option<()> {
     machine.get(&path, seconds(2)).await.ok()?.success().ok().map(drop)
 }
 
-/// Takes room away until `left` bytes are free.
+/// Grows the file `ballast` until only `left` bytes are free.
 fn fill(disk: &Path, ballast: &Path, left: u64) -> std::io::Result<()> {
     use std::io::Write as _;
     let free = nix::sys::statvfs::statvfs(disk)?;
@@ -92,7 +92,7 @@ fn fill(disk: &Path, ballast: &Path, left: u64) -> std::io::Result<()> {
         let part = zeros.len().min(usize::try_from(rest).unwrap_or(usize::MAX));
         match file.write(&zeros[..part]) {
             Ok(written) => rest -= written as u64,
-            // The node was quicker.
+            // The node used the remaining space first.
             Err(error) if error.kind() == std::io::ErrorKind::StorageFull => return Ok(()),
             Err(error) => return Err(error),
         }

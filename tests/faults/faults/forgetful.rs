@@ -1,8 +1,7 @@
-//! Voters start anew in the very moment in which their leader is cut off, while one that has not heard that leader for
-//! long asks for their votes.
+//! Restarts voters just as they are partitioned from their leader, while a node that lost the leader earlier campaigns.
 //!
-//! What they have promised the leader, its lease, was in their memory only: so for a while after its start a node must
-//! not vote. Otherwise there is a new leader while the old one still answers reads by its lease.
+//! A voter's promise to honour the leader's lease exists only in memory, so a node must not vote for a while after it
+//! starts. Otherwise a new leader could be elected while the old one still serves lease reads.
 
 use super::{Aim, Deed, Fault, seconds, start};
 use crate::world::Claim;

@@ -1,5 +1,5 @@
-//! SIGSTOP: a process keeps its connections and does nothing, as a machine that hangs; then it goes on as if no time had
-//! passed.
+//! Freezes a node with SIGSTOP. It keeps its connections but does nothing, like a stalled machine, and later resumes with
+//! stale knowledge of the cluster.
 
 use std::time::Instant;
 

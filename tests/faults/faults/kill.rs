@@ -1,4 +1,4 @@
-//! SIGKILL: processes end between two instructions.
+//! Kills nodes with SIGKILL, which gives them no chance to clean up, and restarts them.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use crate::machines::Machine;
 use crate::timeline::Entry;
 use crate::world::{Claim, World};
 
-/// One node.
+/// Kills one node.
 pub struct One;
 
 impl Fault for One {
@@ -24,7 +24,7 @@ impl Fault for One {
         let machine = aim.machine_by_chance()?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let led = aim.leader.as_ref().is_some_and(|leader| leader.place == machine.place);
-        // Away for so long that others may have purged what it has not.
+        // Sometimes stay down long enough for the others to purge entries that this node lacks.
         let away = if aim.seed.chance(70) { away(aim) } else { aim.seed.between(seconds(3), seconds(8)) };
         Some(Box::pin(async move {
             machine.node.lock().await.kill();
@@ -46,7 +46,7 @@ impl Fault for One {
     }
 }
 
-/// Two at once: of three nodes, the majority.
+/// Kills two nodes together, which is a majority in a cluster of three.
 pub struct Two;
 
 impl Fault for Two {
@@ -73,7 +73,7 @@ impl Fault for Two {
     }
 }
 
-/// All, as when the power fails but for what the page cache keeps.
+/// Kills all nodes. This resembles a power failure, except that the page cache survives.
 pub struct All;
 
 impl Fault for All {
@@ -102,7 +102,7 @@ impl Fault for All {
     }
 }
 
-/// All machines, in an order by chance.
+/// Claims all machines and returns them in random order, or returns `None` if another fault holds one.
 pub fn everyone(aim: &mut Aim) -> Option<Vec<Arc<Machine>>> {
     let all: Vec<Claim> = (0..aim.world.size()).map(Claim::Machine).collect();
     if !all.iter().all(|claim| aim.world.is_free(*claim)) {
@@ -111,7 +111,7 @@ pub fn everyone(aim: &mut Aim) -> Option<Vec<Arc<Machine>>> {
     all.iter().map(|_| aim.machine(Which::Any)).collect()
 }
 
-/// Starts each of them again once it was away for its time.
+/// Restarts each machine after its own delay.
 async fn come_back(machines: &[Arc<Machine>], away: &[Duration], world: &World, entry: &Entry) {
     let back = machines.iter().zip(away).map(|(machine, away)| async {
         world.rest(*away).await;

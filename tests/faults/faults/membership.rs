@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, and as what, changes while everything else happens.
+//! Changes the members and their roles while other faults are active.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use crate::timeline::Entry;
 use crate::workload::seed::Seed;
 use crate::world::{Claim, World};
 
-/// How long it may take until the cluster does what it is told, while other faults go on and end.
+/// How long a membership request may take to succeed while other faults come and go.
 const PATIENCE: Duration = seconds(60);
 
 pub fn patience(world: &World) -> Duration {
@@ -22,7 +22,7 @@ pub fn all() -> Vec<Box<dyn Fault>> {
     vec![Box::new(Replace), Box::new(Pause), Box::new(Transfer), Box::new(Demote)]
 }
 
-/// Tells the cluster to do something until a node says that it is done. Each node is asked in turn.
+/// Retries a cluster request on random nodes until `done` accepts the status of a response.
 pub async fn told(
     world: &World,
     seed: &mut Seed,
@@ -45,7 +45,7 @@ pub async fn told(
     }
 }
 
-/// A member is removed, loses all that it has, and is added as a new one.
+/// Removes a member, wipes its data, and adds it as a new member.
 struct Replace;
 
 impl Fault for Replace {
@@ -75,14 +75,14 @@ impl Fault for Replace {
     }
 }
 
-/// Removes a member; when this returns, nobody counts on what it has.
+/// Removes a member. After this succeeds, its data can be wiped safely.
 pub async fn remove(world: &World, machine: &Machine, seed: &mut Seed) -> Result<(), String> {
     world.doubt(machine);
-    // Not there: an answer before this one did not come.
+    // 404 means that an earlier attempt succeeded but its response was lost.
     told(world, seed, "deregister", json!({ "node": machine.name }), |status| matches!(status, 200 | 404)).await
 }
 
-/// Adds a machine whose node was removed, with an empty disk.
+/// Wipes the machine of a removed member and registers it again. A read replica is later promoted.
 pub async fn add(
     world: &World,
     machine: &Machine,
@@ -93,7 +93,7 @@ pub async fn add(
     {
         let mut node = machine.node.lock().await;
         node.kill();
-        // With these it would register itself, as a voter.
+        // With `Peers` set, the node would register itself as a voter.
         node.configure("Peers", json!([]));
     }
     machine.wipe();
@@ -107,8 +107,10 @@ pub async fn add(
     Ok(())
 }
 
-/// Registers a node and waits until it has a state. The call is answered after 30 s, also where a large one is still on its way; and
-/// without one a node knows no user, so nobody can write there. It answers local reads all the same, of nothing: hence `min_index`.
+/// Registers a node and waits until it has received the state.
+///
+/// The request returns after 30 s even if a large snapshot is still in transit. Until it arrives, the node knows no users
+/// and cannot accept writes. It still serves local reads from its empty state, so the probe needs `min_index`.
 pub async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut Seed) -> Result<(), String> {
     told(world, seed, "register", json!({ "url": machine.peer_url(), "voter": voter }), |status| status == 200).await?;
     let began = Instant::now();
@@ -123,15 +125,15 @@ pub async fn register(world: &World, machine: &Machine, voter: bool, seed: &mut 
     Ok(())
 }
 
-/// Makes a voter of a member, whatever it is.
+/// Makes a member a voter, if it is not one already.
 async fn promote(world: &World, name: &str, seed: &mut Seed, entry: &Entry) -> Result<(), String> {
     told(world, seed, "promote", json!({ "node": name }), |status| status == 200).await?;
     entry.note(format!("{name} is promoted"));
     Ok(())
 }
 
-/// Asks once; what is refused is refused. It waits for longer than a node tries: else the call could take effect after the one that is
-/// to undo it.
+/// Sends a cluster request once and notes the result, which may be a rejection. The timeout is longer than the node's own,
+/// because otherwise the request could take effect after the one that is meant to undo it.
 async fn asked(machine: &Machine, call: &str, body: Value, entry: &Entry) {
     match machine.post(&format!("/api/cluster/{call}"), body.clone(), PATIENCE).await {
         Ok(answer) if answer.status == 200 => entry.note(format!("{call} {body}, asked of {}", machine.name)),
@@ -140,7 +142,7 @@ async fn asked(machine: &Machine, call: &str, body: Value, entry: &Entry) {
     }
 }
 
-/// Two members, which nobody takes for the fault: what happens to them is the others' doing.
+/// Picks two members, possibly the same one, without claiming them. Other faults may therefore affect them meanwhile.
 fn two(aim: &mut Aim) -> (Arc<Machine>, Arc<Machine>) {
     let (one, other) = (aim.seed.below(aim.world.size()), aim.seed.below(aim.world.size()));
     (aim.world.machine(one).clone(), aim.world.machine(other).clone())
@@ -195,7 +197,7 @@ impl Fault for Transfer {
     }
 }
 
-/// A voter becomes a read replica for a while.
+/// Demotes a voter to a read replica, and promotes it again later.
 struct Demote;
 
 impl Fault for Demote {
@@ -221,7 +223,7 @@ impl Fault for Demote {
     }
 }
 
-/// A joiner or the leader is killed between the steps of a registration.
+/// Kills the joining node or the leader during a registration.
 pub struct KilledWhilePromoting;
 
 impl Fault for KilledWhilePromoting {
@@ -248,7 +250,7 @@ impl Fault for KilledWhilePromoting {
             let (asked_of, body) = (leader.clone(), json!({ "url": joiner.peer_url() }));
             let registers =
                 tokio::spawn(async move { asked_of.post("/api/cluster/register", body, seconds(35)).await.map(drop) });
-            // Until it is named as what does not vote yet, or is through already.
+            // Wait until the leader lists the joining node, or the registration has finished.
             let limit = Instant::now() + seconds(10);
             while Instant::now() < limit && !registers.is_finished() && !is_named(&leader, &joiner.name).await {
                 tokio::time::sleep(millis(10)).await;

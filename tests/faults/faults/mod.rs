@@ -1,7 +1,7 @@
-//! What can happen, each kind a file or a row.
+//! The kinds of faults.
 //!
-//! A fault chooses what it is done to ([`Aim`]), and is then a task that does it, waits, and puts everything right again.
-//! A new one: implement [`Fault`] and add it to [`all`].
+//! A fault first claims its targets through an [`Aim`]. It then runs as a task that injects the failure, waits, and undoes
+//! it. To add a kind, implement [`Fault`] and list it in [`all`].
 
 mod aimed;
 mod bit_flips;
@@ -35,10 +35,10 @@ use crate::world::{Claim, Need, World};
 pub trait Fault: Send + Sync {
     fn name(&self) -> &'static str;
 
-    /// How often it is drawn, compared with others.
+    /// The relative probability with which this kind is chosen.
     fn weight(&self) -> usize;
 
-    /// What it cannot be done without.
+    /// The capabilities that a run needs for this kind.
     fn needs(&self) -> &'static [Need] {
         &[]
     }
@@ -48,24 +48,24 @@ pub trait Fault: Send + Sync {
         true
     }
 
-    /// Chooses what it is done to and how; nothing where that is not to be had at the moment.
+    /// Chooses and claims the targets. Returns the task to run, or `None` if the fault is not possible at the moment.
     fn aim(&self, aim: &mut Aim) -> Option<Deed>;
 }
 
-/// Does a fault and undoes it. The error is a failure of the run.
+/// A task that injects a fault and undoes it. An error fails the run.
 pub type Deed = BoxFuture<'static, Result<(), String>>;
 
-/// What a fault has to choose from.
+/// The context in which a fault chooses its targets. It tracks the fault's claims.
 pub struct Aim {
     pub world: Arc<World>,
-    /// Who leads, as far as is known.
+    /// The current leader, if one is known.
     pub leader: Option<Leader>,
     pub seed: Seed,
     pub entry: Entry,
     claimed: Vec<Claim>,
 }
 
-/// Which machine.
+/// The role of the machine to choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Which {
     Leader,
@@ -78,12 +78,12 @@ impl Aim {
         Aim { world, leader, seed, entry, claimed: Vec::new() }
     }
 
-    /// Takes this for the fault; nothing where another has it.
+    /// Takes a claim for this fault, or returns `None` if it is already held.
     pub fn take(&mut self, claim: Claim) -> Option<()> {
         self.world.claim(&[claim]).then(|| self.claimed.push(claim))
     }
 
-    /// Takes a machine that no other fault has.
+    /// Claims a random unclaimed machine with the given role.
     pub fn machine(&mut self, which: Which) -> Option<Arc<Machine>> {
         let leader = self.leader.as_ref().map(|leader| leader.place);
         let places: Vec<usize> = (0..self.world.size())
@@ -102,13 +102,13 @@ impl Aim {
         Some(self.world.machine(place).clone())
     }
 
-    /// Takes the leader in half of all cases, else any machine.
+    /// Claims the leader with a probability of one half, and otherwise any unclaimed machine.
     pub fn machine_by_chance(&mut self) -> Option<Arc<Machine>> {
         let which = if self.seed.chance(50) { Which::Leader } else { Which::Any };
         self.machine(which).or_else(|| self.machine(Which::Any))
     }
 
-    /// All that was taken.
+    /// The claims taken so far. The caller releases them when the fault ends.
     pub fn claimed(&self) -> Vec<Claim> {
         self.claimed.clone()
     }
@@ -141,14 +141,14 @@ pub fn all() -> Vec<Box<dyn Fault>> {
     all
 }
 
-/// Starts a node that was ended, and waits until it answers.
+/// Restarts a stopped node and waits until it responds.
 async fn start(machine: &Machine, entry: &Entry) {
     let began = Instant::now();
     machine.node.lock().await.start().await;
     entry.note(format!("{} runs again, after {} ms", machine.name, began.elapsed().as_millis()));
 }
 
-/// Waits until a node that was told to stop has ended, and says how long that took.
+/// Waits for a node to exit after a stop request, and returns how long that took.
 async fn ended(machine: &Machine, world: &World) -> Result<Duration, String> {
     let asked = Instant::now();
     let mut node = machine.node.lock().await;

@@ -1,4 +1,4 @@
-//! All nodes are stopped and started at other ports.
+//! Kills all nodes and restarts them on different ports.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ impl Fault for Moves {
     }
 
     fn aim(&self, aim: &mut Aim) -> Option<Deed> {
-        // A registration under way names an address that is nobody's any more.
+        // Exclude membership changes, because a registration in progress would use an obsolete address.
         aim.take(Claim::Membership)?;
         let machines = everyone(aim)?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());

@@ -1,4 +1,4 @@
-//! The network falls apart. Clients still reach every node.
+//! Network partitions between nodes. Clients can still reach every node.
 
 use std::time::Instant;
 
@@ -6,18 +6,18 @@ use super::{Aim, Deed, Fault, millis, seconds};
 use crate::network::Pair;
 use crate::world::Claim;
 
-/// A way to fall apart.
+/// One shape of partition.
 pub struct Partition {
     name: &'static str,
     weight: usize,
     cut: fn(&mut Aim) -> Option<Cut>,
 }
 
-/// What is cut.
+/// The links that a partition cuts, and its description.
 struct Cut {
     pairs: Vec<Pair>,
     what: String,
-    /// The place of a leader that is left without a majority.
+    /// The index of the leader, if the partition separates it from the majority.
     lost: Option<usize>,
 }
 
@@ -61,7 +61,7 @@ impl Fault for Partition {
     }
 }
 
-/// All places in an order by chance.
+/// Returns the indices of all nodes in random order.
 fn shuffled(aim: &mut Aim) -> Vec<usize> {
     let mut places: Vec<usize> = (0..aim.world.size()).collect();
     for at in (1..places.len()).rev() {
@@ -70,7 +70,7 @@ fn shuffled(aim: &mut Aim) -> Vec<usize> {
     places
 }
 
-/// Every pair from one of `a` to one of `b` and back.
+/// Returns the links between the nodes in `a` and those in `b`, in both directions.
 fn between(a: &[usize], b: &[usize]) -> Vec<Pair> {
     a.iter().flat_map(|a| b.iter().flat_map(move |b| [(*a, *b), (*b, *a)])).collect()
 }
@@ -87,7 +87,7 @@ fn halves(aim: &mut Aim) -> Option<Cut> {
     Some(Cut { pairs: between(a, b), what: format!("{} | {}", names(aim, a), names(aim, b)), lost })
 }
 
-/// Preferably the leader.
+/// Isolates one node, usually the leader.
 fn isolate(aim: &mut Aim) -> Option<Cut> {
     let places = shuffled(aim);
     let leader = aim.leader.as_ref().map(|leader| leader.place);
@@ -97,7 +97,7 @@ fn isolate(aim: &mut Aim) -> Option<Cut> {
     Some(Cut { pairs: between(&[one], &rest), what, lost: leader.filter(|leader| *leader == one) })
 }
 
-/// One node is heard by nobody, or hears nobody, or one does not hear another one.
+/// Cuts in one direction only: all outgoing links of a node, all its incoming links, or a single link.
 fn one_way(aim: &mut Aim) -> Option<Cut> {
     let places = shuffled(aim);
     let leader = aim.leader.as_ref().map(|leader| leader.place);
@@ -114,7 +114,7 @@ fn one_way(aim: &mut Aim) -> Option<Cut> {
     Some(Cut { pairs, what, lost: None })
 }
 
-/// Two halves that hear each other by one node only.
+/// Separates two halves of the cluster, except for one node that can reach both.
 fn bridge(aim: &mut Aim) -> Option<Cut> {
     let places = shuffled(aim);
     let (one, rest) = places.split_first()?;

@@ -1,11 +1,11 @@
-//! A node is stopped as its operators do it, and started again.
+//! Stops a node gracefully, as an operator would, and restarts it.
 
 use nix::sys::signal::Signal;
 use serde_json::json;
 
 use super::{Aim, Deed, Fault, ended, millis, seconds, start};
 
-/// By the API, or by SIGTERM.
+/// Stops a node with SIGTERM if `by_signal` is set, and otherwise through the API.
 pub struct Stop {
     pub by_signal: bool,
 }
@@ -28,7 +28,7 @@ impl Fault for Stop {
             if !by_signal {
                 let asked_of = seed.pick(&world.machines.all);
                 let answer = asked_of.post("/api/cluster/stop", json!({ "node": machine.name }), seconds(15)).await;
-                // Refused, said to be down already, or nobody knows: then it is done otherwise.
+                // Fall back to a signal unless the response confirms that the stop was sent.
                 by_signal = !answer.is_ok_and(|answer| answer.body.contains("stop_sent"));
             }
             let mut node = machine.node.lock().await;

@@ -1,5 +1,5 @@
-//! One node after the other becomes the next version, then the cluster's level is raised. Once in a run: there is no way
-//! back.
+//! Performs a rolling upgrade to the next version, then raises the cluster's feature level. This is irreversible, so it
+//! happens at most once per run.
 
 use std::sync::atomic::Ordering;
 use std::time::Instant;

@@ -1,11 +1,11 @@
-//! Links that are bad and not cut: late, lossy, slow.
+//! Degrades links without cutting them: latency, packet loss or limited bandwidth.
 
 use super::{Aim, Deed, Fault, millis, seconds};
 use crate::network::{Pair, Quality};
 use crate::workload::seed::Seed;
 use crate::world::Claim;
 
-/// A way to be bad.
+/// One kind of link degradation.
 pub struct Weather {
     name: &'static str,
     weight: usize,
@@ -70,7 +70,7 @@ fn shown(quality: &Quality) -> String {
     }
 }
 
-/// Some of it is longer than elections take.
+/// Draws a latency, which can exceed the election timeout of a `local` run.
 fn delay(seed: &mut Seed) -> Quality {
     let most = if seed.chance(70) { millis(60) } else { millis(400) };
     let delay = seed.between(millis(1), most);

@@ -1,5 +1,5 @@
-//! Which node made a connection on this machine? Linux tells the caller's socket when asked (`sock_diag(7)`), and who has
-//! that in `/proc/<pid>/fd`.
+//! Finds the node that opened a local TCP connection. `sock_diag(7)` gives the inode of the connecting socket, and
+//! `/proc/<pid>/fd` shows which process owns it.
 
 use std::io::Read as _;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream};
@@ -10,30 +10,31 @@ const AF_NETLINK: i32 = 16;
 const NETLINK_SOCK_DIAG: i32 = 4;
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 
-/// Who made a connection.
+/// The process that opened a connection.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Caller {
-    /// The node at this place.
+    /// The node with this index.
     Node(usize),
     /// Another process.
     Other,
-    /// One that has let go of it since, or has died.
+    /// The process has closed the socket or exited.
     Gone,
 }
 
 impl Caller {
-    /// Who made the connection from `far` to `near`. `pids` are the nodes' processes. Blocks.
+    /// Identifies the owner of the connection from `far` to `near`. `pids` has each node's index and process id.
+    /// This blocks.
     pub fn of(far: SocketAddr, near: SocketAddr, pids: &[(usize, u32)]) -> Caller {
         let Some(inode) = socket(far, near) else { return Caller::Gone };
         match pids.iter().find(|(_, pid)| has(*pid, inode)) {
             Some((place, _)) => Caller::Node(*place),
-            // A node may have died between the two looks.
+            // Look up the socket again, because its owner may be a node that died after the first lookup.
             None if socket(far, near) == Some(inode) => Caller::Other,
             None => Caller::Gone,
         }
     }
 
-    /// Makes sure that this system tells whose connections are whose.
+    /// Checks that this system can attribute connections to processes.
     pub fn is_told() -> std::io::Result<()> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let stream = TcpStream::connect(listener.local_addr()?)?;
@@ -44,21 +45,21 @@ impl Caller {
     }
 }
 
-/// The inode of the socket at `far` that is connected with `near`, while a process has it. `/proc/net/tcp` tells the same,
-/// but takes some milliseconds for it.
+/// Returns the inode of the socket at `far` that is connected to `near`, if a process still has it open. `/proc/net/tcp` has
+/// the same information, but takes milliseconds to read.
 fn socket(far: SocketAddr, near: SocketAddr) -> Option<u32> {
     let (SocketAddr::V4(far), SocketAddr::V4(near)) = (far, near) else { return None };
     let address = |of: SocketAddrV4| [of.ip().octets(), [0; 4], [0; 4], [0; 4]].concat();
     let question = [
-        // A request of 72 bytes: struct nlmsghdr.
+        // struct nlmsghdr: the total length, the type, NLM_F_REQUEST, and no sequence number or port.
         &72_u32.to_ne_bytes()[..],
         &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
         &1_u16.to_ne_bytes(),
         &[0; 8],
-        // IPv4, TCP, in any state: struct inet_diag_req_v2.
+        // struct inet_diag_req_v2: IPv4, TCP, any state.
         &[2, 6, 0, 0],
         &[0xff; 4],
-        // Its ports and addresses, at any interface, with any cookie.
+        // struct inet_diag_sockid: the ports and addresses, any interface, no cookie.
         &far.port().to_be_bytes(),
         &near.port().to_be_bytes(),
         &address(far),
@@ -72,7 +73,7 @@ fn socket(far: SocketAddr, near: SocketAddr) -> Option<u32> {
     let mut answer = [0; 512];
     let length = system.read(&mut answer).ok()?;
     let is_found = answer[4..6] == SOCK_DIAG_BY_FAMILY.to_ne_bytes();
-    // Behind both heads: struct inet_diag_msg ends with it.
+    // The inode is the last field of struct inet_diag_msg, which follows the 16-byte nlmsghdr.
     let inode = u32::from_ne_bytes(answer[..length].get(84..88)?.try_into().ok()?);
     (is_found && inode != 0).then_some(inode)
 }

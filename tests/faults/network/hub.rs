@@ -12,7 +12,7 @@ use super::links::{Fate, Links, Quality};
 use super::space::{MTU, Space, place_of};
 use crate::workload::seed::Seed;
 
-/// Takes the packets that nodes send and passes them on: a thread for each node, and one for those that are late.
+/// Routes IP packets between the nodes' namespaces. It has one thread per node, and one that delivers delayed packets.
 pub struct Hub {
     spaces: Vec<Space>,
     ends: Vec<Arc<InterruptEvent>>,
@@ -20,7 +20,7 @@ pub struct Hub {
     threads: Vec<JoinHandle<()>>,
 }
 
-/// Packets that are still under way.
+/// The queue of delayed packets.
 #[derive(Default)]
 struct Late {
     state: Mutex<Queue>,
@@ -37,7 +37,7 @@ struct Queue {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Packet {
     at: Instant,
-    /// Packets of the same moment keep their order.
+    /// A sequence number that keeps packets with the same delivery time in order.
     number: u64,
     to: usize,
     bytes: Vec<u8>,
@@ -63,7 +63,7 @@ impl Hub {
         Ok(hub)
     }
 
-    /// The command that runs another one at `place`.
+    /// Returns the command prefix that runs a program in the network namespace of node `place`.
     pub fn runner(&self, place: usize) -> Vec<String> {
         vec!["nsenter".to_owned(), format!("--net={}", self.spaces[place].path()), "--".to_owned()]
     }
@@ -82,14 +82,14 @@ impl Drop for Hub {
     }
 }
 
-/// Passes on what the node at `from` sends, until told to end.
+/// Forwards the packets that node `from` sends, until `end` is triggered.
 fn pass_on(from: usize, devices: &Devices, links: &Links, late: &Late, end: &InterruptEvent, mut chance: Seed) {
     let mut packet = vec![0; usize::from(MTU) + 64];
     loop {
         let bytes = match devices[from].recv_intr(&mut packet, end) {
             Ok(length) => &packet[..length],
             Err(error) if error.kind() == ErrorKind::Interrupted && end.is_trigger() => return,
-            // The device is down for a moment, or the call was disturbed.
+            // The device is briefly down, or a signal interrupted the call.
             Err(_) if !end.is_trigger() => continue,
             Err(_) => return,
         };
@@ -102,12 +102,12 @@ fn pass_on(from: usize, devices: &Devices, links: &Links, late: &Late, end: &Int
     }
 }
 
-/// A device takes a packet or loses it, as networks do.
+/// Delivers a packet. An error counts as packet loss.
 fn send(devices: &Devices, to: usize, bytes: &[u8]) {
     devices[to].send(bytes).ok();
 }
 
-/// The place to which an IPv4 packet goes.
+/// Returns the index of the node to which an IPv4 packet is addressed.
 fn receiver(packet: &[u8]) -> Option<usize> {
     let address: [u8; 4] = packet.get(16..20)?.try_into().ok()?;
     if packet[0] >> 4 != 4 {
@@ -155,11 +155,11 @@ fn packets_are_cut_and_late() {
             let began = Instant::now();
             let connects = format!("exec 3<>/dev/tcp/{to}/9");
             let output = command.args(&runner[1..]).args(["timeout", "1", "bash", "-c", &connects]).output().unwrap();
-            // Nobody listens: a refusal has gone there and back.
+            // Nothing listens on the port, so "connection refused" proves a round trip.
             let refused = String::from_utf8_lossy(&output.stderr).contains("refused");
             refused.then(|| began.elapsed())
         };
-        // A machine that stands still for a moment looks like a cut.
+        // Retry, because a brief stall of the test machine looks like a cut link.
         let reaches = |from: usize, to: usize| (0..5).any(|_| pings(from, to).is_some());
         assert!(reaches(0, 1) && reaches(1, 0) && reaches(2, 0));
         let held = links.cut(&[(0, 1)]);

@@ -4,26 +4,25 @@ use std::time::{Duration, Instant};
 
 use crate::workload::seed::Seed;
 
-/// From one place to another; the way back is a pair of its own.
+/// A directed link, as the indices of its sender and receiver.
 pub type Pair = (usize, usize);
 
-/// How bad a link is.
+/// An impairment of a link.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Quality {
     pub delay: Duration,
-    /// Up to so much more, by chance; packets stay in order.
+    /// The maximum random addition to `delay`. Packets stay in order.
     pub jitter: Duration,
-    /// Packets that are lost, of 100.
+    /// The probability that a packet is dropped, in percent.
     pub loss_percent: usize,
-    /// Bytes a second; nothing is no limit.
+    /// The bandwidth in bytes per second, or `None` for no limit.
     pub rate: Option<u32>,
 }
 
-/// What waits for a slow link at most; what comes then is lost, as by a router.
+/// The maximum queueing delay on a rate-limited link. Beyond it, packets are dropped, as in a router.
 const QUEUE: Duration = Duration::from_secs(1);
 
-/// What is done to what one node sends to another. Several things may be done at once: each lasts until its [`Hold`] is
-/// dropped.
+/// The state of all links between nodes. Cuts and impairments can overlap, and each lasts until its [`Hold`] is dropped.
 #[derive(Clone)]
 pub struct Links(Arc<Mutex<State>>);
 
@@ -31,22 +30,22 @@ struct State {
     places: usize,
     links: Vec<Link>,
     next: u64,
-    /// Nodes that refuse new connections, though they live; and from whom theirs are broken, where not from all.
+    /// The nodes that appear dead, each with the one peer whose connections are broken, or `None` for all peers.
     expelled: BTreeSet<(usize, Option<usize>)>,
 }
 
 #[derive(Default)]
 struct Link {
-    /// How many want it cut.
+    /// The number of active cuts.
     cuts: usize,
     qualities: BTreeMap<u64, Quality>,
-    /// Until when it is busy with what was sent before.
+    /// The time at which a rate-limited link finishes sending its queued packets.
     busy_until: Option<Instant>,
-    /// When the last packet arrives: none overtakes another.
+    /// The arrival time of the last packet. Later packets must not arrive before it.
     last: Option<Instant>,
 }
 
-/// What becomes of a packet.
+/// Whether and when a packet is delivered.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Fate {
     Lost,
@@ -54,15 +53,15 @@ pub enum Fate {
     At(Instant),
 }
 
-/// Keeps something done to links until it is dropped.
+/// A guard that keeps a cut or impairment in effect until it is dropped.
 pub struct Hold {
     links: Links,
     pairs: Vec<Pair>,
-    /// The number of a quality; nothing is a cut.
+    /// The id of the impairment, or `None` for a cut.
     quality: Option<u64>,
 }
 
-/// Keeps a node expelled until it is dropped.
+/// A guard that makes a node appear dead until it is dropped.
 pub struct Expelled {
     links: Links,
     who: (usize, Option<usize>),
@@ -74,7 +73,7 @@ impl Links {
         Links(Arc::new(Mutex::new(State { places, links, next: 0, expelled: BTreeSet::new() })))
     }
 
-    /// Lets nothing through from the first of each pair to the second.
+    /// Drops all packets on the given directed links.
     #[must_use]
     pub fn cut(&self, pairs: &[Pair]) -> Hold {
         self.each(pairs, |link| link.cuts += 1);
@@ -88,7 +87,7 @@ impl Links {
         cut.map(|(at, _)| (at / state.places, at % state.places)).collect()
     }
 
-    /// Makes these links as bad as this, beside what they suffer already.
+    /// Impairs the given links, in addition to their existing impairments.
     #[must_use]
     pub fn impair(&self, pairs: &[Pair], quality: Quality) -> Hold {
         let id = {
@@ -102,14 +101,14 @@ impl Links {
         Hold { links: self.clone(), pairs: pairs.to_vec(), quality: Some(id) }
     }
 
-    /// Makes the node at `place` look dead to the others: its connections break, and its port refuses. Only where streams
-    /// are carried.
+    /// Makes node `place` appear dead to the others: its connections break and its port refuses new ones. This has an effect
+    /// only in a network of streams.
     #[must_use]
     pub fn expel(&self, place: usize) -> Expelled {
         self.expelled((place, None))
     }
 
-    /// The same to one of them alone: the others keep their connections.
+    /// Like [`Links::expel`], but only `other` loses its existing connections.
     #[must_use]
     pub fn expel_from(&self, place: usize, other: usize) -> Expelled {
         self.expelled((place, Some(other)))
@@ -120,12 +119,12 @@ impl Links {
         Expelled { links: self.clone(), who }
     }
 
-    /// Whether the node at `place` refuses new connections.
+    /// Whether node `place` appears dead, so that new connections to it are refused.
     pub(super) fn refuses(&self, place: usize) -> bool {
         self.0.lock().unwrap().expelled.iter().any(|(expelled, _)| *expelled == place)
     }
 
-    /// Whether the connections between two nodes are broken.
+    /// Whether existing connections between two nodes must be closed.
     pub(super) fn are_apart(&self, (one, other): Pair) -> bool {
         let state = self.0.lock().unwrap();
         let is_expelled =
@@ -141,7 +140,7 @@ impl Links {
         }
     }
 
-    /// What becomes of a packet of `bytes` that is sent now.
+    /// Decides whether and when to deliver a packet of `bytes` bytes that is being sent.
     pub(super) fn fate(&self, (from, to): Pair, bytes: usize, chance: &mut Seed) -> Fate {
         let mut state = self.0.lock().unwrap();
         if from >= state.places || to >= state.places {

@@ -1,19 +1,19 @@
-//! A network between nodes that does what it is told.
+//! A controllable network between the nodes.
 //!
-//! What one node sends to another goes through the harness, which passes it on, late, slowly or not at all, by what
-//! [`Links`] say of the pair: no kernel module, the same on every machine, and loss from the seed. Clients reach nodes past
-//! it. There are two kinds, and faults do not know which they have:
+//! All traffic between nodes passes through the harness, which forwards, delays, throttles or drops it according to
+//! [`Links`]. This needs no traffic-shaping kernel module, works alike on every machine, and draws packet loss from the
+//! seed. Client traffic bypasses it. There are two implementations behind the same interface:
 //!
-//! - packets, where the harness has namespaces of its own: each node is at an address of its own, behind a device whose
-//!   other end is the harness;
-//! - streams, anywhere: nodes know one another by the ports of proxies.
+//! - Packets: each node has its own network namespace and address, and a TUN device whose other end is in the harness. The
+//!   harness must itself run in namespaces (`apart`).
+//! - Streams: nodes reach each other through TCP proxies. This needs no privileges.
 //!
 //! # Layout
 //!
-//! - `links`: what is done to what one node sends to another
-//! - `space`: a node's network namespace and its devices; `hub`: takes packets and passes them on
-//! - `caller`: which node a connection comes from; `stream`: one connection between two nodes; `proxies`: the doors by
-//!   which nodes reach one another
+//! - `links`: the cuts and impairments of each directed link
+//! - `space`: a node's network namespace and its devices; `hub`: routes packets between the namespaces
+//! - `proxies`: the TCP proxy in front of each node; `stream`: one proxied connection; `caller`: finds the node that
+//!   opened a connection
 //! - `gateway`: the links to a server outside the cluster
 
 mod caller;
@@ -32,34 +32,34 @@ use crate::workload::seed::Seed;
 use hub::Hub;
 use proxies::Proxies;
 
-/// The network of one run; gone when it is dropped.
+/// The network of one run. Dropping it shuts the network down.
 pub struct Network {
     links: Links,
     carrier: Carrier,
 }
 
-/// What carries between nodes.
+/// The mechanism that carries traffic between nodes.
 enum Carrier {
     Packets(Hub),
     Streams(Proxies),
 }
 
 impl Network {
-    /// A network with as many places for nodes, 0, 1, …, that carries their packets. Only in namespaces of its own.
+    /// Creates a packet-level network for `places` nodes. The test must run under `apart::run`.
     pub fn of_packets(places: usize, seed: &Seed) -> Network {
         let links = Links::new(places);
         let hub = Hub::start(places, links.clone(), seed).expect("network namespaces and /dev/net/tun are needed");
         Network { links, carrier: Carrier::Packets(hub) }
     }
 
-    /// The same that carries what is in the nodes' connections.
+    /// Creates a network of TCP proxies for `places` nodes.
     pub fn of_streams(places: usize, seed: &Seed) -> std::io::Result<Network> {
         let links = Links::new(places);
         let proxies = Proxies::start(links.clone(), seed)?;
         Ok(Network { links, carrier: Carrier::Streams(proxies) })
     }
 
-    /// Puts a node that does not run at `place`. To be repeated where its port changes.
+    /// Configures a stopped node to use position `place` in this network. Call this again after the node's port changes.
     pub fn connect(&self, place: usize, node: &mut Node) {
         match &self.carrier {
             Carrier::Packets(_) => {

@@ -1,5 +1,5 @@
-//! Doors by which nodes reach one another where packets are not to be had: a port for each node, which is part of the URL
-//! that it tells the others. Clients know the node's own port.
+//! TCP proxies between nodes, for tests without network namespaces. Each node advertises the port of its proxy to the other
+//! nodes, while clients use the node's own port.
 
 use std::collections::BTreeMap;
 use std::io::Result;
@@ -18,16 +18,16 @@ use super::stream::{Way, carry};
 use crate::common::{ProcessInfo, free_ports};
 use crate::workload::seed::Seed;
 
-/// How often it is looked whether a node that did not listen does.
+/// The interval at which the proxies poll the state of nodes and links.
 const LOOK: Duration = Duration::from_millis(5);
 
 pub struct Proxies {
     house: House,
-    /// Of its own, so that nodes do not wait for clients of the harness. Always there but while it is dropped.
+    /// A separate runtime, so that the test's clients cannot delay traffic between nodes. It is `None` only during `drop`.
     runtime: Option<Runtime>,
 }
 
-/// What all doors know.
+/// The state that all proxies share.
 #[derive(Clone)]
 struct House {
     links: Links,
@@ -35,7 +35,7 @@ struct House {
     doors: Arc<Mutex<BTreeMap<usize, Door>>>,
 }
 
-/// The way to the node at a place.
+/// The proxy of one node.
 struct Door {
     node: Arc<ProcessInfo>,
     open: AbortHandle,
@@ -48,7 +48,7 @@ impl Proxies {
         Ok(Proxies { house: House { links, seed: seed.clone(), doors: Arc::default() }, runtime: Some(runtime) })
     }
 
-    /// Opens a new door to the node at `place`, and gives its port. The one before is closed.
+    /// Starts a proxy for node `place`, replacing any previous one, and returns its port.
     pub fn open(&self, place: usize, node: Arc<ProcessInfo>) -> u16 {
         let port = free_ports(1);
         let runtime = self.runtime.as_ref().expect("it is not dropped");
@@ -69,8 +69,8 @@ impl Drop for Proxies {
 }
 
 impl House {
-    /// Keeps a door open while its node listens: whoever calls a dead one is refused. Only the first is let in still, for
-    /// by that its death is noticed.
+    /// Listens on `port` for as long as the node does, so that connections to a dead node are refused. The first connection
+    /// after the node's death is still accepted, because that is how the proxy notices it.
     async fn keep(self, to: usize, node: Arc<ProcessInfo>, port: u16) {
         loop {
             tokio::time::sleep(LOOK).await;
@@ -82,7 +82,7 @@ impl House {
                 while let Ok((near, _)) = listener.accept().await
                     && let Ok(far) = connect(&node).await
                 {
-                    // What goes wrong with a connection ends it, which both nodes see.
+                    // An error only closes the connection, which both nodes notice.
                     tokio::spawn(self.clone().let_in(near, far, to));
                 }
             };
@@ -93,7 +93,7 @@ impl House {
         }
     }
 
-    /// Carries a connection to the node at `to`: as the links are, where another node made it.
+    /// Proxies one connection to node `to`. The state of the links applies only if another node opened it.
     async fn let_in(self, mut near: TcpStream, mut far: TcpStream, to: usize) -> Result<()> {
         near.set_nodelay(true)?;
         let ends = (near.peer_addr()?, near.local_addr()?);
@@ -114,7 +114,7 @@ impl House {
         }
     }
 
-    /// The process of each node.
+    /// Returns the index and process id of each node.
     fn pids(&self) -> Vec<(usize, u32)> {
         let doors = self.doors.lock().unwrap();
         doors.iter().map(|(place, door)| (*place, door.node.pid.load(Ordering::Relaxed))).collect()
@@ -127,7 +127,7 @@ pub(super) async fn until(is_so: impl Fn() -> bool) {
     }
 }
 
-/// Connects to the node itself.
+/// Connects to the node's own port, bypassing its proxy.
 async fn connect(node: &ProcessInfo) -> Result<TcpStream> {
     let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, node.port.load(Ordering::Relaxed))).await?;
     stream.set_nodelay(true)?;
@@ -145,7 +145,7 @@ mod tests {
     use super::super::stream::REPEATED;
     use super::*;
 
-    /// A node that sends back whatever comes, and counts that.
+    /// Starts a fake node that echoes each byte and counts the bytes in `heard`.
     fn echo(heard: &Arc<AtomicUsize>) -> Arc<ProcessInfo> {
         let (listener, heard) = (TcpListener::bind("127.0.0.1:0").unwrap(), heard.clone());
         let port = listener.local_addr().unwrap().port();
@@ -163,7 +163,7 @@ mod tests {
         Arc::new(ProcessInfo { pid: 0.into(), port: port.into() })
     }
 
-    /// How long an answer takes.
+    /// Waits for one byte, and returns how long that took.
     fn hears(stream: &mut TcpStream) -> Duration {
         let began = Instant::now();
         stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
@@ -171,7 +171,7 @@ mod tests {
         began.elapsed()
     }
 
-    /// Asks and is not answered for a while, in which whatever was lost is repeated.
+    /// Sends a byte, and returns whether no reply arrives within three retransmission timeouts.
     fn is_left_alone(stream: &mut TcpStream) -> bool {
         stream.write_all(b"?").unwrap();
         stream.set_read_timeout(Some(3 * REPEATED)).unwrap();
@@ -187,7 +187,7 @@ mod tests {
     fn streams_are_cut_and_late() {
         let (links, heard) = (Links::new(2), Arc::<AtomicUsize>::default());
         let proxies = Proxies::start(links.clone(), &Seed::new(1)).unwrap();
-        // The node at 0 is this process, which connects to the one at 1.
+        // This process acts as node 0 and connects to node 1.
         let caller = Arc::new(ProcessInfo { pid: std::process::id().into(), port: 0.into() });
         proxies.open(0, caller.clone());
         let port = proxies.open(1, echo(&heard));
@@ -207,7 +207,7 @@ mod tests {
         let held = links.cut(&[(0, 1)]);
         assert!(is_left_alone(&mut stream) && heard() == 1);
         drop(held);
-        // What was sent has waited.
+        // The byte was delayed, not lost.
         hears(&mut stream);
 
         let held = links.cut(&[(1, 0)]);
@@ -231,7 +231,7 @@ mod tests {
 
         let _held = links.cut(&[(0, 1), (1, 0)]);
         caller.pid.store(0, Ordering::Relaxed);
-        // Whoever is no node is not touched.
+        // Cuts do not affect processes other than nodes.
         asks(&mut connects());
         let nobody = proxies.open(1, Arc::default());
         assert!(TcpStream::connect(("127.0.0.1", nobody)).is_err(), "nobody listens behind it");

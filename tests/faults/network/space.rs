@@ -1,7 +1,7 @@
-//! A node's network namespace. It has two devices: `peers`, by which the node reaches the others, and `clients`, by which
-//! the harness reaches the node. What a node sends to another comes out of a TUN device in the harness.
+//! A node's network namespace. It has two devices: `peers`, a TUN device whose packets the harness routes to other nodes,
+//! and `clients`, a veth device through which the harness reaches the node directly.
 //!
-//! Both ways lead to the same address: a node has one URL, for its clients and for the other nodes.
+//! Both routes lead to the same address, so a node has one URL for clients and peers.
 
 use std::fs::File;
 use std::net::Ipv4Addr;
@@ -11,14 +11,14 @@ use std::process::Command;
 use nix::sched::{CloneFlags, setns, unshare};
 use tun_rs::SyncDevice;
 
-/// How many bytes a packet has at most: large, so that the harness has less to do.
+/// The maximum packet size in bytes. It is large, so that the harness has fewer packets to forward.
 pub const MTU: u16 = 9_000;
 
-/// The namespace lives as long as this or a process in it.
+/// A handle to a network namespace, which exists as long as the handle or any process in it.
 pub struct Space(File);
 
 impl Space {
-    /// The space of the node at `place`, and the harness's end of its device `peers`.
+    /// Creates the namespace of node `place`. Also returns the harness's end of the `peers` device.
     pub fn new(place: usize) -> std::io::Result<(Space, SyncDevice)> {
         let space = on_a_thread(|| {
             unshare(CloneFlags::CLONE_NEWNET)?;
@@ -28,7 +28,7 @@ impl Space {
         let device = format!("clients{place}");
         let near = harness_address(place);
         let far = format!("10.78.{place}.2");
-        // An earlier run's may not be gone yet.
+        // The device of an earlier run may still exist.
         drop(ip(&["link", "del", &device]));
         ip(&["link", "add", &device, "type", "veth", "peer", "name", "clients", "netns", &space.path()])?;
         ip(&["addr", "add", &format!("{near}/30"), "dev", &device])?;
@@ -41,7 +41,7 @@ impl Space {
         Ok((space, peers))
     }
 
-    /// Runs `work` on a thread in this namespace: devices that it opens and processes that it starts are in it too.
+    /// Runs `work` on a thread in this namespace. The devices and processes that it creates belong to the namespace too.
     fn within<T: Send>(&self, work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
         on_a_thread(|| {
             setns(&self.0, CloneFlags::CLONE_NEWNET)?;
@@ -49,13 +49,13 @@ impl Space {
         })?
     }
 
-    /// A path by which other programs find it.
+    /// Returns a path with which other programs can open the namespace.
     pub fn path(&self) -> String {
         format!("/proc/{}/fd/{}", std::process::id(), self.0.as_raw_fd())
     }
 }
 
-/// The address of the node at `place`.
+/// Returns the IP address of node `place`.
 pub fn address(place: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 77, 0, u8::try_from(place + 1).expect("fewer nodes than addresses"))
 }
@@ -65,7 +65,7 @@ pub fn harness_address(place: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 78, u8::try_from(place).expect("fewer nodes than addresses"), 1)
 }
 
-/// The place of an address.
+/// Returns the index of the node with this IP address.
 pub fn place_of(address: Ipv4Addr) -> Option<usize> {
     match address.octets() {
         [10, 77, 0, host] => usize::from(host).checked_sub(1),
@@ -73,7 +73,7 @@ pub fn place_of(address: Ipv4Addr) -> Option<usize> {
     }
 }
 
-/// The device of the network namespace of the calling thread.
+/// Creates the `peers` device in the network namespace of the calling thread.
 fn open(place: usize) -> std::io::Result<SyncDevice> {
     ip(&["link", "set", "lo", "up"])?;
     let device = tun_rs::DeviceBuilder::new().name("peers").build_sync();
@@ -83,12 +83,12 @@ fn open(place: usize) -> std::io::Result<SyncDevice> {
     Ok(device)
 }
 
-/// A namespace is a thread's: one that is used for nothing else afterwards.
+/// Runs `work` on a temporary thread, because entering a namespace changes the calling thread permanently.
 fn on_a_thread<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
     std::thread::scope(|threads| threads.spawn(work).join()).map_err(|_| std::io::Error::other("a thread died"))
 }
 
-/// Runs `ip` with these arguments.
+/// Runs `ip`, and turns a failure into an error with its output.
 fn ip(arguments: &[&str]) -> std::io::Result<()> {
     let output = Command::new("ip").args(arguments).output()?;
     if output.status.success() {

@@ -1,7 +1,7 @@
-//! A connection between two nodes, carried as their links are.
+//! Proxies one TCP connection between two nodes according to the state of their links.
 //!
-//! What a link loses of a stream is not lost, since TCP repeats it: it waits, and all that comes behind it, until the link
-//! lets it through.
+//! TCP retransmits lost packets, so loss appears as delay: a dropped chunk and all data after it wait until the link lets
+//! the chunk through.
 
 use std::io::Result;
 use std::time::{Duration, Instant};
@@ -15,13 +15,13 @@ use super::links::{Fate, Links, Pair};
 use super::space::MTU;
 use crate::workload::seed::Seed;
 
-/// After this time Linux repeats what was not acknowledged.
+/// The simulated retransmission timeout, which is the minimum that Linux uses.
 pub const REPEATED: Duration = Duration::from_millis(200);
 
-/// So many pieces are under way in one direction at most; then no more is taken from the sender.
+/// The maximum number of chunks in flight in one direction. Beyond it, the proxy stops reading from the sender.
 const UNDER_WAY: usize = 64;
 
-/// One direction of a connection.
+/// One direction of a proxied connection.
 pub struct Way {
     pub links: Links,
     pub pair: Pair,
@@ -29,7 +29,7 @@ pub struct Way {
 }
 
 impl Way {
-    /// Waits until the link takes so many bytes, and says when they arrive.
+    /// Retransmits a chunk of `bytes` bytes until the link accepts it, and returns its arrival time.
     async fn takes(&mut self, bytes: usize) -> Instant {
         loop {
             match self.links.fate(self.pair, bytes, &mut self.chance) {
@@ -40,42 +40,42 @@ impl Way {
         }
     }
 
-    /// Waits until a packet without content has arrived.
+    /// Waits until an empty packet has crossed the link.
     async fn passes(&mut self) {
         let at = self.takes(0).await;
         reached(at).await;
     }
 }
 
-/// Carries a connection until both ends have closed it. `near` leads to who made it and sends by `there`.
+/// Proxies a connection until both ends have closed it. `near` is the initiator's socket, and `there` carries its data.
 pub async fn carry(mut near: TcpStream, mut far: TcpStream, mut there: Way, mut back: Way) -> Result<()> {
-    // Its first packet and the answer to it. The caller's system has told it already that it is connected, and takes what
-    // it sends: near enough to one that waits for that.
+    // Simulate the handshake. The initiator's kernel already considers itself connected and buffers its data, which is close
+    // enough to waiting in `connect`.
     let answered = async {
         there.passes().await;
         back.passes().await;
     };
     tokio::select! {
         () = answered => {}
-        // Then there never was a connection.
+        // The initiator gave up during the handshake, so none of its data may arrive.
         () = is_given_up(&near) => return Ok(()),
     }
     let ((from_near, to_near), (from_far, to_far)) = (near.split(), far.split());
     let carried = tokio::try_join!(pass_on(from_near, to_far, &mut there), pass_on(from_far, to_near, &mut back));
     if carried.is_err() {
-        // One end is gone. The other one is told by a packet, too.
+        // One end failed. The reset that informs the other end must cross the link too.
         there.passes().await;
         back.passes().await;
     }
     carried.map(drop)
 }
 
-/// Passes on what one end sends until it has closed its half, and that.
+/// Forwards one direction of a connection, including its final shutdown.
 async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, way: &mut Way) -> Result<()> {
     let (sent, mut under_way) = mpsc::channel(UNDER_WAY);
     let takes = async move {
         loop {
-            // As much as a packet has, so that as much is lost.
+            // Chunks have the size of packets, so that loss rates match those of the packet network.
             let mut piece = Vec::with_capacity(MTU.into());
             let is_last = from.read_buf(&mut piece).await? == 0;
             let at = way.takes(piece.len()).await;
@@ -94,15 +94,15 @@ async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, way: &mut Way) -
     tokio::try_join!(takes, gives).map(drop)
 }
 
-/// A timer would take a millisecond for what is not late.
+/// Sleeps until `at`. Skips the timer if that time has passed, because even an expired timer can cost a millisecond.
 async fn reached(at: Instant) {
     if at > Instant::now() {
         tokio::time::sleep_until(at.into()).await;
     }
 }
 
-/// Waits until whoever made the connection has closed it. What it has sent before is not taken, and so hides its end from
-/// all but a look.
+/// Waits until the initiator has closed the connection. It polls readiness, because a read could reach the end of the
+/// stream only by consuming the buffered data.
 async fn is_given_up(stream: &TcpStream) {
     while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
         tokio::time::sleep(REPEATED).await;
