@@ -4,18 +4,18 @@ use serde_json::{Value, json};
 
 use super::harness::{Cluster, LIMIT, Node, SECOND, eventually, simulate};
 
-/// What a node's own journal says, oldest first.
+/// Returns the cluster event log as one node reports it, oldest first.
 async fn journal(node: &Node) -> Vec<Value> {
     node.get("/api/cluster/events?limit=0").await.ok().as_array().unwrap().clone()
 }
 
-/// The kinds of the events about a member, oldest first.
+/// Returns the kinds of a member's events other than elections, oldest first.
 fn life(journal: &[Value], id: &str) -> Vec<String> {
     let about = journal.iter().filter(|event| event["node"] == id && event["kind"] != "elected");
     about.map(|event| event["kind"].as_str().unwrap().to_owned()).collect()
 }
 
-/// Waits until a node's journal has an event of this kind about this member behind revision `after`.
+/// Waits until a node's event log has an event of `kind` about member `id` after revision `after`.
 async fn told(node: &Node, kind: &str, id: &str, after: u64) -> Value {
     eventually(LIMIT, &format!("{} has {kind} of {id} in its journal", node.id), async || {
         let events = node.try_get(&format!("/api/cluster/events?limit=0&after={after}")).await?.success()?;
@@ -25,7 +25,7 @@ async fn told(node: &Node, kind: &str, id: &str, after: u64) -> Value {
     .await
 }
 
-/// The same for an election that has followed `former` for this reason.
+/// Waits until a node's event log has an election after revision `after` that replaced `former` for `reason`.
 async fn elected(node: &Node, reason: &str, former: &str, after: u64) -> Value {
     eventually(LIMIT, &format!("{} knows of {reason} after {former}", node.id), async || {
         let events = node.try_get(&format!("/api/cluster/events?limit=0&after={after}")).await?.success()?;
@@ -36,7 +36,7 @@ async fn elected(node: &Node, reason: &str, former: &str, after: u64) -> Value {
     .await
 }
 
-/// The findings of the doctor, asked at this node.
+/// Runs the doctor on a node and returns its findings.
 async fn findings(node: &Node) -> Result<Vec<Value>, String> {
     let told = node.try_get("/api/cluster/doctor").await?.success()?;
     let findings = told["findings"].as_array().unwrap().clone();
@@ -64,7 +64,7 @@ fn the_journal_tells_what_happened_and_why_the_same_on_every_node() {
             assert_eq!(life(&events, id), ["registered", "joined", "promoted"], "{events:?}");
         }
 
-        // The leader dies; who takes over says why.
+        // Kill the leader. Its successor records the reason for the election.
         let before = events.last().unwrap()["rev"].as_u64().unwrap();
         let old = cluster.leader().await;
         let died = cluster.nodes[old].id.clone();
@@ -87,7 +87,7 @@ fn the_journal_tells_what_happened_and_why_the_same_on_every_node() {
         cluster.nodes[leader].post("/api/cluster/transfer", json!({ "node": to })).await.ok();
         self::elected(&cluster.nodes[heir], "handed_over", &from, before).await;
 
-        // All have the same, in one order, and each step once.
+        // All nodes have the same events in the same order, without duplicates.
         cluster.settled().await;
         let last = eventually(LIMIT, "the journal has come to rest", async || {
             let leader = cluster.leader().await;
@@ -147,7 +147,7 @@ fn the_doctor_names_the_silent_voter_and_then_the_lost_majority() {
             assert!(next.contains(&format!("cluster deregister {name}")), "{next}");
         }
 
-        // A second one goes: nobody leads, and the one that is left says so.
+        // After a second failure there is no majority, and the remaining node reports that.
         cluster.nodes[leader].kill().await;
         let found = eventually(LIMIT, "the doctor sees that there is no majority", async || {
             let found = findings(&cluster.nodes[other]).await?;
@@ -215,13 +215,13 @@ fn a_follower_shows_when_a_dead_one_was_heard_last() {
             })
             .await;
             let seen = first["lastSeen"].as_u64().unwrap();
-            // What was sent just before may be counted as heard at most this much later.
+            // A message sent just before the kill may count as a contact up to a second later.
             assert!(seen >= before - 2_000 && seen <= killed + 1_000, "{first}, killed at {killed}");
             let told = node.get("/api/cluster").await.ok();
             let member = told["nodes"].as_array().unwrap().iter().find(|member| member["id"] == id.as_str()).unwrap();
             assert!(member["lastContactMs"].as_u64() >= Some(2_000), "{told}");
             assert_eq!((node.get("/readyz").await.status, &told["failureTolerance"]), (200, &json!(0)));
-            // The living are heard now.
+            // The running nodes have a recent last contact.
             let told = node.get("/api/federated").await.ok();
             for living in told["nodes"].as_array().unwrap().iter().filter(|entry| entry["id"] != id.as_str()) {
                 assert!(living["lastSeen"].as_u64().unwrap() + 5_000 > world.time().unix_ms(), "{living}");

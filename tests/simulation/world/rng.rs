@@ -38,7 +38,7 @@ impl Rng {
         range.start() + self.u64() % (range.end() - range.start() + 1)
     }
 
-    /// True in `percent` of 100 cases.
+    /// Returns true with a probability of `percent` in 100.
     pub fn percent(&self, percent: u64) -> bool {
         self.u64() % 100 < percent
     }

@@ -26,7 +26,7 @@ fn nodes_join_once_twice_and_two_at_a_time() {
         story.stands(&["node1 ACTIVE", "node2 ACTIVE"]).await;
         let joined = document(story.node("node1"), "node2").await.unwrap();
 
-        // Again: the same answer, and the same member; also for the node that leads.
+        // Registering a member again changes nothing, even if it is the leader.
         for (at, id) in [("node1", "node2"), ("node2", "node1")] {
             let again = act(story.node(at), "register", json!({ "url": story.node(id).url() })).await.ok();
             assert_eq!((&again["status"], &again["node"]["id"]), (&json!("registered"), &json!(id)), "{again}");
@@ -34,7 +34,7 @@ fn nodes_join_once_twice_and_two_at_a_time() {
         story.stands(&["node1 ACTIVE", "node2 ACTIVE"]).await;
         assert_eq!(document(story.node("node1"), "node2").await.unwrap(), joined);
 
-        // Two at once, each at another node; and one of them twice at once.
+        // Register two nodes concurrently through different members, and one of them twice.
         story.newcomer("node3").await;
         story.newcomer("node4").await;
         let (three, four) = (story.node("node3").url(), story.node("node4").url());
@@ -50,7 +50,7 @@ fn nodes_join_once_twice_and_two_at_a_time() {
         }
         story.stands(&["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE", "node4 ACTIVE"]).await;
 
-        // By its own configuration, though it has `Bootstrap: true`: there is a cluster already.
+        // A node joins through its `Peers` despite `Bootstrap: true`, because the peer already belongs to a cluster.
         let peers = json!([story.node("node2").url()]);
         story.newcomer_with("node5", json!({ "Bootstrap": true, "Peers": peers })).await;
         story.stands(&["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE", "node4 ACTIVE", "node5 ACTIVE"]).await;
@@ -58,7 +58,7 @@ fn nodes_join_once_twice_and_two_at_a_time() {
     });
 }
 
-/// A server that answers each request with a page of its own.
+/// Starts a web server that responds to every request with HTML, and returns its URL.
 fn web_server(world: &World) -> &'static str {
     let listener = world.network().attach("web").listen(([0, 0, 0, 0], 80).into()).unwrap();
     spawn_local(async move {
@@ -98,7 +98,7 @@ fn what_cannot_join_is_told_why_and_changes_nothing() {
         assert!(error["message"].as_str().unwrap().contains("does not respond as a JettraDB node"), "{error}");
         story.stands(&members).await;
 
-        // The URL of the node that is asked; of another member it would be a second registration.
+        // A node rejects its own URL. Another member treats the same URL as a repeated registration.
         for id in ["node1", "node2"] {
             let own = json!({ "url": story.node(id).url() });
             let error = act(story.node(id), "register", own.clone()).await.error("conflict");
@@ -114,7 +114,7 @@ fn what_cannot_join_is_told_why_and_changes_nothing() {
         alone.write("first").await;
         refused(&story, &alone.url(), "forbidden", "\"distributed\": true").await;
 
-        // A taken name, here of a member that is there.
+        // The new node has the name of a running member.
         story.cluster.add("other", json!({ "NodeID": "node2" })).start().await;
         let other = story.node("other").url();
         refused(&story, &other, "conflict", "give it a unique NodeID").await;
@@ -129,7 +129,7 @@ fn what_cannot_join_is_told_why_and_changes_nothing() {
         assert_eq!(gone["status"], "deregistered");
         story.forget("other").await;
 
-        // Two newcomers with one name, at once: one of them joins.
+        // Two new nodes with the same name register concurrently, and exactly one joins.
         for id in ["left", "right"] {
             story.cluster.add(id, json!({ "NodeID": "twin" })).start().await;
         }
@@ -146,7 +146,7 @@ fn what_cannot_join_is_told_why_and_changes_nothing() {
         story.forget("right").await;
         story.stands(&members).await;
 
-        // The URL of a member that is away, where another node answers now.
+        // A different node is listening at the URL of a member that is down.
         story.newcomer_joins("node3").await;
         let node = story.node("node2");
         let data_dir = node.machine.config().data_dir;
@@ -168,7 +168,7 @@ fn what_cannot_join_is_told_why_and_changes_nothing() {
 fn a_node_of_another_cluster_is_refused_with_the_way_out() {
     simulate(async |world| {
         let mut story = Story::of(&world, 1).await;
-        // A second node that was told to begin a cluster; once with the cluster's secret, once with its own.
+        // The node has bootstrapped its own cluster, once with a different secret and once with the same.
         for (id, shares_secret) in [("node2", false), ("node3", true)] {
             let node = story.cluster.add(id, json!({ "Bootstrap": true }));
             if !shares_secret {
@@ -187,7 +187,7 @@ fn a_node_of_another_cluster_is_refused_with_the_way_out() {
                 ["node1 ACTIVE", "node2 ACTIVE"].into_iter().take(if shares_secret { 2 } else { 1 }).collect();
             story.stands(&members).await;
 
-            // As the message says.
+            // Follow the advice in the message.
             let node = story.node(id);
             node.kill().await;
             node.wipe();
@@ -202,18 +202,18 @@ fn a_node_of_another_cluster_is_refused_with_the_way_out() {
     });
 }
 
-/// How far a join has come, as can be seen from outside.
+/// The externally visible progress of a join.
 #[derive(Debug, Clone, Copy)]
 enum Step {
-    /// So long after the call was sent.
+    /// This much time has passed since the request was sent.
     After(Duration),
     /// The registration is committed.
     Registered,
-    /// The joiner has been told which member it is.
+    /// The joining node has learned that it is registered.
     Told,
-    /// The joiner is in the Raft membership.
+    /// The joining node is a Raft learner.
     Learner,
-    /// It votes.
+    /// The joining node is a voter.
     Voter,
 }
 
@@ -228,7 +228,7 @@ impl Step {
         Step::Voter,
     ];
 
-    /// Looks without pause until the step is reached, or passed.
+    /// Polls continuously until the join has reached or passed this step.
     async fn reached(self, story: &Story, watch: &str, joiner: &str) {
         if let Step::After(delay) = self {
             tokio::time::sleep(delay).await;
@@ -273,16 +273,16 @@ fn a_joiner_that_dies_at_any_step_is_out_or_goes_on_when_it_is_back() {
             while !asked.is_finished() && waited.elapsed() < LIMIT && !story.knows("node1", &joiner).await {
                 tokio::time::sleep(SECOND / 20).await;
             }
-            // Where it has come far there is no answer until it is back.
+            // If the join was far advanced, the response may not arrive until the node is back.
             let early = tokio::time::timeout(2 * SECOND, &mut asked).await;
             let early = early.map(Result::unwrap);
             println!("joiner killed at {step:?}: {early:?}");
 
-            // What the answer says is so.
+            // The response must agree with the membership.
             let known = story.knows("node1", &joiner).await;
             if let Ok(Some(message)) = early.as_ref().map(|answer| answer["error"]["message"].as_str()) {
                 assert!(!known, "it is a member, but: {message}");
-                // Nothing was changed; so it can be registered as if for the first time.
+                // The failed request changed nothing, so a new registration must succeed.
                 story.node(&joiner).start().await;
                 let again = act(story.node("node1"), "register", json!({ "url": url })).await.ok();
                 assert_eq!(again["status"], "registered", "{again}");
@@ -290,7 +290,7 @@ fn a_joiner_that_dies_at_any_step_is_out_or_goes_on_when_it_is_back() {
             } else {
                 assert!(known, "it is no member, but: {early:?}");
             }
-            // It goes on by itself.
+            // After a restart, the join completes without another request.
             story.node(&joiner).start().await;
             let joined = format!("{joiner} ACTIVE");
             story.stands(&["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE", &joined]).await;
@@ -312,7 +312,7 @@ fn a_joiner_that_never_comes_back_is_given_up_by_the_command_in_the_answer() {
     simulate(async |world| {
         let mut story = Story::of(&world, 3).await;
         let mut joiner = 4;
-        // Until one has died between its registration and its membership.
+        // Repeat until a node dies after its registration but before its join completes.
         let answer = loop {
             let id = format!("node{joiner}");
             story.newcomer(&id).await;
@@ -331,7 +331,7 @@ fn a_joiner_that_never_comes_back_is_given_up_by_the_command_in_the_answer() {
         };
         println!("{answer}");
         let id = answer["node"]["id"].as_str().unwrap().to_owned();
-        // It never answered: so it is not shown as if it did.
+        // The dead node must not be shown as active.
         let docs = async || document(story.node("node1"), &id).await;
         eventually(LIMIT, "the dead joiner is INACTIVE", async || match docs().await? {
             doc if doc["status"] == "INACTIVE" => Ok(()),

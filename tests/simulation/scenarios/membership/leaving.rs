@@ -12,7 +12,7 @@ fn members_are_removed() {
         let all = ["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE", "node4 ACTIVE"];
         let without = |gone: &str| -> Vec<&str> { all.into_iter().filter(|m| !m.starts_with(gone)).collect() };
 
-        // Nobody has this name, or this URL.
+        // Unknown names and URLs are rejected.
         for nobody in ["node9", "http://localhost:1", ""] {
             let answer = act(story.node("node2"), "deregister", json!({ "node": nobody })).await;
             let error = answer.error("not_found");
@@ -20,7 +20,7 @@ fn members_are_removed() {
         }
         story.stands(&all).await;
 
-        // A follower, by its URL, asked of itself. It says what became of it, and what to do.
+        // Remove a follower by URL, with a request to that follower. It then reports its removal.
         let follower = story.follower().await.id.clone();
         let url = story.node(&follower).url();
         let answer = act(story.node(&follower), "deregister", json!({ "url": url })).await.ok();
@@ -30,7 +30,7 @@ fn members_are_removed() {
         let again = act(story.leader().await, "deregister", json!({ "node": follower })).await;
         again.error("not_found");
 
-        // Restarted, it knows it still, disturbs nobody, and cannot be registered as it is.
+        // After a restart the node remembers its removal, does not disturb the cluster, and cannot rejoin with its old data.
         story.node(&follower).restart().await;
         says_removed(story.node(&follower)).await;
         story.stands(&without(&follower)).await;
@@ -38,7 +38,7 @@ fn members_are_removed() {
         let message = refused.error("conflict")["message"].as_str().unwrap().to_owned();
         assert!(message.contains("was removed") && message.contains("remove its data directory"), "{message}");
         story.stands(&without(&follower)).await;
-        // As the message says.
+        // Follow the advice in the message.
         let node = story.node(&follower);
         node.kill().await;
         node.wipe();
@@ -48,7 +48,7 @@ fn members_are_removed() {
         assert_eq!(answer["status"], "registered", "{answer}");
         story.stands(&all).await;
 
-        // The leader, asked of itself: it hands over first.
+        // Remove the leader with a request to itself. It transfers leadership first.
         let leader = story.leader().await.id.clone();
         let answer = act(story.node(&leader), "deregister", json!({ "node": leader })).await.ok();
         assert_eq!(answer["status"], "deregistered");
@@ -57,7 +57,7 @@ fn members_are_removed() {
         story.forget(&leader).await;
         let three = without(&leader);
 
-        // One that is away, which hears of it when it is back.
+        // Remove a node that is down. It learns of its removal when it restarts.
         let away = story.follower().await.id.clone();
         story.node(&away).kill().await;
         let answer = act(story.leader().await, "deregister", json!({ "node": away })).await.ok();
@@ -69,7 +69,7 @@ fn members_are_removed() {
         story.stands(&two).await;
         story.forget(&away).await;
 
-        // Down to one, which stays.
+        // Shrink to one member, which cannot be removed even by force.
         let second = story.follower().await.id.clone();
         let answer = act(story.node(&second), "deregister", json!({ "node": second })).await.ok();
         assert_eq!(answer["status"], "deregistered");
@@ -125,7 +125,7 @@ fn a_node_with_a_wiped_disk_is_refused_with_the_commands_that_mend_it() {
         let member = |id: &str| if id == wiped { format!("{id} INACTIVE") } else { format!("{id} ACTIVE") };
         let members: Vec<String> = ["node1", "node2", "node3"].map(member).to_vec();
         story.stands_besides(&members, &[&wiped]).await;
-        // First the command, then the same again.
+        // Run the suggested command, then repeat the registration.
         assert_eq!(story.paste(command_in(message)).await["status"], "deregistered");
         let answer = act(story.leader().await, "register", json!({ "url": url })).await.ok();
         assert_eq!(answer["status"], "registered", "{answer}");
@@ -148,7 +148,7 @@ fn members_are_stopped() {
             story.node("node1").get(&format!("/api/cluster/safe-to-stop?node={nobody}")).await.error("not_found");
         }
 
-        // A follower, then the leader, each asked of itself, each back by a start.
+        // Stop and restart a follower and then the leader, each with a request to itself.
         for leads in [false, true] {
             let id = if leads { story.leader().await.id.clone() } else { story.follower().await.id.clone() };
             let safe = story.node(&id).get(&format!("/api/cluster/safe-to-stop?node={id}")).await.ok();
@@ -157,7 +157,7 @@ fn members_are_stopped() {
             assert_eq!(answer, json!({ "status": "stop_sent" }));
             story.node(&id).ends_well().await;
             story.stands(&with_one_inactive(&id).each_ref().map(String::as_str)).await;
-            // It is down already: said so, and no harm.
+            // Stopping a stopped node is harmless, and the response says that it was down.
             let again = act(story.leader().await, "stop", json!({ "node": id })).await.ok();
             assert_eq!(again, json!({ "status": "stopped_already" }));
             story.stands(&with_one_inactive(&id).each_ref().map(String::as_str)).await;
@@ -165,7 +165,7 @@ fn members_are_stopped() {
             story.stands(&all).await;
         }
 
-        // One that stands still may run on: nobody says that it has stopped.
+        // A frozen node may resume, so the cluster must not report it as stopped.
         let still = story.follower().await.id.clone();
         story.node(&still).pause();
         let answer = story.leader().await.post("/api/cluster/stop", json!({ "node": still })).await.error("conflict");
@@ -173,7 +173,7 @@ fn members_are_stopped() {
         story.node(&still).restart().await;
         story.stands(&all).await;
 
-        // One that was killed.
+        // A killed node counts as already stopped.
         let dead = story.follower().await.id.clone();
         story.node(&dead).kill().await;
         let answer = act(story.leader().await, "stop", json!({ "node": dead })).await.ok();

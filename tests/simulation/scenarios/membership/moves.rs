@@ -20,7 +20,7 @@ impl Story {
         }
     }
 
-    /// Waits until every running member has each of the others where it is now.
+    /// Waits until every member knows the current URL of every member.
     async fn all_are_found(&self) {
         eventually(LIMIT, "every member is registered where it is", async || {
             for node in &self.cluster.nodes {
@@ -36,7 +36,7 @@ impl Story {
         .await;
     }
 
-    /// Makes each member lead once, by the URL that the others have of it.
+    /// Transfers leadership to each member in turn, which shows that the others can reach it.
     async fn each_can_lead(&self) {
         for node in &self.cluster.nodes {
             let answer = act(self.leader().await, "transfer", json!({ "node": node.id })).await.ok();
@@ -107,7 +107,7 @@ fn of_two_either_may_move() {
     simulate(async |world| {
         let story = Story::of(&world, 2).await;
         for id in ["node2", "node1"] {
-            // The other one cannot do anything alone.
+            // The remaining node has no majority, so it cannot commit the new URL alone.
             let node = story.node(id);
             node.kill().await;
             node.move_port();

@@ -22,7 +22,7 @@ fn members_are_paused_and_resumed() {
             assert_eq!(answer, json!({ "status": "paused" }));
             story.stands(&with(&follower, "PAUSED").each_ref().map(String::as_str)).await;
         }
-        // It is handed no leadership.
+        // Leadership cannot be transferred to a paused node.
         let error = act(story.node("node1"), "transfer", json!({ "node": follower })).await.error("conflict");
         assert!(error["message"].as_str().unwrap().contains("is paused"), "{error}");
         assert_eq!(story.paste(command_in(error["next"].as_str().unwrap())).await["status"], "resumed");
@@ -31,7 +31,7 @@ fn members_are_paused_and_resumed() {
         assert_eq!(answer, json!({ "status": "transferred", "leaderId": follower }));
         story.stands(&all).await;
 
-        // The leader: it hands over first, and is not elected again until it is resumed.
+        // Pause the leader. It transfers leadership first and stays a follower.
         let leader = story.leader().await.id.clone();
         assert_eq!(act(story.node(&leader), "pause", json!({ "node": leader })).await.ok()["status"], "paused");
         story.stands(&with(&leader, "PAUSED").each_ref().map(String::as_str)).await;
@@ -41,7 +41,7 @@ fn members_are_paused_and_resumed() {
             story.stands(&all).await;
         }
 
-        // One that is away: paused when it is back, after all that it missed.
+        // Pause a node that is down. The pause takes effect when the node has restarted and caught up.
         let away = story.follower().await.id.clone();
         story.node(&away).kill().await;
         assert_eq!(act(story.leader().await, "pause", json!({ "node": away })).await.ok()["status"], "paused");
@@ -73,7 +73,7 @@ fn a_paused_node_is_never_elected_also_after_its_restart() {
             let all = ["node1", "node2", "node3"].map(status);
             story.stands(&all.each_ref().map(String::as_str)).await;
             story.node(&leader).kill().await;
-            // What was acknowledged last may be on the paused node alone of the two: then it leads until the third has it.
+            // If only the paused node has the latest acknowledged writes, it leads until the third node has them too.
             eventually(LIMIT, "the third node leads", async || {
                 let new = story.cluster.leader_other_than(place(&story.cluster, &leader)).await;
                 let id = story.cluster.nodes[new].id.clone();
@@ -85,13 +85,13 @@ fn a_paused_node_is_never_elected_also_after_its_restart() {
             story.stands(&all.each_ref().map(String::as_str)).await;
         }
 
-        // Alone with another one that goes: no leader, rather than this one; and one again as soon as it is resumed.
+        // With the third node down, the paused node must still vote, so that the restarted leader is elected again.
         let leader = story.leader().await.id.clone();
         let third = ["node1", "node2", "node3"].into_iter().find(|id| *id != leader && *id != paused).unwrap();
         story.node(third).kill().await;
         story.node(&leader).restart().await;
         story.writers.go_on(10).await;
-        // The paused one may have to lead until the other has what was acknowledged.
+        // The paused node may have to lead until the other node has all acknowledged writes.
         eventually(LIMIT, "the one that is not paused leads", async || {
             let id = story.leader().await.id.clone();
             if id == leader { Ok(()) } else { Err(format!("{id} leads")) }
@@ -181,7 +181,7 @@ fn the_last_voter_that_may_lead_is_not_paused() {
             assert!(!message.contains("force"), "it cannot be forced: {message}");
             assert!(document(story.node(&other), &leader).await.unwrap()["paused"].as_bool() != Some(true));
         }
-        // The same for stopping and removing who alone may lead.
+        // The only node that may lead cannot be stopped or removed either.
         for call in ["stop", "deregister"] {
             let error = act(story.node(&other), call, json!({ "node": leader })).await.error("quorum_at_risk");
             assert!(error["next"].as_str().is_some(), "{error}");

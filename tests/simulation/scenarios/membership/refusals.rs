@@ -6,7 +6,8 @@ use super::story::{Story, act, command_in};
 use crate::scenarios::harness::simulate;
 use crate::world::World;
 
-/// The numbers that a refusal must have, in its details and in its words.
+/// Asserts that a rejection gives the expected quorum numbers, in both its details and its message. Each array holds the
+/// voters, the active voters, the majority and the failure tolerance.
 #[track_caller]
 fn says(error: &Value, before: [u64; 4], after: [u64; 4]) {
     let quorum = |[voters, active, majority, tolerance]: [u64; 4]| json!({ "voters": voters, "active": active, "majority": majority, "failureTolerance": tolerance });
@@ -49,7 +50,7 @@ async fn nobody_goes_until(world: World, call: &str) {
     assert_eq!((&risk["before"]["active"], &risk["after"]["active"]), (&json!(2), &json!(1)), "{risk}");
     story.stands(&members.each_ref().map(String::as_str)).await;
 
-    // One command after the other, as each refusal says, until it is done: the dead one goes, then nodes are added.
+    // Follow the command in each rejection until the request succeeds: remove the dead node, then add new ones.
     let follower = story.follower().await.id.clone();
     let body = json!({ "node": follower });
     let error = act(story.node(&others[0]), call, body.clone()).await.error("quorum_at_risk");

@@ -10,12 +10,12 @@ use crate::scenarios::harness::{Cluster, LIMIT, Node, eventually, send, simulate
 
 const FOUR: [&str; 4] = ["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE", "node4 ACTIVE replica"];
 
-/// The same members, but for this one, which stands so.
+/// Returns the member summaries `all`, with that of member `id` replaced by `stands`.
 fn but<'a>(all: &[&'a str], id: &str, stands: &'a str) -> Vec<&'a str> {
     all.iter().map(|member| if member.starts_with(id) { stands } else { member }).collect()
 }
 
-/// A newcomer becomes a replica, registered at `node1`.
+/// Starts a new node and registers it as a read replica through `node1`.
 async fn joins_as_replica(story: &mut Story, id: &str) {
     let url = story.newcomer(id).await.url();
     let body = json!({ "url": url, "voter": false });
@@ -27,7 +27,7 @@ async fn joins_as_replica(story: &mut Story, id: &str) {
     assert_eq!((&answer["node"]["role"], &answer["node"]["voter"]), (&json!("REPLICA"), &json!(false)), "{answer}");
 }
 
-/// Waits until a node counts the votes so.
+/// Waits until a node reports these numbers of voters and active voters, and returns its cluster view.
 async fn votes(node: &Node, voters: u64, active: u64) -> Value {
     eventually(LIMIT, &format!("{} counts {active} of {voters}", node.id), async || {
         let view = node.try_get("/api/cluster").await?.success()?;
@@ -53,7 +53,7 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
         story.stands(&FOUR).await;
         let url = story.node("node4").url();
 
-        // It takes writes, and serves reads of both kinds from its own state.
+        // The replica forwards writes, and serves linearizable and local reads from its own state.
         let replica = story.node("node4");
         let saved = replica.post("/api/doc?db=shop&col=users", json!({ "_id": "ann" })).await;
         let rev = saved.ok()["rev"].as_u64().unwrap();
@@ -67,7 +67,7 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
         let refused = replica.post("/api/doc?db=shop&col=users&forward=false", json!({ "_id": "bob" })).await;
         refused.error("not_leader");
 
-        // Every node shows it as what it is; clients of old see a follower.
+        // Every node shows it as a replica, except in the legacy formats, which show a follower.
         for node in &story.cluster.nodes {
             let view = votes(node, 3, 3).await;
             assert_eq!(view["failureTolerance"], 1, "{view}");
@@ -80,13 +80,13 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
             assert_eq!((&old["raftQuorum"], &old["raftActivePeers"]), (&json!(2), &json!(3)), "{old}");
             assert_eq!(node.get("/readyz").await.status, 200);
         }
-        // Nothing is wrong with it.
+        // The doctor does not treat a replica as a problem.
         let told = story.node("node4").get("/api/cluster/doctor").await.ok().to_string();
         for wrong in ["has been joining", "no failure tolerance left", "unreachable", "behind"] {
             assert!(!told.contains(wrong), "{told}");
         }
 
-        // Registered again it stays what it is; who wants something else is told the command.
+        // Registering it again keeps its role. A request for another role is rejected with the command to use.
         let again = act(story.node("node2"), "register", json!({ "url": url })).await.ok();
         assert_eq!((&again["status"], &again["node"]["role"]), (&json!("registered"), &json!("REPLICA")), "{again}");
         for (at, voter, call) in [(&url, true, "promote"), (&story.node("node3").url(), false, "demote")] {
@@ -94,11 +94,11 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
                 act(story.node("node1"), "register", json!({ "url": at, "voter": voter })).await.error("conflict");
             assert!(error["message"].as_str().unwrap().contains(&format!("/api/cluster/{call}")), "{error}");
         }
-        // It is not given leadership.
+        // Leadership cannot be transferred to a replica.
         let error = act(story.leader().await, "transfer", json!({ "node": "node4" })).await.error("conflict");
         assert!(error["message"].as_str().unwrap().contains("does not vote"), "{error}");
 
-        // Its loss costs no tolerance, and it comes back as what it was.
+        // Losing the replica does not reduce the failure tolerance, and it returns as a replica.
         story.node("node4").kill().await;
         story.stands(&but(&FOUR, "node4", "node4 INACTIVE replica")).await;
         let leader = story.leader().await;
@@ -109,7 +109,7 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
         story.node("node4").start().await;
         story.stands(&FOUR).await;
 
-        // Paused, resumed and stopped, which costs nothing.
+        // It can be paused, resumed and stopped without risk to the quorum.
         act(story.node("node4"), "pause", json!({ "node": "node4" })).await.ok();
         story.stands(&but(&FOUR, "node4", "node4 PAUSED replica")).await;
         act(story.node("node4"), "resume", json!({ "node": "node4" })).await.ok();
@@ -119,7 +119,7 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
         story.node("node4").start().await;
         story.stands(&FOUR).await;
 
-        // It comes back at another port, and is found there.
+        // The cluster learns its new URL after it restarts on another port.
         story.node("node4").kill().await;
         story.node("node4").move_port();
         story.node("node4").start().await;
@@ -131,7 +131,7 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
         .await;
         story.stands(&FOUR).await;
 
-        // A voter less is one vote less, though the replica is there.
+        // The replica does not make up for a failed voter.
         let dead = story.follower_but("node4").await;
         story.node(&dead).kill().await;
         let silent = format!("{dead} INACTIVE");
@@ -143,7 +143,7 @@ fn a_read_replica_has_all_data_and_is_in_no_quorum() {
         story.node(&dead).start().await;
         story.stands(&FOUR).await;
 
-        // Removed, it knows it.
+        // A deregistered replica reports its removal.
         let answer = act(story.node("node4"), "deregister", json!({ "node": "node4" })).await.ok();
         assert_eq!(answer["status"], "deregistered");
         story.stands(&FOUR[..3]).await;
@@ -167,7 +167,7 @@ fn one_voter_and_two_replicas_have_one_vote() {
         story.node("node2").get("/api/doc?db=shop&col=users&id=ann").await.ok();
         story.node("node3").catch_up().await;
         story.node("node1").kill().await;
-        // Nobody is elected, and local reads go on.
+        // No replica becomes leader, but local reads still work.
         for id in ["node2", "node3"] {
             let node = story.node(id);
             eventually(LIMIT, "nobody leads", async || {
@@ -195,7 +195,7 @@ fn replicas_are_promoted_and_voters_demoted() {
             act(story.node("node2"), call, json!({ "node": "node9" })).await.error("not_found");
             story.node("node2").post(&format!("/api/cluster/{call}"), "{}").await.error("bad_request");
         }
-        // One that is not heard cannot be promoted: its vote would be needed and not come.
+        // An unreachable replica cannot be promoted, because it would count toward the quorum without voting.
         story.node("node4").kill().await;
         story.stands(&but(&FOUR, "node4", "node4 INACTIVE replica")).await;
         let error = act(story.node("node1"), "promote", json!({ "node": "node4" })).await.error("conflict");
@@ -203,7 +203,7 @@ fn replicas_are_promoted_and_voters_demoted() {
         story.node("node4").start().await;
         story.stands(&FOUR).await;
 
-        // Asked of itself, by its URL; and once more, which changes nothing.
+        // Promote it by URL, with a request to itself. The second request changes nothing.
         let url = story.node("node4").url();
         for _ in 0..2 {
             let answer = act(story.node("node4"), "promote", json!({ "node": url })).await.ok();
@@ -213,7 +213,7 @@ fn replicas_are_promoted_and_voters_demoted() {
         story.stands(&all).await;
         votes(story.node("node2"), 4, 4).await;
 
-        // The leader hands over first.
+        // Demote the leader. It transfers leadership first.
         let leader = story.leader().await.id.clone();
         for _ in 0..2 {
             let answer = act(story.node(&leader), "demote", json!({ "node": leader })).await.ok();
@@ -227,7 +227,7 @@ fn replicas_are_promoted_and_voters_demoted() {
         story.node(&leader).restart().await;
         story.stands(&three).await;
 
-        // Down to where the rest would have no majority.
+        // Keep demoting until the remaining voters would have no majority.
         let second = story.follower_but(&leader).await;
         act(story.node(&second), "demote", json!({ "node": second })).await.ok();
         let replica = format!("{second} ACTIVE replica");
@@ -253,7 +253,7 @@ fn replicas_are_promoted_and_voters_demoted() {
         let error = act(story.node(&leads), "demote", json!({ "node": leads })).await.error("quorum_at_risk");
         assert!(error["message"].as_str().unwrap().contains("the last voter"), "{error}");
 
-        // A restart of all changes nothing; the way back is a command in a refusal.
+        // The roles survive a restart of all nodes. A rejected transfer suggests the command that promotes its target.
         for node in &story.cluster.nodes {
             node.kill().await;
         }
@@ -283,7 +283,7 @@ fn a_demotion_whose_leader_dies_ends_one_way_or_the_other() {
             let (leader, target) = (story.leader().await.id.clone(), story.follower().await.id.clone());
             let request = story.node(&leader).request("POST", "/api/cluster/demote");
             let asked = spawn_local(request.body(json!({ "node": target }).to_string()).send());
-            // As soon as the wish is written, or a little later: between any two of the steps that follow, as it comes.
+            // Kill the leader at varying delays after the request is recorded, to interrupt different steps of the demotion.
             let written = async { while document(story.node(&leader), &target).await.unwrap()["replica"] != true {} };
             tokio::time::timeout(LIMIT, written).await.expect("the demotion begins");
             tokio::time::sleep(Duration::from_millis(6 * round)).await;
@@ -291,7 +291,7 @@ fn a_demotion_whose_leader_dies_ends_one_way_or_the_other() {
             asked.await.unwrap().ok();
             story.node(&leader).start().await;
             let replica = eventually(LIMIT, "the member is the one or the other, and a member", async || {
-                // A new leader may not have applied yet what the old one committed.
+                // The linearizable read waits until the new leader has applied the entries that the old one committed.
                 let leader = story.leader().await;
                 leader.try_get("/api/dbs").await?.success()?;
                 let doc = document(leader, &target).await?;
@@ -299,7 +299,7 @@ fn a_demotion_whose_leader_dies_ends_one_way_or_the_other() {
                 if doc["voter"] == json!(!replica) { Ok(replica) } else { Err(doc.to_string()) }
             })
             .await;
-            // What the next leader knows of the wish it carries out.
+            // The new leader completes the demotion if the request reached its log.
             println!("round {round}: {}", if replica { "demoted" } else { "not demoted" });
             demoted += u32::from(replica);
             if replica {
@@ -335,7 +335,7 @@ fn a_node_whose_configuration_says_so_joins_as_a_replica() {
             .await
         };
         assert_eq!(shown("REPLICA").await["quorum"]["voters"], 2);
-        // What it was told later counts, whatever its configuration says.
+        // A later promotion overrides the configuration, even after a restart.
         eventually(LIMIT, "it is heard, and promoted", async || {
             cluster.nodes[0].try_post("/api/cluster/promote", json!({ "node": "node3" })).await?.success()
         })
@@ -363,7 +363,7 @@ fn a_leader_that_was_away_does_not_take_the_cluster_for_what_it_was() {
             away.pause();
             let next = &story.cluster.nodes[story.cluster.leader_other_than(place).await];
             assert_eq!(act(next, "demote", body.clone()).await.ok()["status"], "demoted");
-            // To the old leader, as it remembers the cluster, there is nothing to do.
+            // In the old leader's stale view it is still a voter, so this request would seem to need no action.
             let waiting = spawn_local(send(away.request("POST", "/api/cluster/promote").json(&body)));
             tokio::time::sleep(Duration::from_millis(20)).await;
             away.resume();

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 use crate::scenarios::harness::{Answer, Cluster, LIMIT, Node, Writers, eventually, send};
 use crate::world::World;
 
-/// A cluster under clients that write without pause and remember what was acknowledged.
+/// A cluster with clients that write continuously and record the acknowledged writes.
 pub struct Story {
     pub cluster: Cluster,
     pub writers: Writers,
 }
 
 impl Story {
-    /// A cluster of the members `node1` … `node<size>`.
+    /// Starts a cluster with the members `node1` … `node<size>`, and its writers.
     pub async fn of(world: &World, size: usize) -> Self {
         let cluster = Cluster::start(world, size).await;
         let writers = Writers::start(&cluster);
@@ -20,24 +20,24 @@ impl Story {
         Story { cluster, writers }
     }
 
-    /// The node of this name.
+    /// Returns the node named `id`. Panics if there is none.
     pub fn node(&self, id: &str) -> &Node {
         self.cluster.nodes.iter().find(|node| node.id == id).expect("a node of this name")
     }
 
-    /// Starts a node that belongs to nothing yet.
+    /// Starts a node that does not belong to a cluster yet.
     pub async fn newcomer(&mut self, id: &str) -> &Node {
         self.newcomer_with(id, json!({})).await
     }
 
-    /// The same with further settings.
+    /// Like [`Story::newcomer`], with additional settings.
     pub async fn newcomer_with(&mut self, id: &str, settings: Value) -> &Node {
         self.cluster.add(id, settings).start().await;
         self.writers.know(&self.cluster);
         self.node(id)
     }
 
-    /// Makes a registered member of a newcomer.
+    /// Starts a new node and registers it.
     pub async fn newcomer_joins(&mut self, id: &str) {
         self.newcomer(id).await;
         let answer = act(self.leader().await, "register", json!({ "url": self.node(id).url() })).await.ok();
@@ -51,30 +51,31 @@ impl Story {
         self.writers.know(&self.cluster);
     }
 
-    /// The node that leads.
+    /// Returns the current leader.
     pub async fn leader(&self) -> &Node {
         &self.cluster.nodes[self.cluster.leader().await]
     }
 
-    /// A running member that does not lead.
+    /// Returns a running member that is not the leader.
     pub async fn follower(&self) -> &Node {
         &self.cluster.nodes[self.cluster.followers().await[0]]
     }
 
-    /// The name of a running member that does not lead, other than this one.
+    /// Returns the name of a running member that is neither the leader nor `id`.
     pub async fn follower_but(&self, id: &str) -> String {
         let followers = self.cluster.followers().await;
         let mut names = followers.into_iter().map(|place| self.cluster.nodes[place].id.clone());
         names.find(|name| name != id).expect("another one")
     }
 
-    /// Waits until every running node among these members shows exactly them, alike: `node1 ACTIVE`, `node2 PAUSED`,
-    /// `node3 ACTIVE joining`, `node4 ACTIVE replica`; one of them leads, whom all name. Writing goes on then.
+    /// Waits until all running members show exactly these members and agree on one leader, then until more writes succeed.
+    /// Members are written as `node1 ACTIVE`, `node2 PAUSED`, `node3 ACTIVE joining` or `node4 ACTIVE replica`.
     pub async fn stands(&self, members: &[&str]) {
         self.stands_besides(members, &[]).await;
     }
 
-    /// The same, where some of the running nodes are known not to be members in fact.
+    /// Like [`Story::stands`], but does not query the nodes in `apart`, which run under a member's name without
+    /// being members.
     pub async fn stands_besides(&self, members: &[impl AsRef<str> + std::fmt::Debug], apart: &[&str]) {
         let members: Vec<&str> = members.iter().map(AsRef::as_ref).collect();
         let names: Vec<&str> = members
@@ -100,7 +101,7 @@ impl Story {
                 if view["leaderId"] != leader["_id"] {
                     return Err(format!("{} shows {leader} leading, and {view}", node.id));
                 }
-                // What Raft's membership says of the leader.
+                // `/readyz` takes the leader's name and URL from the Raft membership, which must agree with the documents.
                 let ready = node.try_get("/readyz").await?.body;
                 let (id, url) = (leader["_id"].as_str().unwrap(), leader["url"].as_str().unwrap());
                 if !ready.contains(&format!("leader: {id} at {url}\n")) {
@@ -114,12 +115,12 @@ impl Story {
         self.writers.go_on(10).await;
     }
 
-    /// Whether a node is named in the members' documents as this node has them.
+    /// Whether node `at` has a member document for `id`.
     pub async fn knows(&self, at: &str, id: &str) -> bool {
         documents(self.node(at)).await.is_ok_and(|docs| docs.iter().any(|doc| doc["_id"] == id))
     }
 
-    /// Stops writing: whatever was acknowledged is on every running node of the cluster, once.
+    /// Stops writing, and checks that every running node has every acknowledged write at its revision.
     pub async fn ends(self) {
         self.writers.verify(&self.cluster).await;
     }
@@ -132,19 +133,19 @@ impl Story {
     }
 }
 
-/// `_clusternodes` as a node has it, without asking others.
+/// Reads a node's local copy of `_clusternodes`.
 pub async fn documents(node: &Node) -> Result<Vec<Value>, String> {
     let answer = node.try_get("/api/query?db=_system&col=_clusternodes&consistency=local").await?.success()?;
     Ok(answer.as_array().expect("an array").clone())
 }
 
-/// The document of one member as a node has it.
+/// Reads a node's local copy of the document of member `id`.
 pub async fn document(node: &Node, id: &str) -> Result<Value, String> {
     let found = documents(node).await?.into_iter().find(|doc| doc["_id"] == id);
     found.ok_or_else(|| format!("{} has no document of {id}", node.id))
 }
 
-/// A member's document in a few words.
+/// Summarizes a member document in the format that [`Story::stands`] takes.
 fn in_short(doc: &Value) -> String {
     let part = match doc["voter"].as_bool() {
         Some(true) => "",
@@ -155,11 +156,11 @@ fn in_short(doc: &Value) -> String {
     format!("{} {}{part}", doc["_id"].as_str().unwrap(), doc["status"].as_str().unwrap())
 }
 
-/// Asks what a cluster call would do, then does it: the two must agree. Gives the deed's answer.
+/// Sends a cluster request as a dry run and then for real, asserts that the two agree, and returns the real response.
 pub async fn act(at: &Node, call: &str, body: Value) -> Answer {
     let term = async || at.get("/api/cluster").await.ok()["term"].clone();
     let before = term().await;
-    // Without a leader for a moment there is no plan yet.
+    // Retry the dry run if it failed because of an election.
     let plan = eventually(LIMIT, "there is a plan", async || {
         let plan = at.try_post(&format!("/api/cluster/{call}?dry_run=true"), &body).await?;
         let is_none = plan.status != 200 && ["no_leader", "timeout", "unavailable"].contains(&&*plan.error_code());
@@ -167,7 +168,8 @@ pub async fn act(at: &Node, call: &str, body: Value) -> Answer {
     })
     .await;
     let deed = at.post(&format!("/api/cluster/{call}"), &body).await;
-    // Another leader may see it otherwise. Who was asked to stop itself may be gone.
+    // Skip the comparison if the term changed, because another leader may decide differently. A node that was asked to
+    // stop itself may no longer respond.
     let after = at.try_get("/api/cluster").await.and_then(|answer| answer.success());
     if after.is_ok_and(|view| view["term"] != before) {
         return deed;
@@ -201,7 +203,7 @@ fn agree(call: &str, plan: &Answer, deed: &Answer) {
     }
 }
 
-/// A sentence without how long somebody has been silent: time passes between a plan and its deed.
+/// Masks the durations after "unreachable for", which grow between the dry run and the real request.
 fn timeless(said: &Value) -> Value {
     let Some(text) = said.as_str() else { return said.clone() };
     let mut parts = text.split("unreachable for ");
@@ -210,7 +212,7 @@ fn timeless(said: &Value) -> Value {
     rest.fold(first, |text, rest| text + "unreachable for …" + rest).into()
 }
 
-/// The command in a message or a next step, from `curl` to its closing quote.
+/// Extracts the suggested command from a message, from `curl` to its closing quote.
 #[track_caller]
 pub fn command_in(text: &str) -> &str {
     let from = text.find("curl ").unwrap_or_else(|| panic!("no command in {text:?}"));
@@ -218,7 +220,7 @@ pub fn command_in(text: &str) -> &str {
     command.rfind("}'").map_or(command, |end| &command[..end + 2])
 }
 
-/// Waits until the newcomer waits to be registered.
+/// Waits until a new node reports that it is waiting to be registered.
 pub async fn waits(node: &Node) {
     eventually(LIMIT, "the node waits to be registered", async || {
         let ready = node.try_get("/readyz").await?;
@@ -227,7 +229,7 @@ pub async fn waits(node: &Node) {
     .await;
 }
 
-/// Waits until a node says that it is a member no more.
+/// Waits until a node reports that it was removed from the cluster.
 pub async fn says_removed(node: &Node) {
     eventually(LIMIT, "the node says that it was removed", async || {
         let (ready, read) = (node.try_get("/readyz").await?, node.try_get("/api/query?db=proof&col=writes").await?);

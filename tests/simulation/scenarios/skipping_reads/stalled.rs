@@ -1,4 +1,4 @@
-//! What a node serves while its `apply` stands still.
+//! The requests that a node serves while its `apply` is stalled.
 
 use std::time::Duration;
 
