@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::network::{Hold, Links, Pair, Quality};
+use crate::network::{LinkGuard, Links, Pair, Quality};
 use crate::workload;
 use crate::workload::seed::Seed;
 
@@ -138,7 +138,7 @@ impl Environment {
     }
 
     /// Gives the links their latency and rate, until the holds are dropped.
-    pub fn shape(self, links: &Links, nodes: usize) -> Vec<Hold> {
+    pub fn shape(self, links: &Links, nodes: usize) -> Vec<LinkGuard> {
         if let Some(slow) = self.slow_member(nodes) {
             return vec![throttle(links, slow, nodes, SLOW_LINK_RATE)];
         }
@@ -162,13 +162,13 @@ impl FromStr for Environment {
 }
 
 /// Puts two nodes a round trip of `round_trip_ms` apart, with up to 10 % of jitter on top.
-pub fn separate(links: &Links, (a, b): Pair, round_trip_ms: u64) -> Hold {
+pub fn separate(links: &Links, (a, b): Pair, round_trip_ms: u64) -> LinkGuard {
     let delay = Duration::from_millis(round_trip_ms) / 2;
     links.impair(&[(a, b), (b, a)], Quality { delay, jitter: delay / 10, ..Quality::default() })
 }
 
 /// Limits each link that leads to `place` to `rate` bytes per second.
-pub fn throttle(links: &Links, place: usize, nodes: usize, rate: u32) -> Hold {
+pub fn throttle(links: &Links, place: usize, nodes: usize, rate: u32) -> LinkGuard {
     let pairs: Vec<Pair> = (0..nodes).filter(|from| *from != place).map(|from| (from, place)).collect();
     links.impair(&pairs, Quality { rate: Some(rate), ..Quality::default() })
 }

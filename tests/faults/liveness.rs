@@ -8,10 +8,10 @@ use crate::timeline::Entry;
 use crate::world::World;
 
 /// The time within which each node must accept a write after healing, in the `local` environment on an idle machine.
-const AT_ONCE: Duration = Duration::from_secs(3);
+const WRITE_RECOVERY_TIME: Duration = Duration::from_secs(3);
 
 /// The time within which every node must again see all members as active voters.
-const WHOLE: Duration = Duration::from_secs(30);
+const MEMBERSHIP_RECOVERY_TIME: Duration = Duration::from_secs(30);
 
 const LINEARIZABLE_READ: &str = "/api/dbs";
 
@@ -25,15 +25,15 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
         }
     }
     let bound = match world.environment {
-        Environment::Local => AT_ONCE,
+        Environment::Local => WRITE_RECOVERY_TIME,
         environment => world.availability.bound() + environment.transfer_time(),
     };
     // Keep waiting past the bound, so that a failure can report the actual time.
-    let end = bound + 20 * AT_ONCE;
+    let end = bound + 20 * WRITE_RECOVERY_TIME;
     let each = world.machines.all.iter().map(|machine| async move {
         let mut seen = String::new();
         while began.elapsed() < end {
-            match machine.writes(bound.min(4 * AT_ONCE)).await {
+            match machine.writes(bound.min(4 * WRITE_RECOVERY_TIME)).await {
                 Ok(()) => {
                     entry.note(format!("{} has written, after {} ms", machine.name, began.elapsed().as_millis()));
                     return (machine, Ok(began.elapsed()));
@@ -66,7 +66,7 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
         }
         longest = longest.max(took);
     }
-    let limit = WHOLE.mul_f64(starvation.factor()) + world.environment.transfer_time();
+    let limit = MEMBERSHIP_RECOVERY_TIME.mul_f64(starvation.factor()) + world.environment.transfer_time();
     world.machines.are_whole(limit).await.map_err(|seen| {
         format!("after everything was put right, not all members are ACTIVE voters everywhere: {seen}")
     })?;
@@ -84,10 +84,10 @@ pub async fn check(world: &World, entry: &Entry) -> Result<Duration, String> {
 /// Waits for a period of two election timeouts, and at least 3 s, in which one leader serves all reads. An election that
 /// a fault left behind may still come first.
 async fn settles(world: &World) -> Result<(), String> {
-    let (began, period) = (Instant::now(), (2 * world.election).max(AT_ONCE));
+    let (began, period) = (Instant::now(), (2 * world.election).max(WRITE_RECOVERY_TIME));
     let (mut leader, mut since, mut disturbances) = (world.leader().await, began, Vec::new());
     while since.elapsed() < period || leader.is_none() {
-        if began.elapsed() > WHOLE + 3 * world.starvation.allowance() {
+        if began.elapsed() > MEMBERSHIP_RECOVERY_TIME + 3 * world.starvation.allowance() {
             let last = &disturbances[disturbances.len().saturating_sub(5)..];
             return Err(format!(
                 "a healed cluster was not stable for {period:?} in {:.0?}: {last:#?}",
@@ -96,7 +96,7 @@ async fn settles(world: &World) -> Result<(), String> {
         }
         tokio::time::sleep(Duration::from_millis(500)).await;
         for machine in &world.machines.all {
-            let timeout = AT_ONCE + world.starvation.allowance();
+            let timeout = WRITE_RECOVERY_TIME + world.starvation.allowance();
             if let Err(error) = machine.get(LINEARIZABLE_READ, timeout).await.and_then(|answer| answer.success()) {
                 disturbances.push(error);
                 since = Instant::now();

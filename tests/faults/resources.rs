@@ -20,14 +20,14 @@ pub struct Usage {
 }
 
 /// The allowed growth of resident memory, in KiB. Caches fill up, and the log keeps its newest entries in memory.
-const MEMORY_MORE: u64 = 256 << 10;
+const MAX_MEMORY_GROWTH_KIB: u64 = 256 << 10;
 
 /// The allowed growth in threads and, below, open files. Blocking threads and pooled connections come and go.
-const THREADS_MORE: u64 = 24;
-const FILES_MORE: u64 = 64;
+const MAX_THREAD_GROWTH: u64 = 24;
+const MAX_FILE_GROWTH: u64 = 64;
 
 /// How long to wait for idle connections and threads to go away.
-const SETTLES: Duration = Duration::from_secs(30);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Usage {
     /// Measures a process, or returns `None` if it does not exist.
@@ -88,11 +88,11 @@ pub async fn most(world: &World) -> Usage {
 /// Waits until every node's usage is within the allowed growth over `beginning`.
 pub async fn are_back(world: &World, beginning: Usage) -> Result<Usage, String> {
     let bound = Usage {
-        memory: beginning.memory + MEMORY_MORE,
-        threads: beginning.threads + THREADS_MORE,
-        files: beginning.files + FILES_MORE,
+        memory: beginning.memory + MAX_MEMORY_GROWTH_KIB,
+        threads: beginning.threads + MAX_THREAD_GROWTH,
+        files: beginning.files + MAX_FILE_GROWTH,
     };
-    let end = Instant::now() + SETTLES;
+    let end = Instant::now() + SETTLE_TIMEOUT;
     loop {
         let now = most(world).await;
         if !now.exceeds(bound) {

@@ -69,7 +69,7 @@ impl Default for Options {
 const QUIET: Duration = Duration::from_secs(4);
 
 /// How long faults may take to undo themselves, for example by restarting nodes or adding members again.
-const PUT_RIGHT: Duration = Duration::from_secs(180);
+const HEAL_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// What makes snapshots large: bytes of a document, and how many. Paced runs have fewer, because every backup,
 /// scrub and digest reads them.
@@ -243,15 +243,15 @@ impl Run {
 
     /// Does one fault of this kind, with no other at the same time.
     async fn alone(&mut self, name: &str) {
-        let limit = Instant::now() + PUT_RIGHT;
+        let limit = Instant::now() + HEAL_TIMEOUT;
         while self.deeds.is_empty() && Instant::now() < limit {
             self.begin_one(Some(name)).await;
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
         if self.deeds.is_empty() {
-            self.verdict.failures.push(format!("{name} could not be started in {PUT_RIGHT:?}"));
+            self.verdict.failures.push(format!("{name} could not be started in {HEAL_TIMEOUT:?}"));
         }
-        if let Ok(Some(ended)) = tokio::time::timeout(PUT_RIGHT, self.deeds.join_next()).await {
+        if let Ok(Some(ended)) = tokio::time::timeout(HEAL_TIMEOUT, self.deeds.join_next()).await {
             self.ended(ended);
         }
     }
@@ -358,7 +358,7 @@ impl Run {
             return;
         }
         let transfers = 4 * self.world.environment.transfer_time();
-        let limit = Instant::now() + PUT_RIGHT.mul_f64(self.world.starvation.factor()) + transfers;
+        let limit = Instant::now() + HEAL_TIMEOUT.mul_f64(self.world.starvation.factor()) + transfers;
         while !self.deeds.is_empty() {
             let Ok(Some(ended)) = tokio::time::timeout_at(limit.into(), self.deeds.join_next()).await else {
                 let names: Vec<&str> = self.names.values().copied().collect();

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 const TICK: Duration = Duration::from_millis(20);
 
 /// How long a measurement is retained.
-const MEMORY: Duration = Duration::from_secs(10);
+const SAMPLE_WINDOW: Duration = Duration::from_secs(10);
 
 /// The interval between the syncs that detect a stalled disk.
 const DISK_TICK: Duration = Duration::from_millis(100);
@@ -35,7 +35,7 @@ impl Delays {
                 let now = Instant::now();
                 let mut late = late.lock().unwrap();
                 late.push_back((now, now - asleep - tick));
-                while late.front().is_some_and(|(at, _)| now - *at > MEMORY) {
+                while late.front().is_some_and(|(at, _)| now - *at > SAMPLE_WINDOW) {
                     late.pop_front();
                 }
             }

@@ -12,7 +12,7 @@ use crate::archive::Archive;
 use crate::availability::{Availability, Exemption};
 use crate::environment::Environment;
 use crate::machines::{self, Leader, Machine, Machines};
-use crate::network::{Hold, Links, Network};
+use crate::network::{LinkGuard, Links, Network};
 use crate::places::{Places, fsync_file};
 use crate::starvation::Starvation;
 use crate::timeline::Entry;
@@ -77,7 +77,7 @@ pub struct World {
     /// The largest Raft log that any node has had, in bytes.
     pub largest_log: AtomicU64,
     /// The environment's latencies and rates.
-    shaping: Mutex<Vec<Hold>>,
+    shaping: Mutex<Vec<LinkGuard>>,
     /// Members that may not be voters, or may not lead, until the cluster is seen complete again.
     doubted: Mutex<Vec<Exemption>>,
     claims: Mutex<BTreeSet<Claim>>,

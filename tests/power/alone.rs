@@ -7,11 +7,11 @@ use reqwest::Method;
 use serde_json::json;
 
 use crate::common::{Http, Node, SECOND, send};
-use crate::cuts::{self, Findings, Left};
+use crate::cuts::{self, CrashState, Findings};
 use crate::mount::{Disk, Lies};
 use crate::open;
 use crate::seed::Seed;
-use crate::told::{Clients, Story, Told, known};
+use crate::told::{ClientWrite, Clients, Story, known};
 use crate::tree::Op;
 
 /// The duration of a sync on the recording disk. It is long enough to expose a response that is sent before the sync ends.
@@ -19,12 +19,12 @@ pub const SYNC: Duration = Duration::from_millis(2);
 /// The number of 1 MiB writes that overflows a log segment.
 const ROTATION_MIB: usize = 9;
 /// The approximate number of operations from the creation or removal of a log segment until that change is durable.
-const AROUND: usize = 10;
+const SEGMENT_CHANGE_OPERATIONS: usize = 10;
 
 /// The disk operations of a node, and the writes that its clients made meanwhile.
 pub struct Run {
     pub recording: Arc<[Op]>,
-    pub story: Vec<Told>,
+    pub story: Vec<ClientWrite>,
 }
 
 /// The parameters of a recording.
@@ -86,7 +86,7 @@ async fn fill_log(node: &Node) {
 impl Run {
     /// Opens a crash state in this process, and fails if it is corrupt or lacks a write that was acknowledged
     /// before the cut.
-    fn contradiction(&self, left: &Left) -> Result<(), String> {
+    fn contradiction(&self, left: &CrashState) -> Result<(), String> {
         let dir = left.store();
         let (data, known) = (dir.path().join("data"), known(&self.story, left.at));
         if !data.is_dir() && known.is_empty() {
@@ -102,7 +102,7 @@ impl Run {
     }
 
     /// Starts the real server on a crash state, and checks the acknowledged writes over HTTP.
-    async fn contradiction_of_program(&self, left: &Left) -> Result<(), String> {
+    async fn contradiction_of_program(&self, left: &CrashState) -> Result<(), String> {
         let dir = left.store();
         let mut node = Node::new(dir.path(), "alone", settings(&dir.path().join("data")));
         let started = tokio::spawn(async move {
@@ -167,7 +167,8 @@ async fn the_log_is_whole_after_a_power_cut_while_a_file_of_it_is_begun_or_remov
     };
     let changes: Vec<usize> = (0..run.recording.len()).filter(|n| is_of_log(&run.recording[*n])).collect();
     assert!(changes.len() >= 2, "no second file was begun");
-    run.look(&seed, 1, 40, |at| changes[1..].iter().any(|n| (n + 1..=n + AROUND).contains(&at))).none();
+    run.look(&seed, 1, 40, |at| changes[1..].iter().any(|n| (n + 1..=n + SEGMENT_CHANGE_OPERATIONS).contains(&at)))
+        .none();
 }
 
 #[tokio::test(flavor = "multi_thread")]

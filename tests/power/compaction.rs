@@ -11,7 +11,7 @@ use crate::common::{Node, incompressible_text};
 use crate::cuts;
 use crate::mount::{Disk, Fault};
 use crate::seed::Seed;
-use crate::told::{self, Told};
+use crate::told::{self, ClientWrite};
 use crate::tree::Op;
 
 const DOCUMENT_BYTES: usize = 4_000;
@@ -59,7 +59,7 @@ impl Writer<'_> {
         json!({"op": "save", "db": "power", "col": collection, "doc": {"_id": format!("{id:06}"), "text": text}})
     }
 
-    async fn round(&mut self, round: usize) -> Told {
+    async fn round(&mut self, round: usize) -> ClientWrite {
         let mut operations = Vec::new();
         for n in 0..WRITES_PER_BATCH {
             operations.push(self.save("ascending", round * WRITES_PER_BATCH + n));
@@ -78,7 +78,7 @@ impl Writer<'_> {
         let id = "marker".to_owned();
         let saved = self.send("POST", "/api/doc?db=power&col=cut", told::body(&id, round as u64, 1)).await;
         let rev = saved["rev"].as_u64().unwrap();
-        Told { sent, at: Some(self.disk.position()), id, rev, saved: Some((round as u64, 1)) }
+        ClientWrite { sent, at: Some(self.disk.position()), id, rev, saved: Some((round as u64, 1)) }
     }
 }
 

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::model::Platter;
+use crate::model::DiskModel;
 use crate::seed::Seed;
 use crate::tree::{Op, Tree};
 
 /// A crash state: the contents of the disk after a power cut.
-pub struct Left {
+pub struct CrashState {
     /// The cut point: the number of operations before the power was cut.
     pub at: usize,
     /// Which of the possible states at that point this is.
@@ -38,9 +38,9 @@ pub fn each(
     seed: &mut Seed,
     drawn: usize,
     mut is_chosen: impl FnMut(usize) -> bool,
-    mut look: impl FnMut(Left),
+    mut look: impl FnMut(CrashState),
 ) {
-    let mut platter = Platter::new();
+    let mut platter = DiskModel::new();
     let mut was_looked_at = false;
     for (n, op) in recording.iter().enumerate() {
         let settled = platter.play(op);
@@ -50,23 +50,23 @@ pub fn each(
             continue;
         }
         if !was_looked_at {
-            look(Left { at, which: Which::Synced, tree: platter.synced() });
+            look(CrashState { at, which: Which::Synced, tree: platter.synced() });
             was_looked_at = true;
         }
         if platter.is_settled() {
             continue;
         }
         if !settled {
-            look(Left { at, which: Which::Everything, tree: platter.everything() });
+            look(CrashState { at, which: Which::Everything, tree: platter.everything() });
         }
         for _ in 0..drawn {
             let seed = seed.next();
-            look(Left { at, which: Which::Some(seed), tree: platter.some(&mut Seed::new(seed)) });
+            look(CrashState { at, which: Which::Some(seed), tree: platter.some(&mut Seed::new(seed)) });
         }
     }
 }
 
-impl Left {
+impl CrashState {
     /// Writes the state to a new temporary directory.
     pub fn store(&self) -> tempfile::TempDir {
         let dir = tempfile::Builder::new().prefix("jettra-cut-").tempdir_in(fast()).unwrap();
@@ -81,7 +81,7 @@ impl Left {
         kept
     }
 
-    /// Describes the cut and the operations just before it, and saves the state with [`Left::keep`].
+    /// Describes the cut and the operations just before it, and saves the state with [`CrashState::keep`].
     pub fn shown(&self, recording: &[Op]) -> String {
         let from = self.at.saturating_sub(8);
         let tree = self.tree.clone();
@@ -123,7 +123,7 @@ impl Findings {
     }
 
     /// Records the result of checking the state `left`.
-    pub fn add(&mut self, left: &Left, outcome: Result<(), String>) {
+    pub fn add(&mut self, left: &CrashState, outcome: Result<(), String>) {
         self.states += 1;
         if let Err(why) = outcome {
             let kind: String = why.chars().filter(|c| !c.is_ascii_digit()).collect();
@@ -177,11 +177,11 @@ pub fn each_nth() -> impl FnMut(usize) -> bool {
 }
 
 /// The free space, in bytes, that a crash state and its copy need.
-const ROOM: u64 = 1 << 30;
+const MIN_FREE_BYTES: u64 = 1 << 30;
 
 /// Returns the parent directory for crash states. They need no durability, so it is in memory if there is enough space.
 pub fn fast() -> PathBuf {
     let shm = Path::new("/dev/shm");
     let free = nix::sys::statvfs::statvfs(shm).map_or(0, |shm| shm.blocks_available() * shm.fragment_size());
-    if free > ROOM { shm.to_owned() } else { std::env::temp_dir() }
+    if free > MIN_FREE_BYTES { shm.to_owned() } else { std::env::temp_dir() }
 }

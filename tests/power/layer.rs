@@ -8,14 +8,14 @@ use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::model::Platter;
+use crate::model::DiskModel;
 use crate::mount::{Disk, Lies};
 use crate::seed::Seed;
 use crate::tree::{Op, Tree};
 
 /// Replays the disk's recording so far into the crash model.
-fn platter(disk: &Disk) -> Platter {
-    let mut platter = Platter::new();
+fn platter(disk: &Disk) -> DiskModel {
+    let mut platter = DiskModel::new();
     for op in disk.recording() {
         platter.play(&op);
     }
@@ -30,7 +30,7 @@ fn content(tree: &Tree, path: &str) -> Option<Vec<u8>> {
 }
 
 /// Returns the distinct contents of a file in 300 random crash states.
-fn contents(platter: &Platter, path: &str) -> BTreeSet<Option<Vec<u8>>> {
+fn contents(platter: &DiskModel, path: &str) -> BTreeSet<Option<Vec<u8>>> {
     let mut seed = Seed::new(1);
     (0..300).map(|_| content(&platter.some(&mut seed), path)).collect()
 }
@@ -185,7 +185,7 @@ fn a_sync_promises_nothing_of_what_is_written_after_it_was_asked_for() {
         Op::Write { ino: 2, at: 6, data: data(b"while") },
         Op::SyncFile { ino: 2, asked: 3 },
     ];
-    let mut platter = Platter::new();
+    let mut platter = DiskModel::new();
     let changed: Vec<bool> = recording.iter().map(|op| platter.play(op)).collect();
     assert_eq!(changed, [false, true, false, false, true]);
     assert_eq!(content(&platter.synced(), "f").unwrap(), b"before");

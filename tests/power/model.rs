@@ -18,8 +18,8 @@
 //! - **Synced data is never lost.** [`Lies`](crate::mount::Lies) simulates a disk that acknowledges syncs without
 //!   doing them.
 //!
-//! At each point of a recording, the model gives the minimal surviving state ([`Platter::synced`]), the maximal one
-//! ([`Platter::everything`]), and random states between them ([`Platter::some`]).
+//! At each point of a recording, the model gives the minimal surviving state ([`DiskModel::synced`]), the maximal one
+//! ([`DiskModel::everything`]), and random states between them ([`DiskModel::some`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ use crate::tree::{Ino, Op, Tree};
 const SECTOR: u64 = 512;
 
 /// A disk at one point of a recording: its durable contents, and the operations that a power cut may lose.
-pub struct Platter {
+pub struct DiskModel {
     durable: Tree,
     /// The unsynced operations in order, each with its index in the recording.
     pending: Vec<(usize, Op)>,
@@ -38,10 +38,10 @@ pub struct Platter {
     played: usize,
 }
 
-impl Platter {
+impl DiskModel {
     /// Creates an empty disk.
-    pub fn new() -> Platter {
-        Platter { durable: Tree::new(), pending: Vec::new(), played: 0 }
+    pub fn new() -> DiskModel {
+        DiskModel { durable: Tree::new(), pending: Vec::new(), played: 0 }
     }
 
     /// Replays the next operation of the recording. Returns whether it was a sync that made something durable.

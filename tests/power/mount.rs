@@ -20,7 +20,7 @@ use crate::told::Moment;
 use crate::tree::{Content, Ino, Op, ROOT, Tree};
 
 /// How long the kernel may cache entries and attributes. They cannot go stale, because all changes pass through it.
-const FOR_LONG: Duration = Duration::from_secs(3600);
+const KERNEL_CACHE_TTL: Duration = Duration::from_secs(3600);
 /// The prefix of the source name in the mount table. The id of the serving process follows it.
 const SOURCE: &str = "jettra-power-";
 /// The free space that `statfs` reports, in blocks of 4 KiB.
@@ -74,7 +74,7 @@ struct Sync {
     reply: ReplyEmpty,
 }
 
-struct Served {
+struct RecordingFs {
     shared: Arc<Mutex<Shared>>,
     flusher: Sender<Sync>,
 }
@@ -101,7 +101,7 @@ impl Disk {
         let mut config = fuser::Config::default();
         let source = format!("{SOURCE}{}", std::process::id());
         config.mount_options = vec![fuser::MountOption::FSName(source), fuser::MountOption::DefaultPermissions];
-        let session = fuser::spawn_mount(Served { shared: shared.clone(), flusher }, &mounted, &config)
+        let session = fuser::spawn_mount(RecordingFs { shared: shared.clone(), flusher }, &mounted, &config)
             .expect("cannot mount a FUSE file system: run as root with /dev/fuse, or install fuse3");
         Disk { shared, session: Some(session), mounted, _dir: dir }
     }
@@ -300,7 +300,7 @@ impl Shared {
     }
 }
 
-impl Served {
+impl RecordingFs {
     fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock().unwrap()
     }
@@ -316,7 +316,7 @@ impl Served {
 
 fn entry(found: Result<FileAttr, Errno>, reply: ReplyEntry) {
     match found {
-        Ok(attributes) => reply.entry(&FOR_LONG, &attributes, Generation(0)),
+        Ok(attributes) => reply.entry(&KERNEL_CACHE_TTL, &attributes, Generation(0)),
         Err(e) => reply.error(e),
     }
 }
@@ -328,7 +328,7 @@ fn empty(done: Result<(), Errno>, reply: ReplyEmpty) {
     }
 }
 
-impl Filesystem for Served {
+impl Filesystem for RecordingFs {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let shared = self.shared();
         let found = shared.tree.look_up(parent.0, name).ok_or(Errno::ENOENT);
@@ -337,7 +337,7 @@ impl Filesystem for Served {
 
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         match self.shared().attributes(ino.0) {
-            Ok(attributes) => reply.attr(&FOR_LONG, &attributes),
+            Ok(attributes) => reply.attr(&KERNEL_CACHE_TTL, &attributes),
             Err(e) => reply.error(e),
         }
     }
@@ -370,7 +370,7 @@ impl Filesystem for Served {
             shared.record(Op::Resize { ino: ino.0, size });
         }
         match shared.attributes(ino.0) {
-            Ok(attributes) => reply.attr(&FOR_LONG, &attributes),
+            Ok(attributes) => reply.attr(&KERNEL_CACHE_TTL, &attributes),
             Err(e) => reply.error(e),
         }
     }
@@ -382,7 +382,13 @@ impl Filesystem for Served {
     fn create(&self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, _: i32, reply: ReplyCreate) {
         match self.shared().create(parent.0, name, false, mode & !umask) {
             Ok(attributes) => {
-                reply.created(&FOR_LONG, &attributes, Generation(0), FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE);
+                reply.created(
+                    &KERNEL_CACHE_TTL,
+                    &attributes,
+                    Generation(0),
+                    FileHandle(0),
+                    FopenFlags::FOPEN_KEEP_CACHE,
+                );
             }
             Err(e) => reply.error(e),
         }

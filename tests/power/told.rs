@@ -12,7 +12,7 @@ use crate::seed::Seed;
 
 /// A write of a client, and its acknowledgement.
 #[derive(Debug, Clone)]
-pub struct Told {
+pub struct ClientWrite {
     /// The [`Moment`] at which the write was sent.
     pub sent: usize,
     /// The [`Moment`] at which the acknowledgement arrived, or `None` if the write failed or had no response.
@@ -28,7 +28,7 @@ pub struct Told {
 pub type Moment = Arc<dyn Fn() -> usize + Send + Sync>;
 
 /// The writes of all clients, in the order of their completion.
-pub type Story = Arc<Mutex<Vec<Told>>>;
+pub type Story = Arc<Mutex<Vec<ClientWrite>>>;
 
 /// Padding sizes in bytes. Several are near the size of a sector or a page.
 const SIZES: [usize; 12] = [1, 1, 40, 300, 470, 512, 900, 4_000, 4_096, 20_000, 100_000, 300_000];
@@ -127,7 +127,7 @@ impl Client {
                 _ => 0,
             };
             let at = at.filter(|_| rev > 0);
-            self.story.lock().unwrap().push(Told { sent, at, id, rev, saved });
+            self.story.lock().unwrap().push(ClientWrite { sent, at, id, rev, saved });
             if at.is_some() {
                 self.done.fetch_add(1, Ordering::Relaxed);
             } else {
@@ -139,18 +139,18 @@ impl Client {
 }
 
 /// The minimum state of one document that must survive a power cut.
-pub struct Known<'a> {
+pub struct ExpectedDocument<'a> {
     /// The last write that was acknowledged before the cut.
-    pub last: &'a Told,
+    pub last: &'a ClientWrite,
     /// Whether a delete was sent but not acknowledged before the cut, so that the document may legitimately be absent.
     pub may_be_gone: bool,
 }
 
 /// Returns, for each document, the last write that was acknowledged at or before the cut point `at`.
-pub fn known(story: &[Told], at: usize) -> BTreeMap<&str, Known<'_>> {
-    let mut known: BTreeMap<&str, Known<'_>> = BTreeMap::new();
+pub fn known(story: &[ClientWrite], at: usize) -> BTreeMap<&str, ExpectedDocument<'_>> {
+    let mut known: BTreeMap<&str, ExpectedDocument<'_>> = BTreeMap::new();
     for told in story.iter().filter(|told| told.at.is_some_and(|answered| answered <= at)) {
-        let known = known.entry(&told.id).or_insert(Known { last: told, may_be_gone: false });
+        let known = known.entry(&told.id).or_insert(ExpectedDocument { last: told, may_be_gone: false });
         if known.last.rev < told.rev {
             known.last = told;
         }
@@ -163,11 +163,11 @@ pub fn known(story: &[Told], at: usize) -> BTreeMap<&str, Known<'_>> {
     known
 }
 
-impl Known<'_> {
+impl ExpectedDocument<'_> {
     /// Checks the revision and text that survived against the last acknowledged write. A later revision is accepted, because
     /// an unacknowledged write may have persisted.
     pub fn compare(&self, found: Option<(u64, &str)>) -> Result<(), String> {
-        let Told { id, rev, saved, .. } = self.last;
+        let ClientWrite { id, rev, saved, .. } = self.last;
         match (saved, found) {
             (Some(_), None) if !self.may_be_gone => Err(format!("{id} of revision {rev} is lost")),
             (_, Some((there, _))) if there < *rev => Err(format!("{id} is lost: revision {there} is there, not {rev}")),
@@ -179,7 +179,7 @@ impl Known<'_> {
         }
     }
 
-    /// Like [`Known::compare`], for a node's response to a read of the document.
+    /// Like [`ExpectedDocument::compare`], for a node's response to a read of the document.
     pub fn compare_answer(&self, answer: &Answer) -> Result<(), String> {
         match answer.status {
             200 => {

@@ -14,12 +14,12 @@ use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config};
-use crate::cuts::{self, Findings, Left};
+use crate::cuts::{self, CrashState, Findings};
 use crate::mount::Disk;
 use crate::open::{self, Opened};
 use crate::peer::{self, Session};
 use crate::seed::Seed;
-use crate::told::{Clients, Known, Story, Told, known};
+use crate::told::{ClientWrite, Clients, ExpectedDocument, Story, known};
 use crate::tree::Op;
 
 /// The duration of a sync on the recording disk.
@@ -45,7 +45,7 @@ enum Promise {
 pub struct Run {
     cluster: Cluster,
     pub recording: Arc<[Op]>,
-    story: Vec<Told>,
+    story: Vec<ClientWrite>,
     /// Each promise, with the length of the recording when it was observed.
     promises: Vec<(usize, Promise)>,
 }
@@ -200,7 +200,7 @@ impl Terms {
 }
 
 /// Starts all nodes, and checks that each returns the acknowledged writes.
-pub async fn compare(cluster: &mut Cluster, known: &BTreeMap<&str, Known<'_>>) -> Result<(), String> {
+pub async fn compare(cluster: &mut Cluster, known: &BTreeMap<&str, ExpectedDocument<'_>>) -> Result<(), String> {
     for node in &mut cluster.nodes {
         node.start().await;
     }
@@ -209,7 +209,7 @@ pub async fn compare(cluster: &mut Cluster, known: &BTreeMap<&str, Known<'_>>) -
 }
 
 /// Checks that each node returns the acknowledged writes.
-pub async fn read(cluster: &Cluster, known: &BTreeMap<&str, Known<'_>>) -> Result<(), String> {
+pub async fn read(cluster: &Cluster, known: &BTreeMap<&str, ExpectedDocument<'_>>) -> Result<(), String> {
     for node in &cluster.nodes {
         for known in known.values() {
             let answer = node.get(&format!("/api/doc?db=power&col=cut&id={}", known.last.id)).await;
@@ -221,7 +221,7 @@ pub async fn read(cluster: &Cluster, known: &BTreeMap<&str, Known<'_>>) -> Resul
 
 impl Run {
     /// Opens a crash state in this process. Fails if it breaks a promise, or if an acknowledged write is not on a majority.
-    fn contradiction(&self, left: &Left) -> Result<(), String> {
+    fn contradiction(&self, left: &CrashState) -> Result<(), String> {
         let dir = left.store();
         let known = known(&self.story, left.at);
         let open = |place: usize| {
@@ -267,7 +267,7 @@ impl Run {
     }
 
     /// Starts the real cluster on a crash state, and checks the acknowledged writes over HTTP.
-    async fn restart(&mut self, left: &Left) -> Result<(), String> {
+    async fn restart(&mut self, left: &CrashState) -> Result<(), String> {
         let dir = left.store();
         for (place, node) in self.cluster.nodes.iter_mut().enumerate() {
             node.configure("DataDir", dir.path().join(name(place)).display().to_string());

@@ -12,14 +12,14 @@ use crate::workload::directory::{Directory, Target};
 use crate::workload::history::History;
 
 /// How long each read is retried while a node catches up.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of documents whose version lists are compared.
-const VERSIONS: usize = 40;
+const MAX_VERSION_LISTS: usize = 40;
 
 /// The state of all nodes after the workload has stopped.
 #[derive(Debug, Clone, Default)]
 pub struct Final {
-    pub nodes: Vec<Held>,
+    pub nodes: Vec<NodeState>,
     /// The result of comparing the nodes' digests, if that was done. An error that starts with `DIFFERENT` is a mismatch;
     /// any other error means that the comparison failed.
     pub digests: Option<Result<(), String>>,
@@ -27,7 +27,7 @@ pub struct Final {
 
 /// The state of one node, read locally after the node has applied the final write.
 #[derive(Debug, Clone)]
-pub struct Held {
+pub struct NodeState {
     pub node: String,
     /// The JSON text of each document by collection and id. An error means a failed read or an inconsistent index.
     pub documents: Result<BTreeMap<(String, String), String>, String>,
@@ -41,22 +41,22 @@ impl Final {
         let http = Http::new(directory);
         let mut end = Final::default();
         for target in directory.targets() {
-            let asker = Asker { http: &http, directory, target: &target, history };
+            let asker = NodeReader { http: &http, directory, target: &target, history };
             end.nodes.push(asker.held().await);
         }
         end
     }
 }
 
-struct Asker<'a> {
+struct NodeReader<'a> {
     http: &'a Http,
     directory: &'a Directory,
     target: &'a Target,
     history: &'a History,
 }
 
-impl Asker<'_> {
-    async fn held(&self) -> Held {
+impl NodeReader<'_> {
+    async fn held(&self) -> NodeState {
         let history = self.history;
         let collections: BTreeSet<&str> = history.names.iter().map(|name| name.collection.as_str()).collect();
         let mut documents = Ok(BTreeMap::new());
@@ -77,7 +77,7 @@ impl Asker<'_> {
         let mut versions = BTreeMap::new();
         if documents.is_ok() {
             let singles: Vec<_> = history.names.iter().filter(|name| name.members == 0).collect();
-            for name in singles.iter().step_by(singles.len().div_ceil(VERSIONS).max(1)) {
+            for name in singles.iter().step_by(singles.len().div_ceil(MAX_VERSION_LISTS).max(1)) {
                 let path = format!("/api/versions?db={}&col={}&id={}&", history.database, name.collection, name.id);
                 if let Ok(Value::Array(found)) = self.get(&path).await {
                     let found = found.iter().filter_map(Value::as_str).map(str::to_owned).collect();
@@ -85,7 +85,7 @@ impl Asker<'_> {
                 }
             }
         }
-        Held { node: self.target.name.clone(), documents, versions }
+        NodeState { node: self.target.name.clone(), documents, versions }
     }
 
     /// Reads all documents of a collection. The pages are consistent with each other because writes have stopped.
@@ -118,7 +118,7 @@ impl Asker<'_> {
     async fn get(&self, path: &str) -> Result<Value, String> {
         let index = self.history.last.unwrap_or_default();
         let url = format!("{}{path}consistency=local&min_index={index}&timeout=4s", self.target.url);
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + CATCH_UP_TIMEOUT;
         loop {
             let why = match send(self.http.request(self.directory, Method::GET, &url)).await {
                 Sent::Answer(answer) => match answer.success() {

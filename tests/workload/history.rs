@@ -23,7 +23,7 @@ pub struct Content {
 
 /// The consistency level of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Fresh {
+pub enum ReadLevel {
     Linearizable,
     Lease,
     Local,
@@ -31,7 +31,7 @@ pub enum Fresh {
 
 /// How a client sends and retries a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Way {
+pub enum SendMode {
     /// One HTTP request.
     Plain,
     /// With an `Idempotency-Key`, retried until the outcome is definite.
@@ -72,7 +72,7 @@ pub enum Op {
     },
     /// Read the current state of a document, or of all documents of a group in one query.
     Read {
-        fresh: Fresh,
+        fresh: ReadLevel,
         min_index: Option<u64>,
     },
 }
@@ -104,7 +104,7 @@ pub struct Call {
     pub key: Key,
     /// The node that responded, or the last one that was tried.
     pub node: Arc<str>,
-    pub way: Way,
+    pub way: SendMode,
     /// The number of the client's dedicated connection, or 0 if it uses a pool.
     pub connection: u32,
     pub op: Op,
@@ -341,9 +341,9 @@ impl History {
             let second = |micros: u64| Duration::from_micros(micros).as_secs_f64();
             let name = self.names.get(call.key as usize).map(Name::to_string).unwrap_or_default();
             let way = match call.way {
-                Way::Plain => "",
-                Way::Keyed => "k",
-                Way::Session => "s",
+                SendMode::Plain => "",
+                SendMode::Keyed => "k",
+                SendMode::Session => "s",
             };
             let connection = if call.connection > 0 { format!("/{}", call.connection) } else { String::new() };
             let end = if matches!(call.outcome, Outcome::Unknown(_)) {
@@ -383,9 +383,9 @@ impl fmt::Display for Op {
             Op::Version { rev } => write!(f, "read version of rev {rev}"),
             Op::Read { fresh, min_index } => {
                 let fresh = match fresh {
-                    Fresh::Linearizable => "read",
-                    Fresh::Lease => "read by lease",
-                    Fresh::Local => "read local",
+                    ReadLevel::Linearizable => "read",
+                    ReadLevel::Lease => "read by lease",
+                    ReadLevel::Local => "read local",
                 };
                 f.write_str(fresh)?;
                 min_index.map_or(Ok(()), |index| write!(f, " min_index {index}"))

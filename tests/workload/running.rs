@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::task::JoinHandle;
 
-use super::clients::{self, Book};
+use super::clients::{self, ClientHistory};
 use super::directory::Directory;
 use super::history::{Call, History, Repeat};
 use super::seed::Seed;
@@ -28,7 +28,7 @@ pub struct Counts {
 /// The running clients and watchers.
 pub struct Running {
     work: Arc<Work>,
-    clients: Vec<JoinHandle<Book>>,
+    clients: Vec<JoinHandle<ClientHistory>>,
     watchers: Watchers,
 }
 
@@ -38,7 +38,7 @@ impl Running {
         directory: &Directory,
         seed: &Seed,
         options: Options,
-        start_clients: impl FnOnce(&Arc<Work>, &Seed) -> Vec<JoinHandle<Book>>,
+        start_clients: impl FnOnce(&Arc<Work>, &Seed) -> Vec<JoinHandle<ClientHistory>>,
     ) -> Running {
         let work = Arc::new(Work::new(directory, seed, options));
         let watchers = Watchers::start(&work, seed);

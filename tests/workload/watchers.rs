@@ -21,9 +21,9 @@ use crate::workload::seed::Seed;
 use crate::workload::work::Work;
 
 /// A watcher reconnects after this long without data. A healthy node sends an event at least every 5 s.
-const SILENCE: Duration = Duration::from_secs(12);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(12);
 /// How long the watchers may take to reach the final write.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The revision that the watchers must reach, and their deadline. `None` while the clients are running.
 type Until = Option<(u64, Instant)>;
@@ -40,12 +40,12 @@ impl Watchers {
         let mut seed = seed.fork("watchers");
         let all = tokio::spawn(async move {
             let mut of_nodes: BTreeMap<String, JoinHandle<Feed>> = BTreeMap::new();
-            let roaming = Watcher::new(&work, ended.clone(), Place::Any(seed.fork("roaming")));
+            let roaming = Watcher::new(&work, ended.clone(), NodeChoice::Any(seed.fork("roaming")));
             let roaming = tokio::spawn(roaming.run());
             while ended.borrow().is_none() {
                 for target in work.directory.targets() {
                     of_nodes.entry(target.name.clone()).or_insert_with(|| {
-                        let watcher = Watcher::new(&work, ended.clone(), Place::Node(target.name));
+                        let watcher = Watcher::new(&work, ended.clone(), NodeChoice::Node(target.name));
                         tokio::spawn(watcher.run())
                     });
                 }
@@ -59,7 +59,7 @@ impl Watchers {
 
     /// Waits up to a minute for all watchers to reach revision `last`, and returns their feeds.
     pub async fn stop(self, last: Option<u64>) -> Vec<Feed> {
-        self.until.send_replace(Some((last.unwrap_or_default(), Instant::now() + PATIENCE)));
+        self.until.send_replace(Some((last.unwrap_or_default(), Instant::now() + CATCH_UP_TIMEOUT)));
         let mut feeds = Vec::new();
         for watcher in self.all.await.expect("watchers") {
             feeds.push(watcher.await.expect("a watcher"));
@@ -69,7 +69,7 @@ impl Watchers {
 }
 
 /// The node that a watcher connects to: a fixed one, or a random one each time.
-enum Place {
+enum NodeChoice {
     Node(String),
     Any(Seed),
 }
@@ -77,14 +77,14 @@ enum Place {
 struct Watcher {
     work: Arc<Work>,
     until: watch::Receiver<Until>,
-    place: Place,
+    place: NodeChoice,
     /// The position from which to resume.
     position: Position,
     events: Vec<Event>,
 }
 
 impl Watcher {
-    fn new(work: &Arc<Work>, until: watch::Receiver<Until>, place: Place) -> Self {
+    fn new(work: &Arc<Work>, until: watch::Receiver<Until>, place: NodeChoice) -> Self {
         Watcher { work: work.clone(), until, place, position: Position::after(0), events: Vec::new() }
     }
 
@@ -100,16 +100,16 @@ impl Watcher {
             }
         }
         let (node, is_gone) = match self.place {
-            Place::Node(name) => (name.clone(), self.work.directory.find(&name).is_none()),
-            Place::Any(_) => ("roaming".to_owned(), false),
+            NodeChoice::Node(name) => (name.clone(), self.work.directory.find(&name).is_none()),
+            NodeChoice::Any(_) => ("roaming".to_owned(), false),
         };
         Feed { node: node.into(), events: self.events, is_gone }
     }
 
     fn target(&mut self) -> Option<Target> {
         match &mut self.place {
-            Place::Node(name) => self.work.directory.find(name),
-            Place::Any(seed) => {
+            NodeChoice::Node(name) => self.work.directory.find(name),
+            NodeChoice::Any(seed) => {
                 let targets = self.work.directory.targets();
                 (!targets.is_empty()).then(|| seed.pick(&targets).clone())
             }
@@ -117,7 +117,7 @@ impl Watcher {
     }
 
     fn is_over(&self) -> bool {
-        let is_gone = matches!(&self.place, Place::Node(name) if self.work.directory.find(name).is_none());
+        let is_gone = matches!(&self.place, NodeChoice::Node(name) if self.work.directory.find(name).is_none());
         (*self.until.borrow()).is_some_and(|(last, end)| self.was_told(last) || is_gone || Instant::now() > end)
     }
 
@@ -132,11 +132,11 @@ impl Watcher {
         let url = format!("{}/api/watch?db={}&timeout=3s", target.url, self.work.options.database);
         let request = http.request(&self.work.directory, Method::GET, &url).timeout(Duration::from_secs(100_000));
         let request = request.header("Last-Event-ID", from.to_string());
-        let Ok(Ok(mut response)) = tokio::time::timeout(SILENCE, transport::stream(request)).await else { return };
+        let Ok(Ok(mut response)) = tokio::time::timeout(IDLE_TIMEOUT, transport::stream(request)).await else { return };
         if response.status == 410 {
             self.events.push(Event::Compacted);
             // Resume at the oldest retained revision. The feed has a gap, but its order can still be checked.
-            if let Ok(Ok(Some(answer))) = tokio::time::timeout(SILENCE, response.chunk()).await
+            if let Ok(Ok(Some(answer))) = tokio::time::timeout(IDLE_TIMEOUT, response.chunk()).await
                 && let Ok(answer) = serde_json::from_slice::<Value>(&answer)
                 && let Some(oldest) = answer["error"]["oldest"].as_u64()
             {
@@ -151,14 +151,15 @@ impl Watcher {
         let opened = Instant::now();
         let mut bytes = Vec::new();
         while !self.is_over() {
-            if matches!(self.place, Place::Any(_)) && opened.elapsed() > self.work.options.watcher_stay {
+            if matches!(self.place, NodeChoice::Any(_)) && opened.elapsed() > self.work.options.watcher_stay {
                 return;
             }
-            if matches!(&self.place, Place::Node(name) if self.work.directory.find(name).as_ref() != Some(target)) {
+            if matches!(&self.place, NodeChoice::Node(name) if self.work.directory.find(name).as_ref() != Some(target))
+            {
                 return;
             }
             let piece = tokio::select! {
-                piece = tokio::time::timeout(SILENCE, response.chunk()) => piece,
+                piece = tokio::time::timeout(IDLE_TIMEOUT, response.chunk()) => piece,
                 _ = self.until.changed() => continue,
             };
             let Ok(Ok(Some(piece))) = piece else { return };

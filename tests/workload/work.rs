@@ -69,12 +69,12 @@ pub struct Work {
     pub unknown: AtomicU64,
     pub refused: AtomicU64,
     pub told: AtomicU64,
-    board: Mutex<Board>,
+    board: Mutex<KeyTable>,
 }
 
 /// The keys in use, with the name and the highest observed revision of each.
 #[derive(Default)]
-struct Board {
+struct KeyTable {
     keys: HashMap<Name, Key>,
     names: Vec<Name>,
     revs: Vec<u64>,

@@ -12,7 +12,9 @@ use jettra_client::wire::Position;
 
 use crate::workload::checks::{Report, Verdict, check};
 use crate::workload::ending::Final;
-use crate::workload::history::{Call, Change, Content, Event, Feed, Fresh, History, Name, Op, Outcome, Told, Way};
+use crate::workload::history::{
+    Call, Change, Content, Event, Feed, History, Name, Op, Outcome, ReadLevel, SendMode, Told,
+};
 
 /// The key of the single document that most tests use.
 const DOCUMENT: u32 = 0;
@@ -37,7 +39,7 @@ impl Story {
         let start = at.0 * 1_000;
         let end = at.1 * 1_000;
         let node = "node1".into();
-        let call = Call { client, key, node, way: Way::Plain, connection: 0, op, start, end, outcome };
+        let call = Call { client, key, node, way: SendMode::Plain, connection: 0, op, start, end, outcome };
         self.0.calls.push(call);
         self.0.calls.sort_by_key(|call| call.start);
         self
@@ -107,9 +109,9 @@ fn unknown() -> Outcome {
     Outcome::Unknown("no answer".to_owned())
 }
 
-const READ: Op = Op::Read { fresh: Fresh::Linearizable, min_index: None };
-const LEASE: Op = Op::Read { fresh: Fresh::Lease, min_index: None };
-const LOCAL: Op = Op::Read { fresh: Fresh::Local, min_index: None };
+const READ: Op = Op::Read { fresh: ReadLevel::Linearizable, min_index: None };
+const LEASE: Op = Op::Read { fresh: ReadLevel::Lease, min_index: None };
+const LOCAL: Op = Op::Read { fresh: ReadLevel::Local, min_index: None };
 
 fn change(rev: u64, what: Told) -> Event {
     Event::Change(Change { position: Position { rev, n: 0 }, key: DOCUMENT, member: 0, what })

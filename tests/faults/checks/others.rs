@@ -1,6 +1,6 @@
 use super::*;
 use crate::workload::clients::document;
-use crate::workload::ending::Held;
+use crate::workload::ending::NodeState;
 use crate::workload::history::Repeat;
 
 const ALIKE: &str = "all watchers are told the same";
@@ -52,7 +52,7 @@ fn a_node_does_not_go_back_on_one_connection() {
 #[test]
 fn min_index_is_honoured() {
     const HONOURED: &str = "min_index is honoured";
-    let local = Op::Read { fresh: Fresh::Local, min_index: Some(11) };
+    let local = Op::Read { fresh: ReadLevel::Local, min_index: Some(11) };
     let begun =
         || Story::new().call((0, 1), Op::Save { tag: 1 }, written(10)).call((2, 3), Op::Save { tag: 2 }, written(11));
     begun().call((4, 5), local, seen(saved(2), 11)).holds(HONOURED);
@@ -173,7 +173,7 @@ fn each_read_is_a_state_that_there_was_and_as_new_as_it_says() {
 fn in_the_end_all_hold_what_the_feed_told() {
     let text = |tag: u64| crate::workload::clients::wire::body("a", tag).to_string();
     let verdict = |of_one: Option<u64>, of_two: Option<u64>, digests: Option<Result<(), String>>| {
-        let held = |node: &str, tag: Option<u64>| Held {
+        let held = |node: &str, tag: Option<u64>| NodeState {
             node: node.to_owned(),
             documents: Ok(tag.map(|tag| (("documents".to_owned(), "a".to_owned()), text(tag))).into_iter().collect()),
             versions: Default::default(),

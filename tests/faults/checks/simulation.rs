@@ -179,7 +179,7 @@ fn some_op(seed: &mut Seed, tag: u64, cluster: &Cluster) -> Op {
 
 fn call_of(client: usize, key: u32, call: &Open, end: u64, outcome: Outcome) -> Call {
     let (client, node, op, start) = (u32::try_from(client).unwrap(), "node1".into(), call.op, call.start);
-    Call { client, key, node, way: Way::Plain, connection: 0, op, start, end, outcome }
+    Call { client, key, node, way: SendMode::Plain, connection: 0, op, start, end, outcome }
 }
 
 /// Returns a stale read of the state before revision `rev`, if the write of `rev` was acknowledged before `start`.

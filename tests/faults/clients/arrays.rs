@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::history::ScenarioKind;
 
 const DATABASE: &str = "arrays";
@@ -17,7 +17,7 @@ const RANGE: &str = r#"filter={"hour":{"$gte":9,"$lte":12}}"#;
 pub struct Arrays;
 
 impl Client for Arrays {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let Some(url) = desk.node().map(|target| target.url) else { return };
         let collection = format!("shifts-{}", desk.work.tag());
         if let Some(outcome) = play(desk, &url, &collection).await {
@@ -29,7 +29,7 @@ impl Client for Arrays {
 }
 
 /// Returns `None` if a fault got in the way.
-async fn play(desk: &mut Desk, url: &str, collection: &str) -> Option<Result<(), String>> {
+async fn play(desk: &mut ClientContext, url: &str, collection: &str) -> Option<Result<(), String>> {
     let is_indexed = desk.seed.chance(70);
     let field = if is_indexed { "hour" } else { "other" };
     let hint = if is_indexed { "&hint=hour" } else { "" };

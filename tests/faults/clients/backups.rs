@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::machines::Machine;
 use crate::workload::Options;
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::history::ScenarioKind;
 
 const SCHEDULE: &str = "/api/backup/schedule";
@@ -25,7 +25,7 @@ pub struct Backups {
 }
 
 impl Client for Backups {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let Some(url) = desk.node().map(|target| target.url) else { return };
         if !self.is_scheduled && !desk.work.options.has_schedule {
             let schedule = json!({ "every": format!("{}s", interval(&desk.work.options).as_secs()), "keep": 2 });
@@ -40,7 +40,7 @@ impl Client for Backups {
 
 impl Backups {
     /// Returns `None` if there is no backup yet or a fault got in the way.
-    async fn check(&mut self, desk: &Desk, url: &str) -> Option<Result<(), String>> {
+    async fn check(&mut self, desk: &ClientContext, url: &str) -> Option<Result<(), String>> {
         let last = desk.fetch(url, SCHEDULE).await?["last"].take();
         let (file, maker) = (last["file"].as_str()?, desk.work.directory.find(last["node"].as_str()?)?);
         let violation = if self.verified == file {

@@ -6,7 +6,7 @@ use bson::{Document, doc};
 
 use super::mongo::{DATABASE, Session};
 use crate::mongo::{code, retryable};
-use crate::workload::clients::{Client, Desk, retry};
+use crate::workload::clients::{Client, ClientContext, retry};
 use crate::workload::history::ScenarioKind;
 use crate::workload::updates::Reply;
 
@@ -15,7 +15,7 @@ const COLLECTION: &str = "late";
 pub struct LateCopies(pub Session);
 
 impl Client for LateCopies {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         if let Some(outcome) = play(desk, &mut self.0).await {
             desk.judge(ScenarioKind::LateCopies, outcome);
         }
@@ -24,7 +24,7 @@ impl Client for LateCopies {
 }
 
 /// Writes two documents, deletes them, and sends the first write again. Returns `None` if a fault got in the way.
-async fn play(desk: &mut Desk, session: &mut Session) -> Option<Result<(), String>> {
+async fn play(desk: &mut ClientContext, session: &mut Session) -> Option<Result<(), String>> {
     let tag = desk.work.tag();
     let ids = [format!("{tag}a"), format!("{tag}b")];
     let each = |statement: fn(&str) -> Document| ids.iter().map(|id| statement(id)).collect::<Vec<_>>();

@@ -18,10 +18,11 @@ use tokio::task::JoinHandle;
 
 use crate::workload::Work;
 use crate::workload::clients::{
-    Book, Client, Desk, counter, groups, keyed, local, plain, queue, readers, retry, transactions, wire,
+    Client, ClientContext, ClientHistory, counter, groups, keyed, local, plain, queue, readers, retry, transactions,
+    wire,
 };
 use crate::workload::directory::Directory;
-use crate::workload::history::Way;
+use crate::workload::history::SendMode;
 use crate::workload::seed::Seed;
 
 /// Creates the databases, indexes and credentials for the counters, the job queue and the MongoDB clients.
@@ -33,8 +34,8 @@ pub async fn prepare_updates(directory: &Directory) {
 }
 
 /// Runs one client until the workload stops.
-fn spawn(work: &Arc<Work>, seed: &Seed, number: u32, mut client: impl Client) -> JoinHandle<Book> {
-    let mut desk = Desk::new(work, seed, number);
+fn spawn(work: &Arc<Work>, seed: &Seed, number: u32, mut client: impl Client) -> JoinHandle<ClientHistory> {
+    let mut desk = ClientContext::new(work, seed, number);
     tokio::spawn(async move {
         while !desk.work.is_over() {
             client.step(&mut desk).await;
@@ -46,7 +47,7 @@ fn spawn(work: &Arc<Work>, seed: &Seed, number: u32, mut client: impl Client) ->
 
 /// Starts all clients: in each lane six for the document and three for the group, four for the cold documents, one local
 /// reader per node, and those that the options enable.
-pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
+pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<ClientHistory>> {
     let mut number = 0;
     let mut next = || {
         number += 1;
@@ -60,8 +61,8 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
         tasks.push(spawn(work, seed, next(), session::Session::on(lane)));
         tasks.push(spawn(work, seed, next(), readers::Reader::of(lane)));
         tasks.push(spawn(work, seed, next(), readers::Reader::of(lane)));
-        tasks.push(spawn(work, seed, next(), groups::Writer::of(lane, Way::Plain)));
-        tasks.push(spawn(work, seed, next(), groups::Writer::of(lane, Way::Keyed)));
+        tasks.push(spawn(work, seed, next(), groups::Writer::of(lane, SendMode::Plain)));
+        tasks.push(spawn(work, seed, next(), groups::Writer::of(lane, SendMode::Keyed)));
         tasks.push(spawn(work, seed, next(), groups::Reader::of(lane)));
     }
     tasks.push(spawn(work, seed, next(), plain::Plain::on_cold()));
@@ -81,11 +82,11 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
         tasks.push(spawn(work, seed, next(), backups::Backups::default()));
     }
     if work.options.updates {
-        for way in [Way::Keyed, Way::Session] {
+        for way in [SendMode::Keyed, SendMode::Session] {
             tasks.push(spawn(work, seed, next(), counter::Counter::over(retry::Commands::new(way))));
             tasks.push(spawn(work, seed, next(), counter::Counter::over(mongo::Session::new())));
         }
-        for way in [Way::Keyed, Way::Keyed, Way::Session] {
+        for way in [SendMode::Keyed, SendMode::Keyed, SendMode::Session] {
             tasks.push(spawn(work, seed, next(), queue::Worker::new(way)));
         }
         // Two conflict with each other in a `bson` database, and one with the HTTP clients in theirs.
@@ -105,11 +106,11 @@ pub fn start(work: &Arc<Work>, seed: &Seed) -> Vec<JoinHandle<Book>> {
 const FIRST_LOCAL: u32 = 1_000;
 
 /// Starts one local reader for each node, including nodes that are added later.
-fn start_local_readers(work: &Arc<Work>, seed: &Seed) -> JoinHandle<Book> {
+fn start_local_readers(work: &Arc<Work>, seed: &Seed) -> JoinHandle<ClientHistory> {
     let work = work.clone();
     let seed = seed.clone();
     tokio::spawn(async move {
-        let mut readers: BTreeMap<String, JoinHandle<Book>> = BTreeMap::new();
+        let mut readers: BTreeMap<String, JoinHandle<ClientHistory>> = BTreeMap::new();
         while !work.is_over() {
             for target in work.directory.targets() {
                 let number = FIRST_LOCAL + u32::try_from(readers.len()).unwrap();
@@ -119,7 +120,7 @@ fn start_local_readers(work: &Arc<Work>, seed: &Seed) -> JoinHandle<Book> {
             }
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        let mut all = Book::default();
+        let mut all = ClientHistory::default();
         for reader in readers.into_values() {
             all.calls.extend(reader.await.expect("a local reader").calls);
         }
@@ -127,7 +128,7 @@ fn start_local_readers(work: &Arc<Work>, seed: &Seed) -> JoinHandle<Book> {
     })
 }
 
-async fn pause(desk: &mut Desk) {
+async fn pause(desk: &mut ClientContext) {
     let pace = desk.work.options.pace;
     // Calls that are seconds apart would hardly ever overlap, so half of them wait for a beat that all clients share.
     let pause = if pace >= Duration::from_secs(1) && desk.seed.chance(50) {

@@ -11,7 +11,7 @@ use crate::common::{LIMIT, eventually};
 use crate::mongo::{self, Connection, code};
 use crate::workload::clients::retry::Retryable;
 use crate::workload::clients::wire::{self, PATIENCE};
-use crate::workload::clients::{Desk, counter, transactions};
+use crate::workload::clients::{ClientContext, counter, transactions};
 use crate::workload::directory::{Directory, Target};
 use crate::workload::updates::Reply;
 
@@ -95,7 +95,12 @@ impl Session {
     }
 
     /// Sends `command` once to a random node; `None` if there was no reply.
-    pub async fn run_anywhere(&mut self, desk: &mut Desk, db: &str, command: Document) -> Option<mongo::Reply> {
+    pub async fn run_anywhere(
+        &mut self,
+        desk: &mut ClientContext,
+        db: &str,
+        command: Document,
+    ) -> Option<mongo::Reply> {
         let target = desk.node()?;
         self.run(&desk.work.directory, &target, db, command).await.ok()
     }
@@ -103,7 +108,7 @@ impl Session {
     /// The first batch of a linearizable query on a random node; `None` if it failed.
     pub async fn find(
         &mut self,
-        desk: &mut Desk,
+        desk: &mut ClientContext,
         db: &str,
         collection: &str,
         filter: Document,
@@ -126,7 +131,7 @@ pub struct Write<'a> {
 }
 
 impl Retryable for Write<'_> {
-    async fn attempt(&mut self, desk: &Desk, target: &Target) -> Reply<Value> {
+    async fn attempt(&mut self, desk: &ClientContext, target: &Target) -> Reply<Value> {
         match self.session.run(&desk.work.directory, target, DATABASE, self.command.clone()).await {
             Err(Failure::NotSent(why)) => Reply::Rejected(why),
             Err(Failure::Lost(why)) => Reply::Unknown(why),

@@ -5,14 +5,14 @@ use bson::{bson, doc};
 use super::mongo::{self, Session};
 use super::mongo_transactions;
 use crate::workload::clients::counter::{COLLECTION, Channel, ID};
-use crate::workload::clients::{Desk, retry};
+use crate::workload::clients::{ClientContext, retry};
 use crate::workload::history::Protocol;
 use crate::workload::updates::{Reply, Request};
 
 impl Channel for Session {
     const PROTOCOL: Protocol = Protocol::Mongo;
 
-    async fn increment(&mut self, desk: &mut Desk, tag: u64, field: String) -> Request<Option<u64>> {
+    async fn increment(&mut self, desk: &mut ClientContext, tag: u64, field: String) -> Request<Option<u64>> {
         if desk.seed.chance(30) {
             in_transaction(desk, self, tag, field).await
         } else {
@@ -21,7 +21,7 @@ impl Channel for Session {
     }
 }
 
-async fn over_mongo(desk: &mut Desk, session: &mut Session, tag: u64, field: String) -> Request<Option<u64>> {
+async fn over_mongo(desk: &mut ClientContext, session: &mut Session, tag: u64, field: String) -> Request<Option<u64>> {
     let filter = doc! { "_id": ID };
     let successor = |path: &str| doc! { "$add": [{ "$ifNull": [format!("${path}"), 0] }, 1] };
     let update = if desk.seed.chance(30) {
@@ -41,7 +41,12 @@ async fn over_mongo(desk: &mut Desk, session: &mut Session, tag: u64, field: Str
 }
 
 /// Increments without reading, which commutes with the other clients; or returns the total, which conflicts with them.
-async fn in_transaction(desk: &mut Desk, session: &mut Session, tag: u64, field: String) -> Request<Option<u64>> {
+async fn in_transaction(
+    desk: &mut ClientContext,
+    session: &mut Session,
+    tag: u64,
+    field: String,
+) -> Request<Option<u64>> {
     let update = doc! { "$inc": { "total": 1, field: 1 } };
     let filter = if desk.seed.chance(50) {
         doc! { "_id": ID }

@@ -7,7 +7,7 @@ use bson::{Bson, Document, doc};
 use crate::clients::mongo::{DATABASE, Failure, Session, to_json};
 use crate::mongo::{Reply, in_transaction};
 use crate::workload::clients::transactions::{COLLECTION, Pattern, Transport, rows, run};
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::directory::Target;
 use crate::workload::history::{End, Protocol, Row, Rows, Transacted};
 use crate::workload::updates;
@@ -27,7 +27,7 @@ impl MongoTransactions {
 }
 
 impl Client for MongoTransactions {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let Some(target) = desk.node() else { return };
         let database = self.database;
         let done = Transacted {
@@ -49,7 +49,7 @@ impl Client for MongoTransactions {
 
 /// Runs `command` alone in a transaction, and retries it in the same session as a driver does. Now and then it abandons
 /// a retry, like a client that dies while it holds a lease.
-pub async fn run_alone(desk: &mut Desk, session: &mut Session, command: Document) -> updates::Reply<Reply> {
+pub async fn run_alone(desk: &mut ClientContext, session: &mut Session, command: Document) -> updates::Reply<Reply> {
     let Some(target) = desk.node() else { return updates::Reply::Rejected("no node".to_owned()) };
 
     for attempt in 0..MAX_ATTEMPTS {
@@ -85,27 +85,27 @@ impl<'a> Transaction<'a> {
         Transaction { session, database, target, is_first: true, token: None }
     }
 
-    async fn send(&mut self, desk: &Desk, db: &str, command: Document) -> Result<Reply, Failure> {
+    async fn send(&mut self, desk: &ClientContext, db: &str, command: Document) -> Result<Reply, Failure> {
         let is_first = std::mem::take(&mut self.is_first);
         let command = in_transaction(command, &self.session.id, self.session.number, is_first);
         self.session.run(&desk.work.directory, &self.target, db, command).await
     }
 
     /// Runs a read or a write, and returns its reply if it succeeded.
-    async fn execute(&mut self, desk: &Desk, command: Document) -> Option<Reply> {
+    async fn execute(&mut self, desk: &ClientContext, command: Document) -> Option<Reply> {
         let reply = self.send(desk, self.database, command).await.ok().filter(Reply::is_ok)?;
         self.token = Some(reply.body.get("recoveryToken").expect("a reply in a transaction has a token").clone());
         Some(reply)
     }
 
-    async fn query(&mut self, desk: &Desk, filter: Document) -> Option<Rows> {
+    async fn query(&mut self, desk: &ClientContext, filter: Document) -> Option<Rows> {
         let (cursor, documents) = self.execute(desk, doc! { "find": COLLECTION, "filter": filter }).await?.batch();
         assert_eq!(cursor, 0, "all rows fit into one batch");
         rows(&to_json(&documents.into()))
     }
 
     /// Sends the command `name`, which commits or aborts.
-    async fn finish(&mut self, desk: &Desk, name: &str) -> Result<Reply, Failure> {
+    async fn finish(&mut self, desk: &ClientContext, name: &str) -> Result<Reply, Failure> {
         let mut command = doc! { name: 1 };
         if let Some(token) = &self.token {
             command.insert("recoveryToken", token.clone());
@@ -115,16 +115,16 @@ impl<'a> Transaction<'a> {
 }
 
 impl Transport for Transaction<'_> {
-    async fn get(&mut self, desk: &mut Desk, id: &str) -> Option<Option<Row>> {
+    async fn get(&mut self, desk: &mut ClientContext, id: &str) -> Option<Option<Row>> {
         Some(self.query(desk, doc! { "_id": id }).await?.remove(id))
     }
 
-    async fn find(&mut self, desk: &mut Desk, group: Option<usize>) -> Option<Rows> {
+    async fn find(&mut self, desk: &mut ClientContext, group: Option<usize>) -> Option<Rows> {
         // The field is stored as int32, so the index and the conflict check must treat both types alike.
         self.query(desk, group.map(|group| doc! { "group": group as i64 }).unwrap_or_default()).await
     }
 
-    async fn put(&mut self, desk: &mut Desk, col: &str, id: &str, row: Option<&Row>) -> Option<()> {
+    async fn put(&mut self, desk: &mut ClientContext, col: &str, id: &str, row: Option<&Row>) -> Option<()> {
         let command = match row {
             Some(row) => {
                 doc! { "update": col, "updates": [{ "q": { "_id": id }, "u": document(row), "upsert": true }] }
@@ -134,7 +134,7 @@ impl Transport for Transaction<'_> {
         self.execute(desk, command).await.map(drop)
     }
 
-    async fn commit(&mut self, desk: &mut Desk, attempts: usize) -> End {
+    async fn commit(&mut self, desk: &mut ClientContext, attempts: usize) -> End {
         let mut outcome = End::Not;
         for _ in 0..attempts {
             match self.finish(desk, "commitTransaction").await {

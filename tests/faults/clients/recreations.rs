@@ -8,13 +8,13 @@ use serde_json::json;
 
 use super::mongo::Session;
 use crate::mongo::code;
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::history::ScenarioKind;
 
 pub struct Recreations(pub Session);
 
 impl Client for Recreations {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         // Each round has its own name, because a drop with an unknown outcome may still be applied.
         let db = format!("recreated{}", desk.work.tag());
         if let Some(outcome) = play(desk, &mut self.0, &db).await {
@@ -26,7 +26,7 @@ impl Client for Recreations {
 }
 
 /// Returns `None` if a fault got in the way.
-async fn play(desk: &mut Desk, session: &mut Session, db: &str) -> Option<Result<(), String>> {
+async fn play(desk: &mut ClientContext, session: &mut Session, db: &str) -> Option<Result<(), String>> {
     let (url, model) = (desk.node()?.url, *desk.seed.pick(&["json", "bson"]));
     desk.submit(&url, "/api/dbs", json!({ "name": db, "model": model })).await?;
     let id = ObjectId::new();

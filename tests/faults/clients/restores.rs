@@ -9,7 +9,7 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::history::ScenarioKind;
 
 const TARGET: &str = "restored";
@@ -29,7 +29,7 @@ pub struct Restores {
 }
 
 impl Client for Restores {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let Some(url) = desk.node().map(|target| target.url) else { return };
         let generation = desk.work.tag();
         if let Some(file) = back_up(desk, &url, generation).await {
@@ -45,7 +45,7 @@ impl Client for Restores {
 }
 
 impl Restores {
-    async fn restore(&mut self, desk: &mut Desk, url: &str, file: &str, generation: u64) {
+    async fn restore(&mut self, desk: &mut ClientContext, url: &str, file: &str, generation: u64) {
         let interferes = self.acknowledged.is_some() && desk.seed.chance(30);
         let desk = &*desk;
         let administrator = async {
@@ -66,7 +66,7 @@ impl Restores {
     }
 
     /// Returns `None` if there is nothing to check yet or a read failed.
-    async fn check(&self, desk: &mut Desk) -> Option<Result<(), String>> {
+    async fn check(&self, desk: &mut ClientContext) -> Option<Result<(), String>> {
         let (acknowledged, url) = (self.acknowledged?, desk.node()?.url);
         for collection in COLLECTIONS {
             let found = desk.fetch(&url, &format!("/api/query?db={TARGET}&col={collection}&limit=0")).await?;
@@ -88,7 +88,7 @@ impl Restores {
 }
 
 /// Writes a generation and returns the name of its backup.
-async fn back_up(desk: &Desk, url: &str, generation: u64) -> Option<String> {
+async fn back_up(desk: &ClientContext, url: &str, generation: u64) -> Option<String> {
     let db = format!("{SOURCE_PREFIX}{generation}");
     let index = json!({ "database": db, "collection": COLLECTIONS[0], "field": "n", "unique": true });
     desk.submit(url, "/api/index", index).await?;
@@ -101,7 +101,7 @@ async fn back_up(desk: &Desk, url: &str, generation: u64) -> Option<String> {
 }
 
 /// Tries to drop the databases whose names start with `prefix`; returns whether there were any.
-async fn drop_databases(desk: &Desk, url: &str, prefix: &str) -> bool {
+async fn drop_databases(desk: &ClientContext, url: &str, prefix: &str) -> bool {
     let Some(Value::Array(databases)) = desk.fetch(url, "/api/dbs?consistency=local").await else { return false };
     let names: Vec<&str> =
         databases.iter().filter_map(|db| db["name"].as_str()).filter(|name| name.starts_with(prefix)).collect();

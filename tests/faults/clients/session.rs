@@ -6,9 +6,9 @@ use jettra_client::{Consistency, Error, JettraClient, ReadOptions, WriteOptions}
 use serde_json::json;
 
 use crate::workload::clients::wire;
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::directory::{Directory, Target};
-use crate::workload::history::{Fresh, Key, Name, Op, Outcome, Way};
+use crate::workload::history::{Key, Name, Op, Outcome, ReadLevel, SendMode};
 
 pub struct Session {
     lane: Option<usize>,
@@ -25,7 +25,7 @@ impl Session {
         Session { lane: None, client: None }
     }
 
-    fn client(&mut self, desk: &mut Desk) -> Option<JettraClient> {
+    fn client(&mut self, desk: &mut ClientContext) -> Option<JettraClient> {
         let targets = desk.work.directory.targets();
         if targets.is_empty() {
             return None;
@@ -61,14 +61,14 @@ fn build(urls: &[&str], directory: &Directory) -> JettraClient {
 }
 
 impl Client for Session {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let key = desk.document(self.lane);
         let Some(client) = self.client(desk) else { return };
         let op = if desk.seed.chance(20) { desk.read() } else { desk.write(key) };
         // Sometimes make two calls concurrently, so that a session's sequence numbers arrive out of order.
         if desk.seed.chance(30) {
             let (other, second) = (desk.cold(), Op::Save { tag: desk.work.tag() });
-            let both = (desk.begin(key, Way::Session, op), desk.begin(other, Way::Session, second));
+            let both = (desk.begin(key, SendMode::Session, op), desk.begin(other, SendMode::Session, second));
             let (name, other_name) = (desk.work.name(key), desk.work.name(other));
             let db = desk.work.options.database.clone();
             let (first, second) =
@@ -77,7 +77,7 @@ impl Client for Session {
             desk.end(both.1, "any", second);
         } else {
             let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
-            let begun = desk.begin(key, Way::Session, op);
+            let begun = desk.begin(key, SendMode::Session, op);
             let outcome = call(&client, &db, key, &name, op).await;
             desk.end(begun, "any", outcome);
         }
@@ -104,9 +104,9 @@ async fn call(client: &JettraClient, db: &str, _key: Key, name: &Name, op: Op) -
         }
         Op::Read { fresh, min_index } => {
             let mut options = ReadOptions::new().consistency(match fresh {
-                Fresh::Linearizable => Consistency::Linearizable,
-                Fresh::Lease => Consistency::Lease,
-                Fresh::Local => Consistency::Local,
+                ReadLevel::Linearizable => Consistency::Linearizable,
+                ReadLevel::Lease => Consistency::Lease,
+                ReadLevel::Local => Consistency::Local,
             });
             if let Some(index) = min_index {
                 options = options.min_index(index);

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use super::volume::{drop_collection, write_document};
-use super::{Aim, Deed, Fault, Which, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, Which, millis, seconds, start};
 use crate::machines::Machine;
 use crate::world::World;
 
 /// How long to wait for the targeted operation to start.
-const BEGINS: Duration = seconds(15);
+const START_TIMEOUT: Duration = seconds(15);
 
 pub fn all() -> Vec<Box<dyn Fault>> {
     vec![
@@ -49,7 +49,7 @@ impl Fault for Snapshot {
         4
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let leader = aim.machine(Which::Leader)?;
         let follower = aim.machine(Which::Follower)?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
@@ -112,7 +112,7 @@ async fn grow_log(machine: &Machine) {
 
 /// Writes to the leader until it has purged log entry `last`. Returns false after a timeout or when healing starts.
 pub async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> bool {
-    let end = Instant::now() + BEGINS;
+    let end = Instant::now() + START_TIMEOUT;
     while Instant::now() < end && !world.is_healing() {
         grow_log(leader).await;
         if metric(leader, "jettra_log_first_index").await.is_some_and(|first| first > last) {
@@ -124,7 +124,7 @@ pub async fn write_until_purged(world: &World, leader: &Machine, last: f64) -> b
 
 /// Waits until a node reaches `step`, searching its log file from byte `from`. Returns false after a timeout.
 pub async fn begins(machine: &Machine, from: u64, step: Step) -> bool {
-    let (end, line) = (Instant::now() + BEGINS, if step == Step::Sending { "sending" } else { "receiving" });
+    let (end, line) = (Instant::now() + START_TIMEOUT, if step == Step::Sending { "sending" } else { "receiving" });
     while !machine.log_since(from).contains(&format!("{line} a snapshot")) {
         if Instant::now() > end {
             return false;
@@ -164,13 +164,13 @@ impl Fault for Purging {
         3
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let machine: Arc<Machine> = aim.machine_by_chance()?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
         let later = seed.between(Duration::ZERO, millis(20));
         Some(Box::pin(async move {
             let first = async || metric(&machine, "jettra_log_first_index").await;
-            let (before, end) = (first().await, Instant::now() + BEGINS);
+            let (before, end) = (first().await, Instant::now() + START_TIMEOUT);
             let writes = async {
                 while Instant::now() < end && !world.is_healing() {
                     grow_log(&machine).await;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use super::membership::patience;
-use super::{Aim, Deed, Fault, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, millis, seconds, start};
 use crate::machines::Machine;
 use crate::timeline::Entry;
 use crate::workload::seed::Seed;
@@ -47,7 +47,7 @@ impl Fault for BitFlips {
         false
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         // Excludes a second corrupt node, and a concurrent loss of another member.
         aim.take(Claim::Membership)?;
         let machine = aim.machine_by_chance()?;

@@ -3,7 +3,7 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Aim, Deed, Fault, Which, membership, seconds, start};
+use super::{Aim, Fault, FaultTask, Which, membership, seconds, start};
 use crate::archive::{Policy, SCHEDULE, request};
 use crate::network::Quality;
 use crate::world::{Claim, Need, World};
@@ -14,7 +14,7 @@ const DEFAULT_BACKLOG_BYTES: u64 = 1 << 30;
 
 struct BucketFault {
     name: &'static str,
-    aim: fn(&mut Aim) -> Option<Deed>,
+    aim: fn(&mut Aim) -> Option<FaultTask>,
 }
 
 pub fn all() -> Vec<Box<dyn Fault>> {
@@ -40,13 +40,13 @@ impl Fault for BucketFault {
         &[Need::Archive]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         (self.aim)(aim)
     }
 }
 
 /// The bucket executes the requests of one node or of all, but its responses do not arrive.
-fn outage(aim: &mut Aim) -> Option<Deed> {
+fn outage(aim: &mut Aim) -> Option<FaultTask> {
     aim.take(Claim::Bucket)?;
     let world = aim.world.clone();
     let time = aim.seed.between(seconds(3), seconds(20));
@@ -63,7 +63,7 @@ fn outage(aim: &mut Aim) -> Option<Deed> {
     }))
 }
 
-fn slow_link(aim: &mut Aim) -> Option<Deed> {
+fn slow_link(aim: &mut Aim) -> Option<FaultTask> {
     aim.take(Claim::Bucket)?;
     let world = aim.world.clone();
     let time = aim.seed.between(seconds(5), seconds(20));
@@ -79,7 +79,7 @@ fn slow_link(aim: &mut Aim) -> Option<Deed> {
 }
 
 /// The bucket closes all connections for longer than the backlog lasts.
-fn gap(aim: &mut Aim) -> Option<Deed> {
+fn gap(aim: &mut Aim) -> Option<FaultTask> {
     aim.take(Claim::Bucket)?;
     let world = aim.world.clone();
 
@@ -98,7 +98,7 @@ async fn set_backlog(world: &World, bytes: u64) -> Result<(), String> {
     request(&world.machines, Method::PUT, "/api/cluster/settings", &settings).await.map(drop)
 }
 
-fn settings(aim: &mut Aim) -> Option<Deed> {
+fn settings(aim: &mut Aim) -> Option<FaultTask> {
     aim.take(Claim::Schedule)?;
     let world = aim.world.clone();
     let policy = Policy { every_seconds: *aim.seed.pick(&[10, 20, 30]), keep: *aim.seed.pick(&[3, 6, 12]) };
@@ -109,7 +109,7 @@ fn settings(aim: &mut Aim) -> Option<Deed> {
 
 /// The node that makes the backups is down while they expire and `keep` is raised. It returns with its old files and
 /// settings, as a member or after it was removed.
-fn returning_member(aim: &mut Aim) -> Option<Deed> {
+fn returning_member(aim: &mut Aim) -> Option<FaultTask> {
     aim.take(Claim::Schedule)?;
     aim.take(Claim::Membership)?;
     let followers = [aim.machine(Which::Follower)?, aim.machine(Which::Follower)?];

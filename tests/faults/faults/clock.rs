@@ -1,6 +1,6 @@
 //! Makes a node's wall clock jump. Its monotonic clock is not affected.
 
-use super::{Aim, Deed, Fault, seconds};
+use super::{Aim, Fault, FaultTask, seconds};
 use crate::places::clock_file;
 use crate::world::{Claim, Need};
 
@@ -19,7 +19,7 @@ impl Fault for Jumps {
         &[Need::Clock]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Clock)?;
         let place = aim.world.places.clock?;
         let file = clock_file(aim.world.machine(place).dir());

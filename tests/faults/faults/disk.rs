@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::{Aim, Deed, Fault, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, millis, seconds, start};
 use crate::machines::Machine;
 use crate::timeline::Entry;
 use crate::world::{Claim, World};
@@ -21,7 +21,7 @@ impl Fault for Full {
         5
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let place = aim.world.places.small_disk;
         aim.take(Claim::Machine(place))?;
         let machine = aim.world.machine(place).clone();

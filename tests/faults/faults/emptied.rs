@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::kill::everyone;
 use super::membership::patience;
-use super::{Aim, Deed, Fault, seconds, start};
+use super::{Aim, Fault, FaultTask, seconds, start};
 use crate::machines::Machine;
 use crate::world::{Claim, Need, World};
 
@@ -27,7 +27,7 @@ impl Fault for Emptied {
         &[Need::Founders]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Membership)?;
         let machines = everyone(aim)?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());

@@ -3,7 +3,7 @@
 //! A voter's promise to honour the leader's lease exists only in memory, so a node must not vote for a while after it
 //! starts. Otherwise a new leader could be elected while the old one still serves lease reads.
 
-use super::{Aim, Deed, Fault, seconds, start};
+use super::{Aim, Fault, FaultTask, seconds, start};
 use crate::world::Claim;
 
 pub struct Forgetful;
@@ -17,7 +17,7 @@ impl Fault for Forgetful {
         2
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Cuts)?;
         let leader = aim.leader.as_ref()?.place;
         let mut others: Vec<usize> = (0..aim.world.size()).filter(|place| *place != leader).collect();

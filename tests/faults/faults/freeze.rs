@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use super::{Aim, Deed, Fault, millis, seconds};
+use super::{Aim, Fault, FaultTask, millis, seconds};
 
 pub struct Freeze;
 
@@ -16,7 +16,7 @@ impl Fault for Freeze {
         12
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let machine = aim.machine_by_chance()?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let led = aim.leader.as_ref().is_some_and(|leader| leader.place == machine.place);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{Aim, Deed, Fault, Which, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, Which, millis, seconds, start};
 use crate::machines::Machine;
 use crate::timeline::Entry;
 use crate::world::{Claim, World};
@@ -20,7 +20,7 @@ impl Fault for One {
         12
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let machine = aim.machine_by_chance()?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let led = aim.leader.as_ref().is_some_and(|leader| leader.place == machine.place);
@@ -58,7 +58,7 @@ impl Fault for Two {
         5
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let machines = [aim.machine_by_chance()?, aim.machine(Which::Any)?];
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let away = [away(aim), away(aim)];
@@ -85,7 +85,7 @@ impl Fault for All {
         3
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let machines = everyone(aim)?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let gap = aim.seed.between(Duration::ZERO, millis(50));

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::{Aim, Deed, Fault, Which, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, Which, millis, seconds, start};
 use crate::machines::Machine;
 use crate::timeline::Entry;
 use crate::workload::seed::Seed;
@@ -57,7 +57,7 @@ impl Fault for Replace {
         5
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Membership)?;
         let machine = aim.machine_by_chance()?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
@@ -159,7 +159,7 @@ impl Fault for Pause {
         4
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Membership)?;
         let (machine, asked_of) = two(aim);
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
@@ -187,7 +187,7 @@ impl Fault for Transfer {
         5
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let (machine, asked_of) = two(aim);
         let entry = aim.entry.clone();
         Some(Box::pin(async move {
@@ -209,7 +209,7 @@ impl Fault for Demote {
         4
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Membership)?;
         let (machine, asked_of) = two(aim);
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
@@ -235,7 +235,7 @@ impl Fault for KilledWhilePromoting {
         4
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Membership)?;
         let leader = aim.machine(Which::Leader)?;
         let joiner = aim.machine(Which::Follower)?;

@@ -49,11 +49,11 @@ pub trait Fault: Send + Sync {
     }
 
     /// Chooses and claims the targets. Returns the task to run, or `None` if the fault is not possible at the moment.
-    fn aim(&self, aim: &mut Aim) -> Option<Deed>;
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask>;
 }
 
 /// A task that injects a fault and undoes it. An error fails the run.
-pub type Deed = BoxFuture<'static, Result<(), String>>;
+pub type FaultTask = BoxFuture<'static, Result<(), String>>;
 
 /// The context in which a fault chooses its targets. It tracks the fault's claims.
 pub struct Aim {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::kill::everyone;
-use super::{Aim, Deed, Fault, millis, start};
+use super::{Aim, Fault, FaultTask, millis, start};
 use crate::world::Claim;
 
 pub struct Moves;
@@ -19,7 +19,7 @@ impl Fault for Moves {
         2
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         // Exclude membership changes, because a registration in progress would use an obsolete address.
         aim.take(Claim::Membership)?;
         let machines = everyone(aim)?;

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use super::aimed::{Step, answers, begins, metric, write_until_purged};
-use super::{Aim, Deed, Fault, Which, seconds, start};
+use super::{Aim, Fault, FaultTask, Which, seconds, start};
 use crate::environment::throttle;
 use crate::network::Pair;
 use crate::world::{Claim, Need};
@@ -30,7 +30,7 @@ impl Fault for KillLeader {
         3
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let leader = aim.machine(Which::Leader)?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         Some(Box::pin(async move {
@@ -60,7 +60,7 @@ impl Fault for PartialPartition {
         &[Need::FiveVoters]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Cuts)?;
         let leader = aim.leader.as_ref()?.place;
         let down = aim.machine(Which::Follower)?;
@@ -95,7 +95,7 @@ impl Fault for SilentSender {
         3
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Cuts)?;
         let leader = aim.machine(Which::Leader)?;
         let follower = aim.machine(Which::Follower)?;

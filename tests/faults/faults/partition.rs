@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::{Aim, Deed, Fault, millis, seconds};
+use super::{Aim, Fault, FaultTask, millis, seconds};
 use crate::network::Pair;
 use crate::world::Claim;
 
@@ -39,7 +39,7 @@ impl Fault for Partition {
         self.weight
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Cuts)?;
         let cut = (self.cut)(aim)?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());

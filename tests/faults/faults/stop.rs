@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use serde_json::json;
 
-use super::{Aim, Deed, Fault, ended, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, ended, millis, seconds, start};
 
 /// Stops a node with SIGTERM if `by_signal` is set, and otherwise through the API.
 pub struct Stop {
@@ -19,7 +19,7 @@ impl Fault for Stop {
         4
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         let machine = aim.machine_by_chance()?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
         let mut by_signal = self.by_signal;

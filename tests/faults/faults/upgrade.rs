@@ -7,7 +7,7 @@ use std::time::Instant;
 use nix::sys::signal::Signal;
 
 use super::membership::told;
-use super::{Aim, Deed, Fault, ended, millis, seconds, start};
+use super::{Aim, Fault, FaultTask, ended, millis, seconds, start};
 use crate::world::{Claim, Need};
 
 pub struct Upgrade;
@@ -25,7 +25,7 @@ impl Fault for Upgrade {
         &[Need::Upgrade]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Membership)?;
         let program = aim.world.next_version.clone()?;
         if aim.world.upgraded.swap(true, Ordering::Relaxed) {

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::kill::everyone;
 use super::membership::told;
-use super::{Aim, Deed, Fault, millis, seconds};
+use super::{Aim, Fault, FaultTask, millis, seconds};
 use crate::common::Answer;
 use crate::environment::{SLOW_LINK_RATE, throttle};
 use crate::machines::Machine;
@@ -153,7 +153,7 @@ impl Fault for Lag {
         &[Need::BulkWrites]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         // Alone, so that the time to catch up depends only on the link.
         for claim in [Claim::Cuts, Claim::Weather, Claim::Membership] {
             aim.take(claim)?;
@@ -227,7 +227,7 @@ impl Fault for FillAndDrop {
         &[Need::TightDisks]
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Space)?;
         let (world, entry) = (aim.world.clone(), aim.entry.clone());
         let deletes = aim.seed.below(12) as u64;

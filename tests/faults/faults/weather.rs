@@ -1,6 +1,6 @@
 //! Degrades links without cutting them: latency, packet loss or limited bandwidth.
 
-use super::{Aim, Deed, Fault, millis, seconds};
+use super::{Aim, Fault, FaultTask, millis, seconds};
 use crate::network::{Pair, Quality};
 use crate::workload::seed::Seed;
 use crate::world::Claim;
@@ -29,7 +29,7 @@ impl Fault for Weather {
         self.weight
     }
 
-    fn aim(&self, aim: &mut Aim) -> Option<Deed> {
+    fn aim(&self, aim: &mut Aim) -> Option<FaultTask> {
         aim.take(Claim::Weather)?;
         let quality = (self.quality)(&mut aim.seed);
         let size = aim.world.size();

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::links::{Links, Pair};
 use super::proxies::until;
 use super::space::harness_address;
-use super::stream::{Way, carry};
+use super::stream::{Direction, carry};
 use crate::workload::seed::Seed;
 
 /// One proxy for each node of a network of packets. In its links, the server has the place after the last node.
@@ -56,7 +56,7 @@ impl Gateway {
 
 async fn forward(client: TcpStream, server: SocketAddr, links: Links, uplink: Pair, seed: Seed) -> Result<()> {
     let server = TcpStream::connect(server).await?;
-    let way = |pair| Way { links: links.clone(), pair, chance: seed.clone() };
+    let way = |pair| Direction { links: links.clone(), pair, chance: seed.clone() };
     tokio::select! {
         biased;
         () = until(|| links.are_apart(uplink)) => Ok(()),

@@ -16,13 +16,13 @@ use crate::workload::seed::Seed;
 pub struct Hub {
     spaces: Vec<Space>,
     ends: Vec<Arc<InterruptEvent>>,
-    late: Arc<Late>,
+    late: Arc<DelayQueue>,
     threads: Vec<JoinHandle<()>>,
 }
 
 /// The queue of delayed packets.
 #[derive(Default)]
-struct Late {
+struct DelayQueue {
     state: Mutex<Queue>,
     changed: Condvar,
 }
@@ -50,7 +50,7 @@ impl Hub {
         let made = (0..places).map(Space::new).collect::<std::io::Result<Vec<_>>>()?;
         let (spaces, devices): (Vec<Space>, Vec<SyncDevice>) = made.into_iter().unzip();
         let devices: Devices = Arc::new(devices);
-        let late = Arc::<Late>::default();
+        let late = Arc::<DelayQueue>::default();
         let mut hub = Hub { spaces, ends: Vec::new(), late: late.clone(), threads: Vec::new() };
         for from in 0..devices.len() {
             let end = Arc::new(InterruptEvent::new()?);
@@ -83,7 +83,7 @@ impl Drop for Hub {
 }
 
 /// Forwards the packets that node `from` sends, until `end` is triggered.
-fn pass_on(from: usize, devices: &Devices, links: &Links, late: &Late, end: &InterruptEvent, mut chance: Seed) {
+fn pass_on(from: usize, devices: &Devices, links: &Links, late: &DelayQueue, end: &InterruptEvent, mut chance: Seed) {
     let mut packet = vec![0; usize::from(MTU) + 64];
     loop {
         let bytes = match devices[from].recv_intr(&mut packet, end) {
@@ -116,7 +116,7 @@ fn receiver(packet: &[u8]) -> Option<usize> {
     place_of(Ipv4Addr::from(address))
 }
 
-impl Late {
+impl DelayQueue {
     fn add(&self, at: Instant, to: usize, bytes: Vec<u8>) {
         let mut queue = self.state.lock().unwrap();
         queue.count += 1;

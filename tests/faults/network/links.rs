@@ -20,9 +20,10 @@ pub struct Quality {
 }
 
 /// The maximum queueing delay on a rate-limited link. Beyond it, packets are dropped, as in a router.
-const QUEUE: Duration = Duration::from_secs(1);
+const MAX_QUEUE_DELAY: Duration = Duration::from_secs(1);
 
-/// The state of all links between nodes. Cuts and impairments can overlap, and each lasts until its [`Hold`] is dropped.
+/// The state of all links between nodes. Cuts and impairments can overlap, and each lasts until its [`LinkGuard`]
+/// is dropped.
 #[derive(Clone)]
 pub struct Links(Arc<Mutex<State>>);
 
@@ -54,7 +55,7 @@ pub enum Fate {
 }
 
 /// A guard that keeps a cut or impairment in effect until it is dropped.
-pub struct Hold {
+pub struct LinkGuard {
     links: Links,
     pairs: Vec<Pair>,
     /// The id of the impairment, or `None` for a cut.
@@ -75,9 +76,9 @@ impl Links {
 
     /// Drops all packets on the given directed links.
     #[must_use]
-    pub fn cut(&self, pairs: &[Pair]) -> Hold {
+    pub fn cut(&self, pairs: &[Pair]) -> LinkGuard {
         self.each(pairs, |link| link.cuts += 1);
-        Hold { links: self.clone(), pairs: pairs.to_vec(), quality: None }
+        LinkGuard { links: self.clone(), pairs: pairs.to_vec(), quality: None }
     }
 
     /// The links that are cut now.
@@ -89,7 +90,7 @@ impl Links {
 
     /// Impairs the given links, in addition to their existing impairments.
     #[must_use]
-    pub fn impair(&self, pairs: &[Pair], quality: Quality) -> Hold {
+    pub fn impair(&self, pairs: &[Pair], quality: Quality) -> LinkGuard {
         let id = {
             let mut state = self.0.lock().unwrap();
             state.next += 1;
@@ -98,7 +99,7 @@ impl Links {
         self.each(pairs, |link| {
             link.qualities.insert(id, quality);
         });
-        Hold { links: self.clone(), pairs: pairs.to_vec(), quality: Some(id) }
+        LinkGuard { links: self.clone(), pairs: pairs.to_vec(), quality: Some(id) }
     }
 
     /// Makes node `place` appear dead to the others: its connections break and its port refuses new ones. This has an effect
@@ -162,7 +163,7 @@ impl Link {
         let mut leaves = now;
         if let Some(rate) = self.qualities.values().filter_map(|quality| quality.rate).min() {
             let begins = self.busy_until.map_or(now, |busy| busy.max(now));
-            if begins - now > QUEUE {
+            if begins - now > MAX_QUEUE_DELAY {
                 return Fate::Lost;
             }
             leaves = begins + Duration::from_secs_f64(bytes as f64 / f64::from(rate));
@@ -183,7 +184,7 @@ impl Drop for Expelled {
     }
 }
 
-impl Drop for Hold {
+impl Drop for LinkGuard {
     fn drop(&mut self) {
         match self.quality {
             None => self.links.each(&self.pairs, |link| link.cuts -= 1),

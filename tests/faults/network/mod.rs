@@ -25,7 +25,7 @@ mod space;
 mod stream;
 
 pub use gateway::Gateway;
-pub use links::{Hold, Links, Pair, Quality};
+pub use links::{LinkGuard, Links, Pair, Quality};
 
 use crate::common::Node;
 use crate::workload::seed::Seed;

@@ -14,29 +14,29 @@ use tokio::task::AbortHandle;
 
 use super::caller::Caller;
 use super::links::Links;
-use super::stream::{Way, carry};
+use super::stream::{Direction, carry};
 use crate::common::{ProcessInfo, free_ports};
 use crate::workload::seed::Seed;
 
 /// The interval at which the proxies poll the state of nodes and links.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub struct Proxies {
-    house: House,
+    house: ProxyState,
     /// A separate runtime, so that the test's clients cannot delay traffic between nodes. It is `None` only during `drop`.
     runtime: Option<Runtime>,
 }
 
 /// The state that all proxies share.
 #[derive(Clone)]
-struct House {
+struct ProxyState {
     links: Links,
     seed: Seed,
-    doors: Arc<Mutex<BTreeMap<usize, Door>>>,
+    doors: Arc<Mutex<BTreeMap<usize, Proxy>>>,
 }
 
 /// The proxy of one node.
-struct Door {
+struct Proxy {
     node: Arc<ProcessInfo>,
     open: AbortHandle,
 }
@@ -45,7 +45,7 @@ impl Proxies {
     pub fn start(links: Links, seed: &Seed) -> Result<Proxies> {
         Caller::is_told()?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-        Ok(Proxies { house: House { links, seed: seed.clone(), doors: Arc::default() }, runtime: Some(runtime) })
+        Ok(Proxies { house: ProxyState { links, seed: seed.clone(), doors: Arc::default() }, runtime: Some(runtime) })
     }
 
     /// Starts a proxy for node `place`, replacing any previous one, and returns its port.
@@ -53,7 +53,7 @@ impl Proxies {
         let port = free_ports(1);
         let runtime = self.runtime.as_ref().expect("it is not dropped");
         let open = runtime.spawn(self.house.clone().keep(place, node.clone(), port)).abort_handle();
-        if let Some(before) = self.house.doors.lock().unwrap().insert(place, Door { node, open }) {
+        if let Some(before) = self.house.doors.lock().unwrap().insert(place, Proxy { node, open }) {
             before.open.abort();
         }
         port
@@ -68,12 +68,12 @@ impl Drop for Proxies {
     }
 }
 
-impl House {
+impl ProxyState {
     /// Listens on `port` for as long as the node does, so that connections to a dead node are refused. The first connection
     /// after the node's death is still accepted, because that is how the proxy notices it.
     async fn keep(self, to: usize, node: Arc<ProcessInfo>, port: u16) {
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             if self.links.refuses(to) || connect(&node).await.is_err() {
                 continue;
             }
@@ -103,7 +103,7 @@ impl House {
             Caller::Node(from) if from != to => {
                 let way = |pair| {
                     let chance = self.seed.fork(&format!("{pair:?} of {}", ends.0));
-                    Way { links: self.links.clone(), pair, chance }
+                    Direction { links: self.links.clone(), pair, chance }
                 };
                 tokio::select! {
                     carried = carry(near, far, way((from, to)), way((to, from))) => carried,
@@ -123,7 +123,7 @@ impl House {
 
 pub(super) async fn until(is_so: impl Fn() -> bool) {
     while !is_so() {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -142,7 +142,7 @@ mod tests {
     use std::time::Instant;
 
     use super::super::links::Quality;
-    use super::super::stream::REPEATED;
+    use super::super::stream::RETRANSMISSION_TIMEOUT;
     use super::*;
 
     /// Starts a fake node that echoes each byte and counts the bytes in `heard`.
@@ -174,7 +174,7 @@ mod tests {
     /// Sends a byte, and returns whether no reply arrives within three retransmission timeouts.
     fn is_left_alone(stream: &mut TcpStream) -> bool {
         stream.write_all(b"?").unwrap();
-        stream.set_read_timeout(Some(3 * REPEATED)).unwrap();
+        stream.set_read_timeout(Some(3 * RETRANSMISSION_TIMEOUT)).unwrap();
         stream.read_exact(&mut [0]).is_err()
     }
 

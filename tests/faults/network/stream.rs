@@ -16,24 +16,24 @@ use super::space::MTU;
 use crate::workload::seed::Seed;
 
 /// The simulated retransmission timeout, which is the minimum that Linux uses.
-pub const REPEATED: Duration = Duration::from_millis(200);
+pub const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The maximum number of chunks in flight in one direction. Beyond it, the proxy stops reading from the sender.
-const UNDER_WAY: usize = 64;
+const MAX_CHUNKS_IN_FLIGHT: usize = 64;
 
 /// One direction of a proxied connection.
-pub struct Way {
+pub struct Direction {
     pub links: Links,
     pub pair: Pair,
     pub chance: Seed,
 }
 
-impl Way {
+impl Direction {
     /// Retransmits a chunk of `bytes` bytes until the link accepts it, and returns its arrival time.
     async fn takes(&mut self, bytes: usize) -> Instant {
         loop {
             match self.links.fate(self.pair, bytes, &mut self.chance) {
-                Fate::Lost => tokio::time::sleep(REPEATED).await,
+                Fate::Lost => tokio::time::sleep(RETRANSMISSION_TIMEOUT).await,
                 Fate::Now => return Instant::now(),
                 Fate::At(at) => return at,
             }
@@ -48,7 +48,7 @@ impl Way {
 }
 
 /// Proxies a connection until both ends have closed it. `near` is the initiator's socket, and `there` carries its data.
-pub async fn carry(mut near: TcpStream, mut far: TcpStream, mut there: Way, mut back: Way) -> Result<()> {
+pub async fn carry(mut near: TcpStream, mut far: TcpStream, mut there: Direction, mut back: Direction) -> Result<()> {
     // Simulate the handshake. The initiator's kernel already considers itself connected and buffers its data, which is close
     // enough to waiting in `connect`.
     let answered = async {
@@ -71,8 +71,8 @@ pub async fn carry(mut near: TcpStream, mut far: TcpStream, mut there: Way, mut 
 }
 
 /// Forwards one direction of a connection, including its final shutdown.
-async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, way: &mut Way) -> Result<()> {
-    let (sent, mut under_way) = mpsc::channel(UNDER_WAY);
+async fn pass_on(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, way: &mut Direction) -> Result<()> {
+    let (sent, mut under_way) = mpsc::channel(MAX_CHUNKS_IN_FLIGHT);
     let takes = async move {
         loop {
             // Chunks have the size of packets, so that loss rates match those of the packet network.
@@ -105,6 +105,6 @@ async fn reached(at: Instant) {
 /// stream only by consuming the buffered data.
 async fn is_given_up(stream: &TcpStream) {
     while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
-        tokio::time::sleep(REPEATED).await;
+        tokio::time::sleep(RETRANSMISSION_TIMEOUT).await;
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::workload::clients::Desk;
+use crate::workload::clients::ClientContext;
 use crate::workload::clients::wire::{self, LIMIT};
 use crate::workload::directory::Directory;
 use crate::world::World;
@@ -33,7 +33,7 @@ impl Expiry {
     }
 
     /// Inserts a document, and looks for the earlier ones.
-    pub(super) async fn step(&self, desk: &mut Desk) {
+    pub(super) async fn step(&self, desk: &mut ClientContext) {
         let Some(node) = desk.node() else { return };
         let tag = desk.work.tag();
         let at_ms = self.world.time().unix_ms() + desk.seed.pick(&[0_u64, 500, 2_000, 10_000, 600_000]);
@@ -47,7 +47,7 @@ impl Expiry {
     }
 
     /// Fails the run if a document has expired early. Returns the number of overdue ones, if the node responds.
-    pub async fn check(&self, desk: &Desk, url: &str) -> Option<usize> {
+    pub async fn check(&self, desk: &ClientContext, url: &str) -> Option<usize> {
         let found = desk.fetch(url, &format!("/api/query?db=expiry&col=c&limit=0&{LIMIT}")).await?;
         let tags: BTreeSet<u64> =
             found.as_array().unwrap().iter().map(|document| document["tag"].as_u64().unwrap()).collect();

@@ -3,7 +3,7 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::workload::clients::Desk;
+use crate::workload::clients::ClientContext;
 use crate::workload::clients::wire::LIMIT;
 use crate::world::World;
 
@@ -15,7 +15,7 @@ const FIELDS: [&str; 2] = ["size", "tags"];
 const DOCUMENTS: usize = 8;
 const VALUES: usize = 6;
 
-pub(super) async fn step(world: &World, desk: &mut Desk) {
+pub(super) async fn step(world: &World, desk: &mut ClientContext) {
     let Some(url) = desk.node().map(|node| node.url) else { return };
     let field = *desk.seed.pick(&FIELDS);
     let id = format!("item-{}", desk.seed.below(DOCUMENTS));
@@ -39,7 +39,7 @@ pub(super) async fn step(world: &World, desk: &mut Desk) {
 }
 
 /// Compares the range of an index from `min` on with a scan. Returns `None` unless both were read at the same log index.
-pub async fn compare(world: &World, desk: &Desk, url: &str, field: &str, min: usize) -> Option<()> {
+pub async fn compare(world: &World, desk: &ClientContext, url: &str, field: &str, min: usize) -> Option<()> {
     let query = async |options: &str| {
         let path = format!("/api/query?{NAMESPACE}&sort=_id&{LIMIT}{options}");
         let response = desk.request(Method::GET, url, &path, Value::Null).await?;

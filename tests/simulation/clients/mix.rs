@@ -20,8 +20,8 @@ use crate::workload::clients::readers::Reader;
 use crate::workload::clients::retry::Commands;
 use crate::workload::clients::transactions::{Pattern, Transactions};
 use crate::workload::clients::wire::PATIENCE;
-use crate::workload::clients::{Book, Client, Desk, groups, queue};
-use crate::workload::history::Way;
+use crate::workload::clients::{Client, ClientContext, ClientHistory, groups, queue};
+use crate::workload::history::SendMode;
 use crate::workload::seed::Seed;
 use crate::world::World;
 
@@ -32,7 +32,7 @@ pub fn start(
     seed: &Seed,
     bursts: &mut Bursts,
     expiry: &Rc<Expiry>,
-) -> Vec<JoinHandle<Book>> {
+) -> Vec<JoinHandle<ClientHistory>> {
     let mut team = Team { work, seed, tasks: Vec::new() };
 
     let documents = bursts.add("documents", &[2, 4, 8]);
@@ -52,7 +52,7 @@ pub fn start(
     }
 
     let batches = bursts.add("batches", &[0, 0, 1]);
-    for way in [Way::Plain, Way::Keyed] {
+    for way in [SendMode::Plain, SendMode::Keyed] {
         team.add(&batches, groups::Writer::of(0, way));
         team.add(&batches, groups::Reader::of(0));
     }
@@ -66,7 +66,7 @@ pub fn start(
     }
 
     let updates = bursts.add("updates", &[0, 1, 4]);
-    for way in [Way::Keyed, Way::Session] {
+    for way in [SendMode::Keyed, SendMode::Session] {
         team.add(&updates, Counter::over(Commands::new(way)));
         team.add(&updates, queue::Worker::new(way));
     }
@@ -88,7 +88,7 @@ pub fn start(
 struct Team<'a> {
     work: &'a Arc<Work>,
     seed: &'a Seed,
-    tasks: Vec<JoinHandle<Book>>,
+    tasks: Vec<JoinHandle<ClientHistory>>,
 }
 
 impl Team<'_> {
@@ -96,9 +96,9 @@ impl Team<'_> {
         self.spawn(bursts, async move |desk| client.step(desk).await);
     }
 
-    fn spawn(&mut self, bursts: &watch::Receiver<Burst>, mut step: impl AsyncFnMut(&mut Desk) + 'static) {
+    fn spawn(&mut self, bursts: &watch::Receiver<Burst>, mut step: impl AsyncFnMut(&mut ClientContext) + 'static) {
         let mut bursts = bursts.clone();
-        let mut desk = Desk::new(self.work, self.seed, self.tasks.len() as u32 + 1);
+        let mut desk = ClientContext::new(self.work, self.seed, self.tasks.len() as u32 + 1);
         self.tasks.push(spawn_local(async move {
             while bursts.changed().await.is_ok() {
                 let Burst { steps, spread } = *bursts.borrow();

@@ -21,7 +21,7 @@ use tokio::task::{JoinHandle, spawn_local};
 
 use self::expiry::Expiry;
 use crate::transport::Connector;
-use crate::workload::clients::{Desk, indexed, queue, retry, transactions, wire};
+use crate::workload::clients::{ClientContext, indexed, queue, retry, transactions, wire};
 use crate::workload::directory::{Directory, Target};
 use crate::workload::seed::Seed;
 use crate::workload::{Options, Running, Work, history};
@@ -42,7 +42,7 @@ pub struct Clients {
 pub struct History {
     pub requests: history::History,
     pub expiry: Rc<Expiry>,
-    pub desk: Desk,
+    pub desk: ClientContext,
 }
 
 /// Creates the databases and starts the clients. The cluster must be healthy.
@@ -76,7 +76,7 @@ impl Clients {
     pub async fn stop(self) -> History {
         self.conductor.abort();
         let requests = self.running.stop().await;
-        History { requests, expiry: self.expiry, desk: Desk::new(&self.work, &Seed::new(0), 0) }
+        History { requests, expiry: self.expiry, desk: ClientContext::new(&self.work, &Seed::new(0), 0) }
     }
 }
 

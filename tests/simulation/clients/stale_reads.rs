@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::workload::clients::{Desk, plain, wire};
+use crate::workload::clients::{ClientContext, plain, wire};
 use crate::workload::history::Op;
 use crate::world::{World, machine_name};
 
-pub async fn step(world: &World, desk: &mut Desk) {
+pub async fn step(world: &World, desk: &mut ClientContext) {
     let directory = desk.work.directory.clone();
     let node_of_last = |event: &str| directory.find(&machine_name(world.trace().last(event)?));
 

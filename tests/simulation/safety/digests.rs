@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::json;
 
-use crate::workload::clients::Desk;
+use crate::workload::clients::ClientContext;
 use crate::world::World;
 
 const INTERVAL_MS: u64 = 1_000;
@@ -13,7 +13,7 @@ const INTERVAL_MS: u64 = 1_000;
 const MAX_INTERVALS: usize = 70;
 
 /// Has the leader compare all nodes. A difference in any comparison of the run counts. `None` if there is only one node.
-pub async fn compare(world: &World, desk: &Desk) -> Option<Result<(), String>> {
+pub async fn compare(world: &World, desk: &ClientContext) -> Option<Result<(), String>> {
     let nodes = desk.work.directory.targets();
     if nodes.len() < 2 {
         return None;

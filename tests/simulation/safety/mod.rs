@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::clients::expiry::Expiry;
 use crate::clients::{History, indexes};
 use crate::workload::checks::{self, Verdict};
-use crate::workload::clients::Desk;
+use crate::workload::clients::ClientContext;
 use crate::workload::ending::Final;
 use crate::world::{World, machine_name};
 
@@ -51,7 +51,7 @@ pub async fn check(world: &World, history: History) {
 }
 
 /// Every build ends, and its index has all documents.
-async fn check_indexes(world: &World, desk: &Desk, url: &str) {
+async fn check_indexes(world: &World, desk: &ClientContext, url: &str) {
     let path = format!("/api/index?{}", indexes::NAMESPACE);
     let listed = world.until("the indexes are listed", BACKGROUND_LIMIT, async || desk.fetch(url, &path).await).await;
 
@@ -63,7 +63,7 @@ async fn check_indexes(world: &World, desk: &Desk, url: &str) {
 }
 
 /// Exactly the overdue documents have expired.
-async fn check_expiry(world: &World, desk: &Desk, url: &str, expiry: &Expiry) {
+async fn check_expiry(world: &World, desk: &ClientContext, url: &str, expiry: &Expiry) {
     // Below level 11, nothing expires while cluster time is ahead of the clocks.
     let may_be_late = world.settings().feature_level < 11 && !world.max_clock_lead().is_zero();
     let has_expired = async || expiry.check(desk, url).await.filter(|overdue| *overdue == 0 || may_be_late);

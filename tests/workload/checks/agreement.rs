@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::Verdict;
 use super::timeline::{Timeline, is_content};
 use crate::workload::clients::{document, member_id};
-use crate::workload::ending::{Final, Held};
+use crate::workload::ending::{Final, NodeState};
 use crate::workload::history::{Content, History, Told};
 
 /// The JSON text of each document, by collection and id.
@@ -17,7 +17,7 @@ type Documents = BTreeMap<(String, String), String>;
 
 pub fn agreement(history: &History, timeline: &Timeline, end: &Final) -> Verdict {
     let mut unknown = None;
-    let mut first: Option<(&Held, &Documents)> = None;
+    let mut first: Option<(&NodeState, &Documents)> = None;
     for held in &end.nodes {
         let documents = match &held.documents {
             Ok(documents) => documents,
@@ -49,7 +49,7 @@ pub fn agreement(history: &History, timeline: &Timeline, end: &Final) -> Verdict
 }
 
 /// Describes the first document or version list in which two nodes differ.
-fn difference(one: &Held, of_one: &Documents, two: &Held, of_two: &Documents) -> Option<String> {
+fn difference(one: &NodeState, of_one: &Documents, two: &NodeState, of_two: &Documents) -> Option<String> {
     let shown = |text: Option<&String>| text.map_or("nothing".to_owned(), |text| text.chars().take(200).collect());
     for place in of_one.keys().chain(of_two.keys()) {
         let (a, b) = (of_one.get(place), of_two.get(place));
@@ -80,7 +80,7 @@ fn difference(one: &Held, of_one: &Documents, two: &Held, of_two: &Documents) ->
 
 /// Describes the first document of a node that differs from its last change in the feed. Returns `None` if the feed is
 /// incomplete, because the final state is then unknown.
-fn replayed(history: &History, timeline: &Timeline, held: &Held, documents: &Documents) -> Option<String> {
+fn replayed(history: &History, timeline: &Timeline, held: &NodeState, documents: &Documents) -> Option<String> {
     let complete_to = timeline.complete_to?;
     if history.last.is_none_or(|last| complete_to < last.saturating_sub(1)) {
         return None;

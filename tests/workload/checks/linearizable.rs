@@ -4,7 +4,7 @@
 //! calls into the steps of the search. Local reads and reads of old versions may be stale, so `views` and `local` check
 //! them instead. Lease reads get a verdict of their own, because they depend on the clocks.
 
-use crate::workload::history::{Call, Fresh, History, Op, Outcome};
+use crate::workload::history::{Call, History, Op, Outcome, ReadLevel};
 
 use super::search::{Act, Answer, BUDGET, Step, search};
 use super::{Verdict, minimise};
@@ -65,7 +65,7 @@ fn story(history: &History, of: &[&Call], steps: &[Step]) -> String {
 /// clocks were reliable during the call.
 fn steps<'a>(history: &History, calls: &[&'a Call], with_lease: bool) -> (Vec<&'a Call>, Vec<Step>) {
     let steps = calls.iter().filter_map(|call| {
-        let is_lease = matches!(call.op, Op::Read { fresh: Fresh::Lease, .. });
+        let is_lease = matches!(call.op, Op::Read { fresh: ReadLevel::Lease, .. });
         let counts = !is_lease || (with_lease && history.is_honest(call));
         let is_group = history.names.get(call.key as usize).is_some_and(|name| name.members > 0);
         Some((*call, step(call, is_group).filter(|_| counts)?))
@@ -82,7 +82,7 @@ fn step(call: &Call, is_group: bool) -> Option<Step> {
         Op::Patch { tag } => Act::Patch(tag),
         Op::Delete => Act::Delete,
         Op::Restore { content, .. } => Act::Restore(content),
-        Op::Read { fresh: Fresh::Local, .. } | Op::Version { .. } => return None,
+        Op::Read { fresh: ReadLevel::Local, .. } | Op::Version { .. } => return None,
         // A placeholder: the outcome below supplies the value that was read.
         Op::Read { .. } => Act::Never,
     };

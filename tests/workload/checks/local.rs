@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::Verdict;
 use super::timeline::Timeline;
-use crate::workload::history::{Call, Fresh, History, Key, Op, Outcome, Told};
+use crate::workload::history::{Call, History, Key, Op, Outcome, ReadLevel, Told};
 
 /// Checks that no local read returns a state that was already superseded at the connection's floor, which is the highest
 /// revision or index that an earlier read on the connection returned.
@@ -13,7 +13,7 @@ pub fn monotonic(history: &History, timeline: &Timeline) -> Verdict {
         return Verdict::Unknown("no watcher was told everything".to_owned());
     };
     let mut floors: HashMap<u32, (u64, &Call)> = HashMap::new();
-    let local = |call: &&Call| call.connection > 0 && matches!(call.op, Op::Read { fresh: Fresh::Local, .. });
+    let local = |call: &&Call| call.connection > 0 && matches!(call.op, Op::Read { fresh: ReadLevel::Local, .. });
     for call in history.calls.iter().filter(local) {
         let Outcome::Seen { content, rev, index } = call.outcome else { continue };
         let is_group = history.names.get(call.key as usize).is_some_and(|name| name.members > 0);

@@ -17,12 +17,12 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
     let mut ends: Vec<u64> = steps.iter().map(|step| step.end).collect();
     ends.sort_unstable();
     ends.dedup();
-    let is_refuted = |kept: &[Kept]| {
+    let is_refuted = |kept: &[CandidateCall]| {
         let steps: Vec<Step> = kept.iter().filter_map(|kept| kept.step).collect();
         search(&steps, BUDGET) == Answer::Not
     };
-    let all: Vec<Kept> = steps.iter().map(|step| Kept { step: Some(*step), is_firm: true }).collect();
-    let until = |end: u64| -> Vec<Kept> { all.iter().map(|kept| kept.until(end)).collect() };
+    let all: Vec<CandidateCall> = steps.iter().map(|step| CandidateCall { step: Some(*step), is_firm: true }).collect();
+    let until = |end: u64| -> Vec<CandidateCall> { all.iter().map(|kept| kept.until(end)).collect() };
     let first = ends.partition_point(|end| !is_refuted(&until(*end)));
     let mut kept = ends.get(first).map_or(all.clone(), |end| until(*end));
 
@@ -34,7 +34,7 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
             let end = (at + size).min(kept.len());
             if kept[at..end].iter().any(|kept| kept.is_firm) {
                 let before = kept[at..end].to_vec();
-                kept[at..end].iter_mut().for_each(Kept::weaken);
+                kept[at..end].iter_mut().for_each(CandidateCall::weaken);
                 if !is_refuted(&kept) {
                     kept[at..end].clone_from_slice(&before);
                 }
@@ -48,7 +48,7 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
     }
 
     // Report the calls that could not be weakened, and the writes whose values they read.
-    let firm = |kept: &&Kept| kept.is_firm && kept.step.is_some();
+    let firm = |kept: &&CandidateCall| kept.is_firm && kept.step.is_some();
     let mut seen = BTreeSet::new();
     for step in kept.iter().filter(firm).filter_map(|kept| kept.step) {
         match step.act {
@@ -58,7 +58,7 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
             _ => {}
         }
     }
-    let is_shown = |(i, kept): (usize, &Kept)| {
+    let is_shown = |(i, kept): (usize, &CandidateCall)| {
         let wrote_it = steps[i].tag().is_some_and(|tag| seen.contains(&tag));
         (kept.step.is_some() && (kept.is_firm || wrote_it)).then_some(i)
     };
@@ -67,23 +67,23 @@ pub fn smallest(steps: &[Step]) -> BTreeSet<usize> {
 
 /// A call in a candidate counterexample. `step` is `None` if the call was removed.
 #[derive(Clone)]
-struct Kept {
+struct CandidateCall {
     step: Option<Step>,
     /// Whether the call has not been weakened.
     is_firm: bool,
 }
 
-impl Kept {
+impl CandidateCall {
     /// Returns the call as it was known at time `end`. Later calls and unfinished reads are removed, and an unfinished write
     /// has an unknown outcome.
-    fn until(&self, end: u64) -> Kept {
+    fn until(&self, end: u64) -> CandidateCall {
         let step = self.step.filter(|step| step.start <= end);
         match step {
-            Some(step) if step.end > end && step.is_read() => Kept { step: None, is_firm: true },
+            Some(step) if step.end > end && step.is_read() => CandidateCall { step: None, is_firm: true },
             Some(step) if step.end > end => {
-                Kept { step: Some(Step { end: u64::MAX, place: None, index: None, ..step }), is_firm: true }
+                CandidateCall { step: Some(Step { end: u64::MAX, place: None, index: None, ..step }), is_firm: true }
             }
-            step => Kept { step, is_firm: true },
+            step => CandidateCall { step, is_firm: true },
         }
     }
 

@@ -2,7 +2,7 @@
 //! later must get a higher revision, and every linearizable or lease read that starts later must report at least that index.
 
 use super::Verdict;
-use crate::workload::history::{Call, Fresh, History, Op, Outcome};
+use crate::workload::history::{Call, History, Op, Outcome, ReadLevel};
 
 pub fn order(history: &History) -> Verdict {
     let mut by_end: Vec<&Call> =
@@ -23,8 +23,8 @@ pub fn order(history: &History) -> Verdict {
         let Some(newest) = newest else { continue };
         let is_late = match (&call.outcome, call.op) {
             (Outcome::Written { rev: Some(own), .. }, _) => *own <= rev(newest),
-            (_, Op::Read { fresh: Fresh::Local, .. }) => false,
-            (_, Op::Read { fresh: Fresh::Lease, .. }) if !history.is_honest(call) => false,
+            (_, Op::Read { fresh: ReadLevel::Local, .. }) => false,
+            (_, Op::Read { fresh: ReadLevel::Lease, .. }) if !history.is_honest(call) => false,
             (Outcome::Seen { index: Some(index), .. }, Op::Read { .. }) => *index < rev(newest),
             _ => false,
         };

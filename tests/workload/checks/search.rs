@@ -215,7 +215,7 @@ struct Frame {
 pub fn search(steps: &[Step], budget: usize) -> Answer {
     let mut sure: Vec<Step> = steps.iter().filter(|step| step.is_sure()).copied().collect();
     let maybe = steps.iter().filter(|step| !step.is_sure() && !step.is_read());
-    let seen = Seen::of(steps);
+    let seen = ReadEvidence::of(steps);
     // A write whose tag was read took effect, even though its client never learned the outcome.
     let (happened, mut maybe): (Vec<Step>, Vec<Step>) = maybe.copied().partition(|step| seen.has(step));
     sure.extend(happened.into_iter().map(|step| seen.placed(step)));
@@ -237,7 +237,7 @@ pub fn search(steps: &[Step], budget: usize) -> Answer {
 }
 
 /// The evidence that reads give about writes. `u64::MAX` stands for an unknown revision.
-struct Seen {
+struct ReadEvidence {
     /// For each tag, the lowest revision or exact index at which a read returned it.
     by: HashMap<u64, u64>,
     /// For the tag of each save, the highest revision or exact index at which a read returned it.
@@ -246,9 +246,9 @@ struct Seen {
     own: HashMap<Content, u64>,
 }
 
-impl Seen {
-    fn of(steps: &[Step]) -> Seen {
-        let mut seen = Seen { by: HashMap::new(), newest: HashMap::new(), own: HashMap::new() };
+impl ReadEvidence {
+    fn of(steps: &[Step]) -> ReadEvidence {
+        let mut seen = ReadEvidence { by: HashMap::new(), newest: HashMap::new(), own: HashMap::new() };
         let mut restored = HashSet::new();
         for step in steps {
             match step.act {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::retry::{self, Commands};
 use super::wire::{self, Http};
-use super::{Client, Desk};
+use super::{Client, ClientContext};
 use crate::workload::history::Protocol;
 use crate::workload::updates::{self, Increment, Reply, Request};
 use crate::workload::work::Work;
@@ -23,7 +23,7 @@ pub trait Channel: Send + 'static {
     /// Adds 1 to the total and to `field`.
     fn increment(
         &mut self,
-        desk: &mut Desk,
+        desk: &mut ClientContext,
         tag: u64,
         field: String,
     ) -> impl Future<Output = Request<Option<u64>>> + Send;
@@ -41,7 +41,7 @@ impl<C> Counter<C> {
 }
 
 impl<C: Channel> Client for Counter<C> {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let tag = desk.work.tag();
         let series = *self.series.get_or_insert(tag);
         let request = self.channel.increment(desk, tag, format!("series.{series}")).await;
@@ -55,12 +55,12 @@ impl<C: Channel> Client for Counter<C> {
 impl Channel for Commands {
     const PROTOCOL: Protocol = Protocol::Http;
 
-    async fn increment(&mut self, desk: &mut Desk, tag: u64, field: String) -> Request<Option<u64>> {
+    async fn increment(&mut self, desk: &mut ClientContext, tag: u64, field: String) -> Request<Option<u64>> {
         over_http(desk, self, tag, field).await
     }
 }
 
-async fn over_http(desk: &mut Desk, commands: &mut Commands, tag: u64, field: String) -> Request<Option<u64>> {
+async fn over_http(desk: &mut ClientContext, commands: &mut Commands, tag: u64, field: String) -> Request<Option<u64>> {
     let successor = |path: &str| json!({ "$add": [{ "$ifNull": [format!("${path}"), 0] }, 1] });
     let update = if desk.seed.chance(30) {
         json!([{ "$set": { "total": successor("total"), field.as_str(): successor(&field) } }])

@@ -5,15 +5,15 @@ use reqwest::Method;
 use serde_json::Value;
 
 use super::wire::{self, LIMIT};
-use super::{Client, Desk, keyed, plain};
+use super::{Client, ClientContext, keyed, plain};
 use crate::transport::Answer;
-use crate::workload::history::{Content, Fresh, Key, Name, Op, Outcome, Way};
+use crate::workload::history::{Content, Key, Name, Op, Outcome, ReadLevel, SendMode};
 
 /// The number of documents in a group.
 pub const MEMBERS: u8 = 8;
 
 /// Returns the group that is currently hot in a lane.
-fn group(desk: &Desk, lane: usize) -> Key {
+fn group(desk: &ClientContext, lane: usize) -> Key {
     // Zero padding sorts the ids by turn, so a query that starts after this prefix returns this group first.
     let id = format!("turn-{:08}", desk.work.turn());
     desk.work.key(&Name { collection: format!("groups-{lane}"), id, members: MEMBERS })
@@ -26,35 +26,35 @@ pub fn member_id(name: &Name, member: u8) -> String {
 
 pub struct Writer {
     lane: usize,
-    way: Way,
+    way: SendMode,
 }
 
 impl Writer {
-    pub fn of(lane: usize, way: Way) -> Self {
+    pub fn of(lane: usize, way: SendMode) -> Self {
         Writer { lane, way }
     }
 }
 
 impl Client for Writer {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let key = group(desk, self.lane);
         let (name, db, tag) = (desk.work.name(key), desk.work.options.database.clone(), desk.work.tag());
         let op = Op::Save { tag };
         let ids: Vec<String> = (0..name.members).map(|member| member_id(&name, member)).collect();
         let body: String = ids.iter().map(|id| format!("{}\n", wire::body(id, tag))).collect();
         let col = &name.collection;
-        let make = |desk: &Desk, url: &str| {
+        let make = |desk: &ClientContext, url: &str| {
             let url = format!("{url}/api/docs?db={db}&col={col}&{LIMIT}");
             desk.http.request(&desk.work.directory, Method::POST, &url).body(body.clone())
         };
-        let exact = self.way == Way::Plain;
+        let exact = self.way == SendMode::Plain;
         let outcome = |answer: &Answer| saved(&name, &op, &ids, exact, answer);
-        if self.way == Way::Keyed {
+        if self.way == SendMode::Keyed {
             keyed::call(desk, key, op, make, outcome).await;
         } else {
             let Some(target) = desk.node() else { return };
             let request = make(desk, &target.url);
-            let begun = desk.begin(key, Way::Plain, op);
+            let begun = desk.begin(key, SendMode::Plain, op);
             let outcome = plain::settled(&op, wire::send(request).await, outcome);
             desk.end(begun, &target.name, outcome);
         }
@@ -85,21 +85,21 @@ impl Reader {
 }
 
 impl Client for Reader {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let key = group(desk, self.lane);
         let Some(target) = desk.node() else { return };
         let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
         let op = desk.read();
         let url = format!("{}{}", target.url, query(&db, &name, &op));
         let request = desk.http.request(&desk.work.directory, Method::GET, &url);
-        let begun = desk.begin(key, Way::Plain, op);
+        let begun = desk.begin(key, SendMode::Plain, op);
         let outcome = plain::settled(&op, wire::send(request).await, |answer| seen(&name, &op, answer));
         desk.end(begun, &target.name, outcome);
     }
 }
 
 /// Returns the hot group of a lane, for the local readers.
-pub fn hot(desk: &Desk, lane: usize) -> Key {
+pub fn hot(desk: &ClientContext, lane: usize) -> Key {
     group(desk, lane)
 }
 
@@ -107,7 +107,7 @@ pub fn hot(desk: &Desk, lane: usize) -> Key {
 pub fn query(db: &str, name: &Name, op: &Op) -> String {
     let (fresh, min_index) = match op {
         Op::Read { fresh, min_index } => (*fresh, *min_index),
-        _ => (Fresh::Linearizable, None),
+        _ => (ReadLevel::Linearizable, None),
     };
     let (col, id, limit) = (&name.collection, &name.id, name.members);
     format!("/api/query?db={db}&col={col}&after={id}&limit={limit}&{LIMIT}&{}", wire::freshness(fresh, min_index))

@@ -4,10 +4,10 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::wire;
-use super::{Desk, plain};
+use super::{ClientContext, plain};
 use crate::transport::Answer;
 use crate::workload::directory::{Directory, Target};
-use crate::workload::history::{Key, Name, Op, Outcome, Way};
+use crate::workload::history::{Key, Name, Op, Outcome, SendMode};
 use crate::workload::work::Options;
 
 /// The indexed collection.
@@ -22,14 +22,14 @@ pub async fn make(directory: &Directory) {
 }
 
 /// Reads one document through the index and records the call.
-pub async fn read(desk: &mut Desk, target: &Target, key: Key, op: Op) {
+pub async fn read(desk: &mut ClientContext, target: &Target, key: Key, op: Op) {
     let Op::Read { fresh, min_index } = op else { return };
     let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
     let filter = format!("%7B%22_id%22:%22{}%22%7D", name.id);
     let place = format!("db={db}&col={}&hint={INDEX}&filter={filter}&{}", name.collection, wire::LIMIT);
     let url = format!("{}/api/query?{place}&{}", target.url, wire::freshness(fresh, min_index));
     let request = desk.http.request(&desk.work.directory, Method::GET, &url);
-    let begun = desk.begin(key, Way::Plain, op);
+    let begun = desk.begin(key, SendMode::Plain, op);
     let outcome = plain::settled(&op, wire::send(request).await, |answer| seen(&name, &op, answer));
     desk.end(begun, &target.name, outcome);
 }

@@ -9,14 +9,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::wire::{self, Sent};
-use super::{Client, Desk};
+use super::{Client, ClientContext};
 use crate::transport::{Answer, RequestBuilder};
-use crate::workload::history::{Call, Key, Op, Outcome, Way};
+use crate::workload::history::{Call, Key, Op, Outcome, SendMode};
 
 /// After retrying for this long, a client gives up.
-const PATIENCE: Duration = Duration::from_secs(20);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The number of completed requests that a client keeps to send again.
-const REMEMBERED: usize = 40;
+const MAX_COMPLETED_REQUESTS: usize = 40;
 
 pub struct Keyed {
     lane: Option<usize>,
@@ -42,25 +42,26 @@ impl Keyed {
 }
 
 impl Client for Keyed {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         if desk.seed.chance(10) && !self.answered.is_empty() {
             let at = desk.seed.below(self.answered.len());
             return ask_again(desk, &self.answered[at]).await;
         }
         let key = desk.document(self.lane);
         let (op, name, db) = (desk.write(key), desk.work.name(key), desk.work.options.database.clone());
-        let make = |desk: &Desk, url: &str| wire::request(&desk.http, &desk.work.directory, url, &db, &name, &op);
+        let make =
+            |desk: &ClientContext, url: &str| wire::request(&desk.http, &desk.work.directory, url, &db, &name, &op);
         if let Some(answered) = call(desk, key, op, make, |answer| wire::outcome(&name, &op, answer)).await {
             self.answered.push_back(answered);
         }
-        if self.answered.len() > REMEMBERED {
+        if self.answered.len() > MAX_COMPLETED_REQUESTS {
             self.answered.pop_front();
         }
     }
 }
 
 /// Sends a completed request again to a random node, and records the response if it is definite.
-async fn ask_again(desk: &mut Desk, answered: &Answered) {
+async fn ask_again(desk: &mut ClientContext, answered: &Answered) {
     let Some(target) = desk.node() else { return };
     let (op, name) = (answered.call.op, desk.work.name(answered.call.key));
     let db = desk.work.options.database.clone();
@@ -74,17 +75,17 @@ async fn ask_again(desk: &mut Desk, answered: &Answered) {
 
 /// Sends a write, retries it with the same idempotency key until the outcome is definite or time runs out, and records it.
 pub async fn call(
-    desk: &mut Desk,
+    desk: &mut ClientContext,
     key: Key,
     op: Op,
-    make: impl Fn(&Desk, &str) -> RequestBuilder,
+    make: impl Fn(&ClientContext, &str) -> RequestBuilder,
     outcome: impl Fn(&Answer) -> Outcome,
 ) -> Option<Answered> {
     let mut target = desk.node()?;
     let idempotency = format!("{}-{}", desk.work.run, desk.work.tag());
-    let with_key = |desk: &Desk, url: &str| make(desk, url).header("Idempotency-Key", &idempotency);
-    let begun = desk.begin(key, Way::Keyed, op);
-    let give_up = Instant::now() + PATIENCE;
+    let with_key = |desk: &ClientContext, url: &str| make(desk, url).header("Idempotency-Key", &idempotency);
+    let begun = desk.begin(key, SendMode::Keyed, op);
+    let give_up = Instant::now() + RETRY_TIMEOUT;
     let longest_pause = desk.work.retry_pause();
     let mut in_doubt = false;
     let (settled, said) = loop {

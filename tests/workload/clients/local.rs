@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use super::wire::{self, Line};
-use super::{Client, Desk, groups};
-use crate::workload::history::{Fresh, Op, Outcome, Way};
+use super::wire::{self, DedicatedConnection};
+use super::{Client, ClientContext, groups};
+use crate::workload::history::{Op, Outcome, ReadLevel, SendMode};
 
 /// A client that reads from one node with `consistency=local`.
 pub struct Local {
     node: String,
     /// The connection, its number in the history, and the node's URL.
-    line: Option<(Line, u32, String)>,
+    line: Option<(DedicatedConnection, u32, String)>,
 }
 
 impl Local {
@@ -20,10 +20,10 @@ impl Local {
 }
 
 impl Client for Local {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let Some(target) = desk.work.directory.find(&self.node) else { return };
         if self.line.as_ref().is_none_or(|(_, _, url)| *url != target.url) {
-            let Ok(line) = Line::open(&desk.work.directory, &target.url).await else {
+            let Ok(line) = DedicatedConnection::open(&desk.work.directory, &target.url).await else {
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 return;
             };
@@ -35,14 +35,14 @@ impl Client for Local {
         let key = if is_group { groups::hot(desk, lane) } else { desk.hot(lane) };
         let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
         let min_index = desk.seed.chance(40).then(|| desk.work.newest());
-        let op = Op::Read { fresh: Fresh::Local, min_index };
+        let op = Op::Read { fresh: ReadLevel::Local, min_index };
         let path = if is_group {
             groups::query(&db, &name, &op)
         } else {
-            let (col, id, fresh) = (&name.collection, &name.id, wire::freshness(Fresh::Local, min_index));
+            let (col, id, fresh) = (&name.collection, &name.id, wire::freshness(ReadLevel::Local, min_index));
             format!("/api/doc?db={db}&col={col}&id={id}&{}&{fresh}", wire::LIMIT)
         };
-        let begun = desk.begin(key, Way::Plain, op);
+        let begun = desk.begin(key, SendMode::Plain, op);
         let (outcome, broken) = match line.get(&desk.work.directory, &path).await {
             Ok(answer) if is_group => (groups::seen(&name, &op, &answer), false),
             Ok(answer) => (wire::outcome(&name, &op, &answer), false),

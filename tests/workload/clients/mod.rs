@@ -30,7 +30,7 @@ pub use transactions::find_receipts;
 pub use wire::{Http, LIMIT_TIME, Sent, document, send};
 
 use crate::workload::directory::Target;
-use crate::workload::history::{Call, Fresh, Key, Name, Op, Outcome, Repeat, Scenario, Transacted, Way};
+use crate::workload::history::{Call, Key, Name, Op, Outcome, ReadLevel, Repeat, Scenario, SendMode, Transacted};
 use crate::workload::seed::Seed;
 use crate::workload::updates::{Claim, Increment, Submission};
 use crate::workload::work::Work;
@@ -38,21 +38,21 @@ use crate::workload::work::Work;
 /// A generator of calls.
 pub trait Client: Send + 'static {
     /// Makes and records one call, or a few related ones. It must return in bounded time even if nodes fail.
-    fn step(&mut self, desk: &mut Desk) -> impl Future<Output = ()> + Send;
+    fn step(&mut self, desk: &mut ClientContext) -> impl Future<Output = ()> + Send;
 }
 
 /// The context of one client: the shared state, its random generator, its connections and its records.
-pub struct Desk {
+pub struct ClientContext {
     pub work: Arc<Work>,
     pub seed: Seed,
     pub http: Http,
     pub number: u32,
-    pub book: Book,
+    pub book: ClientHistory,
 }
 
 /// The part of the history that one client recorded.
 #[derive(Default)]
-pub struct Book {
+pub struct ClientHistory {
     pub calls: Vec<Call>,
     pub repeats: Vec<Repeat>,
     pub transactions: Vec<Transacted>,
@@ -63,31 +63,37 @@ pub struct Book {
 }
 
 /// A call in progress.
-pub struct Begun {
+pub struct PendingCall {
     key: Key,
-    way: Way,
+    way: SendMode,
     op: Op,
     start: u64,
 }
 
-impl Desk {
+impl ClientContext {
     pub fn new(work: &Arc<Work>, seed: &Seed, number: u32) -> Self {
         let seed = seed.fork(&format!("client {number}"));
-        Desk { work: work.clone(), seed, http: Http::new(&work.directory), number, book: Book::default() }
+        ClientContext {
+            work: work.clone(),
+            seed,
+            http: Http::new(&work.directory),
+            number,
+            book: ClientHistory::default(),
+        }
     }
 
     /// Starts a call. Use this before sending anything, so that the recorded interval covers the call's effect.
-    pub fn begin(&self, key: Key, way: Way, op: Op) -> Begun {
-        Begun { key, way, op, start: self.work.now() }
+    pub fn begin(&self, key: Key, way: SendMode, op: Op) -> PendingCall {
+        PendingCall { key, way, op, start: self.work.now() }
     }
 
     /// Ends a call and records it.
-    pub fn end(&mut self, begun: Begun, node: &str, outcome: Outcome) {
+    pub fn end(&mut self, begun: PendingCall, node: &str, outcome: Outcome) {
         self.end_on(begun, node, 0, outcome);
     }
 
     /// Ends and records a call that used the dedicated connection with the number `connection`.
-    pub fn end_on(&mut self, begun: Begun, node: &str, connection: u32, outcome: Outcome) {
+    pub fn end_on(&mut self, begun: PendingCall, node: &str, connection: u32, outcome: Outcome) {
         let call = Call {
             client: self.number,
             key: begun.key,
@@ -173,7 +179,7 @@ impl Desk {
 
     /// Picks a linearizable or lease read. Both must reflect all acknowledged writes.
     pub fn read(&mut self) -> Op {
-        let fresh = if self.seed.chance(70) { Fresh::Linearizable } else { Fresh::Lease };
+        let fresh = if self.seed.chance(70) { ReadLevel::Linearizable } else { ReadLevel::Lease };
         let min_index = self.seed.chance(15).then(|| self.work.newest());
         Op::Read { fresh, min_index }
     }

@@ -4,10 +4,10 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::wire::{self, LIMIT, Sent};
-use super::{Client, Desk};
+use super::{Client, ClientContext};
 use crate::transport::Answer;
 use crate::workload::directory::Target;
-use crate::workload::history::{Key, Op, Outcome, Way};
+use crate::workload::history::{Key, Op, Outcome, SendMode};
 
 /// A client that writes, reads and restores single documents.
 pub struct Plain {
@@ -26,7 +26,7 @@ impl Plain {
 }
 
 impl Client for Plain {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let key = desk.document(self.lane);
         let Some(target) = desk.node() else { return };
         match desk.seed.below(10) {
@@ -44,10 +44,10 @@ impl Client for Plain {
 }
 
 /// Makes one call on one document and records it.
-pub async fn call(desk: &mut Desk, target: &Target, key: Key, op: Op) {
+pub async fn call(desk: &mut ClientContext, target: &Target, key: Key, op: Op) {
     let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
     let request = wire::request(&desk.http, &desk.work.directory, &target.url, &db, &name, &op);
-    let begun = desk.begin(key, Way::Plain, op);
+    let begun = desk.begin(key, SendMode::Plain, op);
     let outcome = settled(&op, wire::send(request).await, |answer| wire::outcome(&name, &op, answer));
     desk.end(begun, &target.name, outcome);
 }
@@ -62,7 +62,7 @@ pub fn settled(op: &Op, sent: Sent, outcome: impl FnOnce(&Answer) -> Outcome) ->
 }
 
 /// Reads a previous version of a document and then restores it.
-async fn restore(desk: &mut Desk, target: &Target, key: Key) {
+async fn restore(desk: &mut ClientContext, target: &Target, key: Key) {
     let (name, db) = (desk.work.name(key), desk.work.options.database.clone());
     let (col, id) = (&name.collection, &name.id);
     let directory = desk.work.directory.clone();
@@ -81,7 +81,7 @@ async fn restore(desk: &mut Desk, target: &Target, key: Key) {
     let op = Op::Version { rev };
     let url = format!("{}/api/version?{place}&version={version}", target.url);
     let request = desk.http.request(&directory, Method::GET, &url);
-    let begun = desk.begin(key, Way::Plain, op);
+    let begun = desk.begin(key, SendMode::Plain, op);
     let seen = settled(&op, wire::send(request).await, |answer| wire::outcome(&name, &op, answer));
     desk.end(begun, &target.name, seen.clone());
     let Outcome::Seen { content: Some(content), .. } = seen else { return };
@@ -90,7 +90,7 @@ async fn restore(desk: &mut Desk, target: &Target, key: Key) {
     let url = format!("{}/api/restore-version?{LIMIT}", target.url);
     let body = json!({ "db": db, "col": col, "id": id, "version": version });
     let request = desk.http.request(&directory, Method::POST, &url).body(body.to_string());
-    let begun = desk.begin(key, Way::Plain, op);
+    let begun = desk.begin(key, SendMode::Plain, op);
     let outcome = settled(&op, wire::send(request).await, |answer| wire::outcome(&name, &op, answer));
     desk.end(begun, &target.name, outcome);
 }

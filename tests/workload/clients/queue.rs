@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::retry::{self, Commands, DATABASE};
 use super::wire::{self, Http};
-use super::{Client, Desk};
+use super::{Client, ClientContext};
 use crate::workload::directory::Directory;
-use crate::workload::history::Way;
+use crate::workload::history::SendMode;
 use crate::workload::updates::Job;
 use crate::workload::work::Work;
 
@@ -24,18 +24,18 @@ pub struct Worker {
 }
 
 impl Worker {
-    pub fn new(way: Way) -> Self {
+    pub fn new(way: SendMode) -> Self {
         Worker { commands: Commands::new(way) }
     }
 
-    async fn submit(&mut self, desk: &mut Desk, tag: u64) {
+    async fn submit(&mut self, desk: &mut ClientContext, tag: u64) {
         let job = json!({ "_id": job_id(tag), "number": tag, "claim": 0, "claims": 0 });
         let mut command = self.commands.command(desk, &format!("db.{COLLECTION}.insertOne({job})"));
         let submission = retry::apply(desk, tag, &mut command, |response| (response["count"] == 1).then_some(())).await;
         desk.book.submissions.push(submission);
     }
 
-    async fn claim(&mut self, desk: &mut Desk, tag: u64) {
+    async fn claim(&mut self, desk: &mut ClientContext, tag: u64) {
         let (version, expected_claim) = if desk.seed.chance(50) { ("before", 0) } else { ("after", tag) };
         let update = json!({ "$set": { "claim": tag }, "$inc": { "claims": 1 } });
         let options = json!({ "sort": { "number": 1 }, "returnDocument": version });
@@ -52,7 +52,7 @@ impl Worker {
 }
 
 impl Client for Worker {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let tag = desk.work.tag();
         // Slightly more claims than jobs keep the queue short, so that workers compete for the same job.
         if desk.seed.chance(47) { self.submit(desk, tag).await } else { self.claim(desk, tag).await }

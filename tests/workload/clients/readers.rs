@@ -1,6 +1,6 @@
 //! Clients that send linearizable and lease reads to random nodes.
 
-use super::{Client, Desk, indexed, plain};
+use super::{Client, ClientContext, indexed, plain};
 
 pub struct Reader {
     lane: Option<usize>,
@@ -17,7 +17,7 @@ impl Reader {
 }
 
 impl Client for Reader {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let key = desk.document(self.lane);
         let Some(target) = desk.node() else { return };
         let op = desk.read();

@@ -7,26 +7,26 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::Desk;
+use super::ClientContext;
 use super::wire::{self, LIMIT, Sent};
 use crate::workload::directory::Target;
-use crate::workload::history::Way;
+use crate::workload::history::SendMode;
 use crate::workload::updates::{Reply, Request};
 
 /// The database of the HTTP counter and the job queue.
 pub const DATABASE: &str = "updates";
 /// How long a write is retried.
-const PATIENCE: Duration = Duration::from_secs(20);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A write that carries the same identity in every attempt.
 pub trait Retryable: Send {
-    fn attempt(&mut self, desk: &Desk, target: &Target) -> impl Future<Output = Reply<Value>> + Send;
+    fn attempt(&mut self, desk: &ClientContext, target: &Target) -> impl Future<Output = Reply<Value>> + Send;
 }
 
 /// Sends `write` to one node after the other until one acknowledges it, and sometimes once more after that. `parse`
 /// extracts the result from the response, or returns `None` if the response is invalid.
 pub async fn apply<T>(
-    desk: &mut Desk,
+    desk: &mut ClientContext,
     tag: u64,
     write: &mut impl Retryable,
     parse: impl FnOnce(&Value) -> Option<T>,
@@ -56,8 +56,8 @@ pub async fn apply<T>(
     Request { tag, start, end, reply }
 }
 
-async fn settle(desk: &mut Desk, write: &mut impl Retryable) -> Reply<Value> {
-    let give_up = Instant::now() + PATIENCE;
+async fn settle(desk: &mut ClientContext, write: &mut impl Retryable) -> Reply<Value> {
+    let give_up = Instant::now() + RETRY_TIMEOUT;
     let longest_pause = desk.work.retry_pause();
     let mut outcome = Reply::Rejected("no node".to_owned());
     let mut next = desk.node();
@@ -79,20 +79,20 @@ async fn settle(desk: &mut Desk, write: &mut impl Retryable) -> Reply<Value> {
 
 /// Gives the commands of one HTTP client their `Idempotency-Key` or `Jettra-Session` header.
 pub struct Commands {
-    way: Way,
+    way: SendMode,
     sequence: u64,
 }
 
 impl Commands {
-    pub fn new(way: Way) -> Self {
+    pub fn new(way: SendMode) -> Self {
         Commands { way, sequence: 0 }
     }
 
     /// The client's next command, in mongosh syntax.
-    pub fn command(&mut self, desk: &Desk, text: &str) -> Command {
+    pub fn command(&mut self, desk: &ClientContext, text: &str) -> Command {
         self.sequence += 1;
         let (client, sequence) = (format!("{}-client-{}", desk.work.run, desk.number), self.sequence);
-        let header = if self.way == Way::Session {
+        let header = if self.way == SendMode::Session {
             ("Jettra-Session", format!("{client};{sequence};{}", sequence - 1))
         } else {
             ("Idempotency-Key", format!("{client}-{sequence}"))
@@ -108,7 +108,7 @@ pub struct Command {
 }
 
 impl Retryable for Command {
-    async fn attempt(&mut self, desk: &Desk, target: &Target) -> Reply<Value> {
+    async fn attempt(&mut self, desk: &ClientContext, target: &Target) -> Reply<Value> {
         let url = format!("{}/api/command?db={DATABASE}&{LIMIT}", target.url);
         let request = desk.http.request(&desk.work.directory, Method::POST, &url);
         let answer = match wire::send(request.header(self.header.0, &self.header.1).body(self.body.clone())).await {

@@ -6,7 +6,7 @@ use reqwest::Method;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::Desk;
+use super::ClientContext;
 use super::wire::{self, Sent};
 use crate::transport::Answer;
 use crate::workload::history::{Scenario, ScenarioKind};
@@ -14,7 +14,7 @@ use crate::workload::history::{Scenario, ScenarioKind};
 /// A restore is several writes in a row, each of which takes a second on slow disks.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-impl Desk {
+impl ClientContext {
     /// Sends a request to the node at `url`; `None` if there was no response.
     pub async fn request(&self, method: Method, url: &str, path: &str, body: Value) -> Option<Answer> {
         let request = self.http.request(&self.work.directory, method, &format!("{url}{path}")).timeout(TIMEOUT);

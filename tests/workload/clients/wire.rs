@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::transport::{self, Answer, HttpError, Pool, RequestBuilder};
 use crate::workload::directory::Directory;
-use crate::workload::history::{Content, Fresh, Name, Op, Outcome};
+use crate::workload::history::{Content, Name, Op, Outcome, ReadLevel};
 
 /// The query parameter that sets the server-side timeout of a request.
 pub const LIMIT: &str = "timeout=3s";
@@ -96,13 +96,13 @@ pub async fn final_read(http: &Http, directory: &Directory, path: &str) -> Optio
 }
 
 /// A dedicated connection to one node, for sequential requests.
-pub struct Line {
+pub struct DedicatedConnection {
     sender: SendRequest<Empty<bytes::Bytes>>,
     host: String,
 }
 
-impl Line {
-    pub async fn open(directory: &Directory, url: &str) -> Result<Line, String> {
+impl DedicatedConnection {
+    pub async fn open(directory: &Directory, url: &str) -> Result<DedicatedConnection, String> {
         let host = url.strip_prefix("http://").unwrap_or(url).trim_end_matches('/').to_owned();
         let connect = async {
             let stream = directory.connector.connect(&host).await.map_err(|error| error.to_string())?;
@@ -113,7 +113,7 @@ impl Line {
         };
         let sender =
             tokio::time::timeout(PATIENCE, connect).await.map_err(|_| "no connection in time".to_owned())??;
-        Ok(Line { sender, host })
+        Ok(DedicatedConnection { sender, host })
     }
 
     /// Sends a GET. The caller must discard the connection after an error.
@@ -194,11 +194,11 @@ pub fn request(http: &Http, directory: &Directory, url: &str, db: &str, name: &N
 }
 
 /// Builds the query parameters for the consistency level of a read.
-pub fn freshness(fresh: Fresh, min_index: Option<u64>) -> String {
+pub fn freshness(fresh: ReadLevel, min_index: Option<u64>) -> String {
     let fresh = match fresh {
-        Fresh::Linearizable => "linearizable",
-        Fresh::Lease => "lease",
-        Fresh::Local => "local",
+        ReadLevel::Linearizable => "linearizable",
+        ReadLevel::Lease => "lease",
+        ReadLevel::Local => "local",
     };
     let min_index = min_index.map(|index| format!("&min_index={index}")).unwrap_or_default();
     format!("consistency={fresh}{min_index}")

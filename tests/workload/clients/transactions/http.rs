@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{COLLECTION, DATABASE, Pattern, Transport, index, row, rows, run};
 use crate::workload::clients::wire::{self, LIMIT, Sent};
-use crate::workload::clients::{Client, Desk};
+use crate::workload::clients::{Client, ClientContext};
 use crate::workload::history::{End, Row, Rows, Transacted};
 
 /// The longest pause of a slow transaction before a read. Its node compacts or installs a snapshot meanwhile.
@@ -30,14 +30,14 @@ impl Transactions {
 }
 
 /// Sends one request and returns its result or its error, which is `null` if there was no response.
-async fn ask(desk: &Desk, url: &str, method: Method, path: &str, body: String) -> Result<Value, Value> {
+async fn ask(desk: &ClientContext, url: &str, method: Method, path: &str, body: String) -> Result<Value, Value> {
     let request = desk.http.request(&desk.work.directory, method, &format!("{url}{path}&{LIMIT}")).body(body);
     let Sent::Answer(answer) = wire::send(request).await else { return Err(Value::Null) };
     answer.success().map_err(|_| serde_json::from_str::<Value>(&answer.body).unwrap_or_default()["error"].clone())
 }
 
 impl Client for Transactions {
-    async fn step(&mut self, desk: &mut Desk) {
+    async fn step(&mut self, desk: &mut ClientContext) {
         let Some(url) = desk.node().map(|target| target.url) else { return };
         if !self.has_index {
             self.has_index = ask(desk, &url, Method::POST, "/api/index?", index().to_string()).await.is_ok();
@@ -57,14 +57,14 @@ struct Transaction {
 }
 
 impl Transaction {
-    async fn ask(&self, desk: &mut Desk, method: Method, path: &str, body: String) -> Result<Value, Value> {
+    async fn ask(&self, desk: &mut ClientContext, method: Method, path: &str, body: String) -> Result<Value, Value> {
         // Another node relays the request to the owner.
         let relay = if desk.seed.chance(15) { desk.node() } else { None };
         let url = relay.as_ref().map_or(&self.url, |node| &node.url);
         ask(desk, url, method, &format!("/api/{path}&db={DATABASE}&tx={}", self.id), body).await
     }
 
-    async fn read(&self, desk: &mut Desk, path: &str) -> Result<Value, Value> {
+    async fn read(&self, desk: &mut ClientContext, path: &str) -> Result<Value, Value> {
         if self.is_slow && !desk.work.is_over() {
             tokio::time::sleep(desk.seed.between(Duration::ZERO, THINKING)).await;
         }
@@ -73,7 +73,7 @@ impl Transaction {
 }
 
 impl Transport for Transaction {
-    async fn get(&mut self, desk: &mut Desk, id: &str) -> Option<Option<Row>> {
+    async fn get(&mut self, desk: &mut ClientContext, id: &str) -> Option<Option<Row>> {
         match self.read(desk, &format!("doc?col={COLLECTION}&id={id}")).await {
             Ok(document) => Some(Some(row(&document))),
             // With `txID`, the error is about the transaction.
@@ -82,17 +82,17 @@ impl Transport for Transaction {
         }
     }
 
-    async fn find(&mut self, desk: &mut Desk, group: Option<usize>) -> Option<Rows> {
+    async fn find(&mut self, desk: &mut ClientContext, group: Option<usize>) -> Option<Rows> {
         let filter = group.map(|group| format!("&filter=%7B%22group%22:{group}%7D")).unwrap_or_default();
         rows(&self.read(desk, &format!("query?col={COLLECTION}{filter}")).await.ok()?)
     }
 
-    async fn put(&mut self, desk: &mut Desk, col: &str, id: &str, row: Option<&Row>) -> Option<()> {
+    async fn put(&mut self, desk: &mut ClientContext, col: &str, id: &str, row: Option<&Row>) -> Option<()> {
         let (method, body) = row.map_or((Method::DELETE, String::new()), |row| (Method::PUT, json!(row).to_string()));
         self.ask(desk, method, &format!("doc?col={col}&id={id}"), body).await.ok().map(drop)
     }
 
-    async fn commit(&mut self, desk: &mut Desk, attempts: usize) -> End {
+    async fn commit(&mut self, desk: &mut ClientContext, attempts: usize) -> End {
         let path = format!("/api/tx/commit?txID={}", self.id);
         for _ in 0..attempts {
             match ask(desk, &self.url, Method::POST, &path, String::new()).await {

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use serde_json::{Value, json};
 
 pub use self::http::Transactions;
-use super::Desk;
+use super::ClientContext;
 use super::wire::{self, Http};
 use crate::workload::history::{ACCOUNTS, End, Read, Receipt, Row, Rows, Transacted};
 use crate::workload::work::Work;
@@ -49,26 +49,26 @@ pub enum Pattern {
 
 /// The operations of one open transaction. Each returns `None` if it failed.
 pub trait Transport: Send {
-    fn get(&mut self, desk: &mut Desk, id: &str) -> impl Future<Output = Option<Option<Row>>> + Send;
+    fn get(&mut self, desk: &mut ClientContext, id: &str) -> impl Future<Output = Option<Option<Row>>> + Send;
 
     /// Finds the rows of a group by the index, or all rows.
-    fn find(&mut self, desk: &mut Desk, group: Option<usize>) -> impl Future<Output = Option<Rows>> + Send;
+    fn find(&mut self, desk: &mut ClientContext, group: Option<usize>) -> impl Future<Output = Option<Rows>> + Send;
 
     /// Saves a row, or deletes the document if `row` is `None`.
     fn put(
         &mut self,
-        desk: &mut Desk,
+        desk: &mut ClientContext,
         col: &str,
         id: &str,
         row: Option<&Row>,
     ) -> impl Future<Output = Option<()>> + Send;
 
     /// Sends the commit up to `attempts` times: first to the transaction's node, then to any node.
-    fn commit(&mut self, desk: &mut Desk, attempts: usize) -> impl Future<Output = End> + Send;
+    fn commit(&mut self, desk: &mut ClientContext, attempts: usize) -> impl Future<Output = End> + Send;
 }
 
 /// Runs a transaction that has begun, and records it. Returns whether it got as far as its commit.
-pub async fn run(desk: &mut Desk, transport: &mut impl Transport, pattern: Pattern, done: Transacted) -> bool {
+pub async fn run(desk: &mut ClientContext, transport: &mut impl Transport, pattern: Pattern, done: Transacted) -> bool {
     let mut open = Open { desk, transport, done };
     let is_complete = open.work(pattern).await.is_some();
     let Open { desk, transport, mut done } = open;
@@ -85,15 +85,15 @@ pub async fn run(desk: &mut Desk, transport: &mut impl Transport, pattern: Patte
 
 /// An open transaction. An operation that fails returns `None`, and the transaction is then never committed.
 struct Open<'a, T> {
-    desk: &'a mut Desk,
+    desk: &'a mut ClientContext,
     transport: &'a mut T,
     done: Transacted,
 }
 
 /// The position of a row: its group, and its index in the group.
-type Place = (usize, usize);
+type RowPosition = (usize, usize);
 
-fn id((group, member): Place) -> String {
+fn id((group, member): RowPosition) -> String {
     format!("{group}-{member}")
 }
 
@@ -175,12 +175,12 @@ impl<T: Transport> Open<'_, T> {
     }
 
     /// Picks two different rows of a group.
-    fn pair(&mut self, group: usize) -> (Place, Place) {
+    fn pair(&mut self, group: usize) -> (RowPosition, RowPosition) {
         let one = self.desk.seed.below(MEMBERS);
         ((group, one), (group, (one + 1 + self.desk.seed.below(MEMBERS - 1)) % MEMBERS))
     }
 
-    async fn read(&mut self, place: Place) -> Option<Option<Row>> {
+    async fn read(&mut self, place: RowPosition) -> Option<Option<Row>> {
         let row = self.transport.get(self.desk, &id(place)).await?;
         self.done.reads.push(Read::One(id(place), row.clone()));
         Some(row)
@@ -194,7 +194,7 @@ impl<T: Transport> Open<'_, T> {
     }
 
     /// Saves a row, or deletes it if `row` is `None`, and records the write.
-    async fn write(&mut self, place: Place, row: Option<Row>) -> Option<()> {
+    async fn write(&mut self, place: RowPosition, row: Option<Row>) -> Option<()> {
         let row = row.map(|row| Row { group: place.0, by: self.done.tag, ..row });
         self.transport.put(self.desk, COLLECTION, &id(place), row.as_ref()).await?;
         self.done.writes.push((id(place), row));
