@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use crate::auth::UserChange;
 use crate::config::{Config, FileText, Flags};
-use crate::document::rule::Rules;
+use crate::document::validation::rule::Rules;
 use crate::legacy::walk::{self, OldCollection};
 use crate::node;
 use crate::state::RULES;

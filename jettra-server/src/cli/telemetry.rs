@@ -76,6 +76,7 @@ const MOVED_MODULES: &[(&str, &[&str])] = &[
     ("repair", &["offline::repair"]),
     ("sealed", &["sys::checksummed"]),
     ("seldom", &["sys::log_limiter"]),
+    ("service::log_level", &["service::admin::log_level"]),
     ("signals", &["sys::signals"]),
     ("transfer", &["formats"]),
 ];

@@ -1,9 +1,9 @@
 //! What an update statement does to each document.
 
 use super::scalar::Scalar;
-use crate::document::compose::ObjectWriter;
 use crate::document::path::Path;
 use crate::document::update::Update;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::document::{ParseMode, ValueModel};
 use crate::error::{Error, Result};

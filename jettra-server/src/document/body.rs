@@ -5,14 +5,15 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::compose::ObjectWriter;
 use super::extended;
 use super::json::{Fields, push_string, unquote};
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
-use super::place::quoted;
-use super::semantics::Semantics;
-use super::{DocumentId, json, zero_names};
+use super::parsing::context::quoted;
+use super::parsing::semantics::Semantics;
+use super::value::compose::ObjectWriter;
+use super::value::zero_names;
+use super::{DocumentId, json};
 use crate::error::{Error, Result};
 
 /// A checked, compact JSON object that may not have an `_id` yet.
@@ -171,7 +172,7 @@ impl Document {
                 } else {
                     shown(&String::from_utf8_lossy(value))
                 },
-                super::type_loss::ID_HINT
+                super::value::type_loss::ID_HINT
             ))),
         }
     }

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
 
-use super::parse_limits::ParseLimits;
-use super::place::{Place, Together};
-use super::steps::StepBudget;
+use super::budget::steps::StepBudget;
+use super::parsing::context::{Place, Together};
+use super::parsing::limits::ParseLimits;
 use super::{Collate, Collation, ValueModel};
 use crate::error::Result;
 

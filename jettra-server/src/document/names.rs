@@ -250,7 +250,7 @@ impl DocumentId {
         let key = id::key(json);
         let limit = if level < crate::feature::LONG_IDS { MAX_DOCUMENT_ID - 1 } else { MAX_BSON_ID };
         if key.len() > limit + 1 {
-            let found = super::place::quoted(json);
+            let found = super::parsing::context::quoted(json);
             return Err(Error::bad_request(format!(
                 "_id {found} is too long: a string may have {limit} bytes, other types half of that"
             )));

@@ -1,14 +1,14 @@
 //! The options of a collection, under MongoDB's names. `apply` parses them, so this is replicated logic.
 
+use super::budget::steps::StepBudget;
 use super::collation::Collation;
-use super::compose::ObjectWriter;
 use super::model::ValueModel;
 use super::names::{CollectionName, shown};
-use super::place::quoted;
-use super::size::BsonSize;
+use super::parsing::context::quoted;
 use super::sort::NaturalOrder;
-use super::steps::StepBudget;
-use super::validator::Validator;
+use super::validation::validator::Validator;
+use super::value::compose::ObjectWriter;
+use super::value::size::BsonSize;
 use super::value::{Kind, Value};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 use crate::feature;

@@ -2,13 +2,13 @@
 
 use std::cmp::Ordering;
 
+use super::budget::steps::{Shape, StepBudget, VALUE_STEPS};
 use super::collation::{Collate, Collation};
 use super::json::{self, push_string};
-use super::metadata::{FIELD, Meta};
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
 use super::path::Path;
-use super::steps::{Shape, StepBudget, VALUE_STEPS};
+use super::projection::metadata::{FIELD, Meta};
 use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
@@ -254,7 +254,7 @@ impl Sort {
         let mut key = self.values(document);
         let mut quoted = Vec::with_capacity(id.len() + 2);
         push_string(&mut quoted, id);
-        super::order_key::push(&mut key, Some(&quoted), false, self.model);
+        super::value::order_key::push(&mut key, Some(&quoted), false, self.model);
         key
     }
 

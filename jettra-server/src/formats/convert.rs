@@ -7,7 +7,8 @@ use super::extended;
 use super::mongo_json::{self, Upgrade};
 use crate::dialect;
 use crate::document::json::{compact, compact_plain};
-use crate::document::{Value, ValueModel, type_loss};
+use crate::document::value::type_loss;
+use crate::document::{Value, ValueModel};
 
 const REGEX_KEPT: &str = "objects with $regex and $options were stored as objects; if they are regular expressions in \
                           Extended JSON version 1, export the file with mongoexport 4.2 or later";

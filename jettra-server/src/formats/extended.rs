@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use crate::document::ValueModel;
-use crate::document::compose::{ArrayWriter, ObjectWriter};
-use crate::document::date_literal;
+use crate::document::date::literal;
 use crate::document::json::{compact, push_string};
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
 
 /// The result of [`plain`].
@@ -77,9 +77,9 @@ fn single(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
             }
             out.extend_from_slice(digits.as_bytes());
         }
-        "$date" => out.extend(
-            date_literal::parse(value).map_err(|message| format!("$date: {message}"))?.to_json(ValueModel::Json),
-        ),
+        "$date" => {
+            out.extend(literal::parse(value).map_err(|message| format!("$date: {message}"))?.to_json(ValueModel::Json))
+        }
         "$symbol" if is_text => push_string(out, &text),
         "$undefined" => out.extend_from_slice(b"null"),
         _ => return Ok(false),

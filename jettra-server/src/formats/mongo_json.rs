@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use crate::document::ValueModel;
-use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::json::{compact_plain, skip_string};
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
 
 /// The offsets of the bytes outside strings in double quotes.

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use super::app::App;
 use super::routes::system::{LIVEZ, leadership_report, readiness_report};
 use crate::net::listener::Listener;
-use crate::service::health;
+use crate::service::admin::health;
 use crate::sys::environment::BoxSocket;
 use crate::sys::task;
 

@@ -5,8 +5,8 @@ use std::io::Read;
 
 use flate2::read::GzDecoder;
 
-use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 
 /// The maximum nesting depth of a value.
 const MAX_DEPTH: usize = 100;

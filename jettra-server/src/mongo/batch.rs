@@ -5,8 +5,8 @@ use super::request::Reply;
 use super::server::Server;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
-use crate::document::place::quoted;
-use crate::document::size::bson_bytes_over;
+use crate::document::parsing::context::quoted;
+use crate::document::value::size::bson_bytes_over;
 use crate::error::{Error, Result};
 
 /// The usual size of a full batch. A batch that reaches an eighth of it grows to this size in one step.

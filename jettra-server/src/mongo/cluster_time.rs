@@ -9,7 +9,8 @@ use super::failure::{Cause, fail};
 use crate::document::extended::Typed;
 use crate::error::Result;
 use crate::feature;
-use crate::service::{Service, changes};
+use crate::service::Service;
+use crate::service::watch::changes;
 use crate::state::State;
 
 /// Smaller seconds are the high bits of an index.

@@ -42,7 +42,7 @@ impl Target {
 }
 
 pub fn invalid(error: impl std::fmt::Display) -> Error {
-    fail(Cause::INVALID_BSON, format!("invalid BSON: {}", crate::document::place::cut(&error.to_string())))
+    fail(Cause::INVALID_BSON, format!("invalid BSON: {}", crate::document::parsing::context::cut(&error.to_string())))
 }
 
 /// Converts a value to compact JSON. Duplicate field names are left for the parser of the result to reject.

@@ -22,7 +22,7 @@ use crate::cluster::{AssumedModels, Call};
 use crate::dialect::command::time_limit;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
-use crate::document::place::cut;
+use crate::document::parsing::context::cut;
 use crate::error::{Error, Result};
 use crate::service::{Context, ReadLevel, ReadOptions, access, transactions};
 use crate::{limits, transaction};

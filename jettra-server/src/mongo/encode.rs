@@ -3,11 +3,12 @@
 use bson::spec::ElementType;
 
 use super::transcode::{Stop, Transcoder};
+use crate::document::ValueModel;
 use crate::document::extended::{Common, StoredBinary, Typed};
 use crate::document::json::{skip_string, skip_value, string_end, unquote};
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::document::value::Value;
-use crate::document::{ValueModel, zero_names};
+use crate::document::value::zero_names;
 use crate::error::{Error, Result};
 
 /// The name of a field, or the position of an element.

@@ -1,6 +1,6 @@
 //! MongoDB's error codes for expressions that cannot be evaluated.
 
-use crate::document::index_fault::IndexFault;
+use crate::document::index::fault::IndexFault;
 use crate::error::ValueFault;
 
 /// Each code with its causes. The name of an operator stands for an argument of the wrong type.

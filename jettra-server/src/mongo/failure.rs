@@ -7,7 +7,7 @@ use super::{advice, duplicate_key, expression_codes};
 use crate::dialect::command;
 pub use crate::dialect::command::unsupported;
 use crate::document::extended::Typed;
-use crate::document::index_fault::IndexFault;
+use crate::document::index::fault::IndexFault;
 use crate::document::{ValueModel, json, update};
 use crate::error::{self, CollectionFault, Error, KeyRejection, ValueFault};
 

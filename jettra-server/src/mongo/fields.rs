@@ -7,8 +7,8 @@ use super::failure::{Cause, fail, unsupported};
 pub use crate::dialect::command::missing;
 use crate::dialect::command::{Argument, Arguments, Usage};
 use crate::document::extended::Typed;
-use crate::document::numeric::Numeric;
-use crate::document::place::cut;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::cut;
 use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 

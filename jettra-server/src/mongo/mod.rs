@@ -73,7 +73,7 @@ pub fn round_trip(bytes: &[u8]) {
         // Compaction rejects duplicate field names.
         let Some(text) = to_json(document).ok().filter(|text| json::compact_plain(text).is_ok()) else { continue };
         assert_eq!(
-            json::compact_data(&text, ValueModel::Bson, crate::document::semantics::Semantics::Latest)
+            json::compact_data(&text, ValueModel::Bson, crate::document::parsing::semantics::Semantics::Latest)
                 .expect("valid Extended JSON"),
             text,
             "the text is in its stored form"
@@ -81,7 +81,7 @@ pub fn round_trip(bytes: &[u8]) {
         let mut writer = encode::Writer::new();
         writer.members(&text, ValueModel::Bson).expect("a stored document can be encoded");
         let encoded = writer.finish();
-        assert_eq!(crate::document::size::BsonSize::of(&text, ValueModel::Bson).bytes, encoded.len());
+        assert_eq!(crate::document::value::size::BsonSize::of(&text, ValueModel::Bson).bytes, encoded.len());
         let decoded = bson::RawDocument::from_bytes(&encoded).expect("valid BSON");
         assert_eq!(decode::to_json(bson::RawBsonRef::Document(decoded), decode::Target::Bson).ok(), Some(text));
     }

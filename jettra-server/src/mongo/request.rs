@@ -21,7 +21,8 @@ use crate::error::{Error, Result};
 use crate::query::logical::CommandTime;
 use crate::query::views::MAX_VIEW_DEPTH;
 use crate::service::execute::{Delivery, Outcome, execute};
-use crate::service::{Context, Namespace, Service, access, catalog, tail};
+use crate::service::watch::tail;
+use crate::service::{Context, Namespace, Service, access, catalog};
 
 /// How long `getMore` waits for new data by default.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@ use super::fields::Fields;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::query::logical::Pipeline;
-use crate::service::changes::Poller;
+use crate::service::watch::changes::Poller;
 
 /// A position in a stream.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use crate::dialect::Find;
 use crate::service::Namespace;
-use crate::service::tail::{Tail, TailPosition};
+use crate::service::watch::tail::{Tail, TailPosition};
 
 pub struct TailableCursor {
     pub namespace: Namespace,

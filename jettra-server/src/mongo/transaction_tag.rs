@@ -8,8 +8,8 @@ use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use sha2::{Digest as _, Sha256};
 
 use crate::auth::Principal;
-use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
+use crate::document::value::compose::ObjectWriter;
 
 const UUID_SUBTYPE: u8 = 4;
 

@@ -21,7 +21,7 @@ pub(super) fn install() -> Result<PrometheusHandle, String> {
     if metrics::set_global_recorder(recorder).is_err() {
         tracing::info!("the embedding program has its own metrics recorder, which receives this node's metrics");
     }
-    crate::service::metric_table::describe();
+    crate::service::admin::metric_table::describe();
     Ok(shared.insert(handle).clone())
 }
 

@@ -14,7 +14,7 @@ use super::logical::Scan;
 use super::memory::Budget;
 use super::source::{Entry, Found, Held, Index, Items, Positioned, Source};
 use super::views::{Reporter, WithViews};
-use crate::document::index_contents::Contents;
+use crate::document::index::contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::{Scoring, VectorField};

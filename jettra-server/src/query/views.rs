@@ -12,10 +12,10 @@ use super::logical::{CommandTime, Dependencies, Input, Operator, Pipeline, Plan,
 use super::memory::Budget;
 use super::optimize::optimize;
 use super::source::{Found, Items, Source};
-use crate::document::index_fault::IndexFault;
+use crate::document::index::fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::document::vector::{Scoring, VectorField};
 use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
 use crate::error::{CollectionFault, Error, Result, ValueFault};

@@ -6,7 +6,7 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use regex::Regex;
 
 use super::{check_region, source_of, table};
-use crate::service::metric_table::{self, METRICS, Metric};
+use crate::service::admin::metric_table::{self, METRICS, Metric};
 
 /// The label names of each metric that the source emits, by name and type.
 fn emitted() -> BTreeMap<(String, String), Vec<String>> {

@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use super::activity::subject::Subject;
 use super::budgets::permit::{Payer, Permit, SMALL_RESPONSE_BYTES};
+use super::catalog::rules;
 use super::context::{Context, Namespace};
 use super::quarantine::Extent;
 use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
 use super::shared::{Service, internal};
-use super::{access, rules, transactions};
+use super::{access, transactions};
 use crate::cluster::redaction::without_key_holder;
 use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};

@@ -11,7 +11,9 @@ use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
+use super::access;
 use super::budgets::constants::{Constants, Probe};
+use super::catalog::indexes;
 use super::context::Context;
 pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
@@ -21,7 +23,6 @@ use super::shared::Service;
 use super::sql_names::aliases;
 use super::sql_names::warnings::NameCheck;
 use super::stream::Output;
-use super::{access, indexes};
 use crate::dialect::ConstantBudget;
 use crate::dialect::diagnostics::{AliasDecisions, GuardLevel};
 use crate::dialect::{

@@ -11,7 +11,7 @@ use super::model::{
     Envelope, FEATURE_DOC, FeatureDoc, Halt, Leadership, LeadershipDoc, META_APPLIED, MemberDoc, Meta, Policies, RULES,
     RetentionRule, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id, system,
 };
-use crate::document::rule::{RuleCache, Rules};
+use crate::document::validation::rule::{RuleCache, Rules};
 use crate::feature;
 use crate::storage::Store;
 use crate::storage::keys::{self, CollectionId};

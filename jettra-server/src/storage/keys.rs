@@ -6,13 +6,13 @@
 //! |---|---|---|
 //! | [`META`] | name | the format of the state, or its applied position |
 //! | [`CURRENT`] | collection u64, document id | the envelope of the newest version, which may be a tombstone |
-//! | [`HISTORY`] | collection u64, length of id u16, document id, !rev u64 | a previous version: see `state/model/version.rs`; or a moved [`tombstone`] |
-//! | [`CHANGES`] | rev u64, n u32 | collection u64, operation u8, names, document id: see `state/model/change.rs` |
+//! | [`HISTORY`] | collection u64, length of id u16, document id, !rev u64 | a previous version: see `state/model/history/version.rs`; or a moved [`tombstone`] |
+//! | [`CHANGES`] | rev u64, n u32 | collection u64, operation u8, names, document id: see `state/model/history/change.rs` |
 //! | [`GARBAGE`] | rev u64, n u32 | the records to delete once no view is older than rev |
 //! | [`EXPIRY`] | due ms u64, rev u64, n u32 | the records to delete once cluster time has reached due |
 //! | [`STATS`] | collection or index u64 | the count, size and digest of the live documents or index entries |
-//! | [`ENTRIES`] | index u64, key, document id | the revisions in which the entry existed: see `state/model/index.rs` |
-//! | [`BACKLOG`] | rev u64, n u32 | a part of a redo record: see `state/model/redo.rs` |
+//! | [`ENTRIES`] | index u64, key, document id | the revisions in which the entry existed: see `state/model/catalog/index.rs` |
+//! | [`BACKLOG`] | rev u64, n u32 | a part of a redo record: see `state/model/backup/redo.rs` |
 //!
 //! `!rev` is the bitwise complement of the revision, so the newest version sorts first.
 

@@ -7,7 +7,7 @@ use super::recorded_scan::RecordedScan;
 use super::source::{Noting, Within};
 use super::writes::Documents;
 use crate::document::Sort;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::error::{Cause, Result};
 use crate::query::logical::Scan;
 use crate::query::source::{Candidates, Found, Items, Observable, Observer, Source};

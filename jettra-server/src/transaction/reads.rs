@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::writes::{Documents, Place};
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CollectionView, Definition, ObservedQuery, ObservedValues, Range, Reads, Seen};

@@ -4,7 +4,7 @@
 use super::entries::EntryOrder;
 use super::session::Session;
 use super::writes::Place;
-use crate::document::duplicate_key::unique_violation;
+use crate::document::index::duplicate_key::unique_violation;
 use crate::error::Result;
 use crate::query::Pinned;
 use crate::query::source::{Entry, Index, Source};

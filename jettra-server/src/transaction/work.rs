@@ -11,7 +11,7 @@ use super::own_document::OwnDocument;
 use super::reads::{ReadSet, Recorder};
 use super::writes::{Place, WriteKind, Writes};
 use crate::document::ValueModel;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::error::{Error, Result};
 use crate::state::{By, Command, Op, RequestKey, WriteResult};
 use crate::{feature, limits};

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
 use super::own_document::OwnDocument;
-use crate::document::multikey::Multikey;
+use crate::document::index::multikey::Multikey;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Result;
 use crate::feature;

@@ -83,7 +83,9 @@ fn every_relative_link_resolves() {
         for link in relative_links(page) {
             let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
             let target = if file.is_empty() { path.clone() } else { path.with_file_name(file) };
-            if !target.exists() || !(anchor.is_empty() || anchors(&read_file(&target)).iter().any(|known| known == anchor)) {
+            if !target.exists()
+                || !(anchor.is_empty() || anchors(&read_file(&target)).iter().any(|known| known == anchor))
+            {
                 broken.push(format!("{}: {link}", path.display()));
             }
             checked += 1;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 

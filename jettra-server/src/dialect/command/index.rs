@@ -3,8 +3,8 @@
 use super::arguments::{Argument, Arguments, Usage};
 use crate::dialect::operation::Index;
 use crate::document::index::EXTENDED_OPTIONS;
-use crate::document::index_fault::IndexFault;
-use crate::document::index_pattern::KeyPattern;
+use crate::document::index::fault::IndexFault;
+use crate::document::index::pattern::KeyPattern;
 use crate::document::{Filter, ValueModel};
 use crate::error::Result;
 

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use crate::document::filter::{Condition, Filter, Test};
+use crate::document::path::set::PathSet;
 use crate::document::path::{Path, place};
-use crate::document::path_set::PathSet;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, Value, ValueModel};
 use crate::error::Result;

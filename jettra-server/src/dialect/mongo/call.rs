@@ -9,7 +9,7 @@ use crate::dialect::operation::IndexChoice;
 use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
 use crate::dialect::text::{Place, Reader};
-use crate::document::index_pattern::KeyPattern;
+use crate::document::index::pattern::KeyPattern;
 use crate::document::names::shown;
 use crate::document::value::Kind;
 use crate::document::{Notations, ParseMode, ValueModel};

@@ -6,7 +6,7 @@ use super::unsupported::look_up;
 use crate::dialect::action::Action;
 use crate::dialect::operation::{IndexChoice, Statement};
 use crate::dialect::text::Place;
-use crate::document::table::{Entry, entry};
+use crate::document::parsing::table::{Entry, entry};
 use crate::document::value::Kind;
 use crate::document::{Sort, ValueModel};
 use crate::error::{Error, Result};

@@ -8,7 +8,7 @@ use crate::dialect::action::Action;
 use crate::dialect::command::{self, Arguments, INDEX_OPTIONS};
 use crate::dialect::operation::{Index, Statement};
 use crate::document::index::EXTENDED_OPTIONS;
-use crate::document::index_pattern::KeyPattern;
+use crate::document::index::pattern::KeyPattern;
 use crate::document::value::Kind;
 use crate::error::Result;
 

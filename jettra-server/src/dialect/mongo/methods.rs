@@ -6,7 +6,7 @@ use super::target::Target;
 use super::{collections, indexes, reads, search_indexes, users, writes};
 use crate::dialect::action::{Action, Catalog};
 use crate::dialect::operation::Statement;
-use crate::document::table::{Entry, entry};
+use crate::document::parsing::table::{Entry, entry};
 use crate::error::Result;
 
 type CollectionMethod = fn(&mut Call, &mut Target<'_>) -> Result<Action>;

@@ -38,7 +38,7 @@ const MAX_NAME_PARTS: usize = 512;
 /// The rows of the reference page, for the methods of a collection, a cursor, `db` and `rs`.
 #[cfg(test)]
 pub(super) fn reference() -> [Vec<[String; 2]>; 4] {
-    use crate::document::table::Entry;
+    use crate::document::parsing::table::Entry;
     [
         COLLECTION_METHODS.iter().map(Entry::row).collect(),
         cursor::CURSOR_METHODS.iter().map(Entry::row).collect(),

@@ -3,7 +3,7 @@
 use crate::dialect::command::{Argument, Arguments, Usage};
 use crate::dialect::text::Place;
 use crate::document::ValueModel;
-use crate::document::compose::ObjectWriter;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 

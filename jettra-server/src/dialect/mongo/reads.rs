@@ -8,9 +8,9 @@ use crate::dialect::action::{Action, Catalog};
 use crate::dialect::command::{self, Arguments};
 use crate::dialect::operation::Statement;
 use crate::document::CollectionName;
-use crate::document::compose::ArrayWriter;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::value::Kind;
+use crate::document::value::compose::ArrayWriter;
 use crate::error::Result;
 
 /// The first stages that the `aggregate` command evaluates instead of the query engine.

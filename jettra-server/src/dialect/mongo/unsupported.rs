@@ -3,7 +3,7 @@
 use jettra_client::nearest;
 
 use super::call::Call;
-use crate::document::table::{self, Entry};
+use crate::document::parsing::table::{self, Entry};
 use crate::error::Result;
 
 /// Method names, separated by spaces, and the advice for them.

@@ -4,13 +4,14 @@
 
 use super::{Dates, Position, write};
 use crate::dialect::text::Reader;
+use crate::document::ValueModel;
 use crate::document::date::Moment;
+use crate::document::date::literal;
 use crate::document::expression::sql::numbers::json_number;
 use crate::document::extended::Typed;
 use crate::document::extended::id::new_object_id;
 use crate::document::json::{push_string, unquote};
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, date_literal};
 use crate::error::Result;
 use crate::sys::random;
 
@@ -144,7 +145,7 @@ fn arguments(reader: &mut Reader<'_>, depth: usize, dates: Dates) -> Result<Vec<
 
 /// The milliseconds of a date. Only a `bson` database has dates outside the years 0 to 9999.
 fn date(value: Value<'_>, model: ValueModel) -> Result<i64, String> {
-    let value = date_literal::operand(value).unwrap_or(value);
+    let value = literal::operand(value).unwrap_or(value);
     let distant = || match unquote(&value) {
         Some(text) => {
             let (year, rest) = text.split_at_checked("+010000".len()).filter(|_| text.starts_with(['+', '-']))?;
@@ -154,7 +155,7 @@ fn date(value: Value<'_>, model: ValueModel) -> Result<i64, String> {
         }
         None => digits(value).parse().ok(),
     };
-    date_literal::parse(value).map(Moment::ms).or_else(|message| distant().filter(|_| model.is_bson()).ok_or(message))
+    literal::parse(value).map(Moment::ms).or_else(|message| distant().filter(|_| model.is_bson()).ok_or(message))
 }
 
 /// A regular expression with JavaScript's flags. mongosh prints and reads BSON's flag `s` as `g`, and drops `u`.

@@ -9,9 +9,10 @@ pub(super) use constructors::no_javascript;
 
 use super::parameters::Dollars;
 use super::text::Reader;
+use crate::document::ValueModel;
+use crate::document::date::literal;
 use crate::document::extended::Typed;
 use crate::document::json::{self, push_string};
-use crate::document::{ValueModel, date_literal};
 use crate::error::Result;
 
 /// The maximum nesting depth of objects and arrays, which equals that of documents.
@@ -256,7 +257,7 @@ fn write_date(ms: i64, out: &mut Vec<u8>, dates: Dates, model: ValueModel) -> Re
         Typed::Date(ms).write(out);
         return Ok(());
     }
-    let date = date_literal::parse(model.value(ms.to_string().as_bytes()))?.to_json(model);
+    let date = literal::parse(model.value(ms.to_string().as_bytes()))?.to_json(model);
     if dates.position == Position::Query {
         out.extend([CONSTRUCTED_DATE, date.as_slice(), b"}"].concat());
     } else {

@@ -17,8 +17,8 @@ pub(super) use crate::document::expression::sql::{
 pub(super) use superset::superset;
 
 use crate::document::expression::sql::{Definition, Listing, similarity_of};
+use crate::document::parsing::table::{self, Entry};
 use crate::document::path::Path;
-use crate::document::table::{self, Entry};
 use crate::document::vector::Similarity;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};

@@ -7,8 +7,8 @@ use crate::dialect::operation::Condition;
 use crate::dialect::{Action, Catalog, Change, Environment, Statement, parse, parse_in};
 use crate::document::Notations;
 use crate::document::ValueModel::{self, Bson, Json};
+use crate::document::budget::steps::Shape;
 use crate::document::filter::Filter;
-use crate::document::steps::Shape;
 use crate::document::update::Update;
 use crate::error::Result;
 

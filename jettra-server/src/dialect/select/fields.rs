@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::dialect::diagnostics::{is_stored, sampled_spelling};
 use crate::dialect::text::Place;
 use crate::document::path::Path;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::document::{CollectionName, Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::exec::Executor;

@@ -13,7 +13,7 @@ use super::terms::Groups;
 use super::tree::{Block, Column, EXPANSION, Output, Source, Subqueries};
 use crate::dialect::scalar::{Scalar, superset};
 use crate::document::Filter;
-use crate::document::field_set::FieldSet;
+use crate::document::path::field_set::FieldSet;
 use crate::document::sort::{self, SortPart};
 use crate::error::Result;
 use crate::query::logical::{Extension, Foreign, Group, Join, JoinKind, JoinMode, Operator, OrderKey, Plan, SortKey};

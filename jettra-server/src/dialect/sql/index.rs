@@ -10,10 +10,10 @@ use super::input::Input;
 use super::names::Named;
 use crate::dialect::diagnostics::Role;
 use crate::dialect::operation::{Index, IndexChoice, Statement};
-use crate::document::index_pattern::{KeyPattern, KeyType};
+use crate::document::index::pattern::{KeyPattern, KeyType};
+use crate::document::index::special::vector::{DIMENSIONS, SIMILARITY};
 use crate::document::json::push_string;
 use crate::document::sort::{self, SortPart};
-use crate::document::special_index::vector::{DIMENSIONS, SIMILARITY};
 use crate::error::Result;
 
 const OPTIONS_EXAMPLE: &str = "WITH (numDimensions = 384, similarity = 'cosine')";

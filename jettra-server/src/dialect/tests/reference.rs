@@ -1,8 +1,9 @@
 //! Checks the generated tables of the reference pages. `JETTRA_WRITE_EXPECTED=1 cargo test --workspace --lib reference` rewrites them.
 
 use crate::dialect::{mongo, scalar, sql};
-use crate::document::table::Entry;
-use crate::document::{array_projection, expression, filter, update};
+use crate::document::parsing::table::Entry;
+use crate::document::projection::array;
+use crate::document::{expression, filter, update};
 use crate::query::logical;
 
 fn markdown<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
@@ -38,7 +39,7 @@ fn the_query_language_page_lists_the_tables() {
             ("database methods", markdown(["method", "arguments and result"], database_methods)),
             ("replica set methods", markdown(["method", "arguments and result"], replica_set_methods)),
             ("filters", markdown(["operator", "matches if"], filter::reference())),
-            ("projections", markdown(["operator", "effect"], array_projection::reference())),
+            ("projections", markdown(["operator", "effect"], array::reference())),
             ("updates", markdown(["operator", "effect on each path"], update::reference())),
             ("stages", markdown(["stage", "operand and effect"], logical::stages())),
             ("accumulators", markdown(["accumulator", "result"], logical::accumulators())),

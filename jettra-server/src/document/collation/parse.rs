@@ -8,7 +8,7 @@ use icu_collator::{CollatorBorrowed, CollatorPreferences};
 
 use super::{Collation, Language, locale};
 use crate::document::names::shown;
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::document::{Value, ValueModel, json};
 use crate::error::{Error, Result};
 

@@ -7,14 +7,16 @@ use bytes::Bytes;
 
 use super::slot::Slot;
 use super::{Call, Coercion, Evaluated, Node, is_true};
-use crate::document::compose::{self, ArrayWriter};
+use crate::document::date::literal;
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
 use crate::document::number::Number;
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::quoted;
+use crate::document::parsing::numeric_id;
+use crate::document::value::compose::{self, ArrayWriter};
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, Notations, ValueModel, date_literal, numeric_id};
+use crate::document::{Collation, Notations, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -225,7 +227,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
         match self.call.coercion {
             Coercion::None => Cow::Borrowed(value),
             Coercion::Dates if self.model().value(value).kind() == Kind::Number => Cow::Borrowed(value),
-            Coercion::Dates => Cow::Owned(date_literal::canonical(self.model().value(value))),
+            Coercion::Dates => Cow::Owned(literal::canonical(self.model().value(value))),
             Coercion::Ids => numeric_id::of(self.model().value(value)),
         }
     }

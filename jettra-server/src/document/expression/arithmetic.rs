@@ -4,11 +4,11 @@ use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number, owned};
 use super::dates::{in_range, unlimited_ms};
 use crate::document::date::Moment;
-use crate::document::date_literal;
-use crate::document::decimal::Rounding;
+use crate::document::date::literal;
 use crate::document::extended::Typed;
 use crate::document::model::caused_by;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
 use crate::feature;
@@ -46,7 +46,7 @@ fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
         return Ok((Numeric::Long(ms), true));
     }
     let date =
-        date_literal::instant(args.model().value(value)).ok_or_else(|| args.wrong("numbers or dates", Some(value)))?;
+        literal::instant(args.model().value(value)).ok_or_else(|| args.wrong("numbers or dates", Some(value)))?;
     Ok((Numeric::long(date.ms(), args.model()), true))
 }
 

@@ -6,8 +6,8 @@ use super::arguments::{Arguments, MANY, Operator, Takes, array, count, list, nam
 use super::invariant::IndexedArray;
 use super::{Evaluated, Prepared};
 use crate::document::ValueModel;
-use crate::document::compose::{self, ArrayWriter};
 use crate::document::sort::ElementOrder;
+use crate::document::value::compose::{self, ArrayWriter};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

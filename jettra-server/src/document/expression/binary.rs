@@ -4,9 +4,9 @@ use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, count, list, null, number};
 use crate::document::extended::Typed;
 use crate::document::model::caused_by;
-use crate::document::numeric::Numeric;
-use crate::document::size::bson_bytes_over;
+use crate::document::number::numeric::Numeric;
 use crate::document::value::Kind;
+use crate::document::value::size::bson_bytes_over;
 use crate::error::{Result, ValueFault};
 
 pub(super) static OPERATORS: &[Operator] = &[

@@ -2,11 +2,11 @@
 
 use super::is_true;
 use crate::document::date::Moment;
-use crate::document::date_string::names::MONTHS;
-use crate::document::decimal::Rounding;
+use crate::document::date::notation::names::MONTHS;
 use crate::document::extended::{Typed, number_text};
 use crate::document::json::push_string;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
 use crate::document::value::{Kind, Value};
 
 const OBJECT_ID_DIGITS: usize = 24;

@@ -3,9 +3,9 @@
 use super::Evaluated;
 use super::arguments::{Arguments, Operator, Yields, integer, named, null, number, owned};
 use super::dates::{date, in_range, instant, zone};
+use crate::document::date::notation::names::WEEKDAYS;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::date_string::names::WEEKDAYS;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::unicode;
 use crate::document::value::Kind;
 use crate::error::Result;

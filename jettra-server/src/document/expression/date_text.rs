@@ -6,11 +6,11 @@ use std::ops::RangeInclusive;
 use super::Evaluated;
 use super::arguments::{Arguments, Operator, Yields, named, null, owned, text};
 use super::dates::{date, in_range, zone};
-use crate::document::compose;
+use crate::document::date::notation;
+use crate::document::date::notation::names::{self, MONTHS};
+use crate::document::date::zone::Zone;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::date_string;
-use crate::document::date_string::names::{self, MONTHS};
-use crate::document::zone::Zone;
+use crate::document::value::compose;
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -142,7 +142,7 @@ pub(super) fn without_format(args: Arguments<'_, '_>, text: &str) -> Result<Opti
     }
 
     args.scope.note(NOTATION_COST)?;
-    Ok(date_string::parse(text.trim_matches('\0')))
+    Ok(notation::parse(text.trim_matches('\0')))
 }
 
 fn has_offset(time: &str) -> bool {
@@ -228,7 +228,7 @@ fn take_zone(rest: &mut &str, is_lenient: bool) -> Option<Zone> {
     }
 
     *rest = start;
-    date_string::take_zone(rest).map(Zone::Fixed)
+    notation::take_zone(rest).map(Zone::Fixed)
 }
 
 /// Takes one to `limit` ASCII characters that are `wanted`.

@@ -2,14 +2,14 @@
 
 use super::Evaluated;
 use super::arguments::{Arguments, Operator, Run, Takes, Yields, integer, named, null, number, operator, owned};
-use crate::document::compose::ObjectWriter;
+use crate::document::date::literal;
+use crate::document::date::zone::Zone;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::date_literal;
-use crate::document::decimal::Rounding;
 use crate::document::model::caused_by;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
-use crate::document::zone::Zone;
 use crate::error::{Result, ValueFault};
 
 const FROM_PARTS: &[&str] = &[
@@ -64,7 +64,7 @@ pub(super) fn instant(args: Arguments<'_, '_>, value: Value<'_>) -> Result<Momen
             Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms)
         }
         Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(&value).and_then(Moment::of_ms),
-        _ => date_literal::instant(value),
+        _ => literal::instant(value),
     };
     found.ok_or_else(|| {
         args.wrong(

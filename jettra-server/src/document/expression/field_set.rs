@@ -2,8 +2,8 @@
 
 use super::path::Start;
 use super::{Expression, Node};
-use crate::document::field_set::FieldSet;
-use crate::document::metadata;
+use crate::document::path::field_set::FieldSet;
+use crate::document::projection::metadata;
 
 impl Expression {
     /// Adds the fields that it reads from the document, which is column 0 of a row.

@@ -5,7 +5,7 @@ use md5::{Digest as _, Md5};
 use super::Evaluated;
 use super::arguments::{Arguments, number};
 use crate::document::extended::Typed;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

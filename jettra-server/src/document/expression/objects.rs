@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use super::arguments::{Arguments, MANY, Operator, Takes, Yields, array, list, named, null, operator, owned};
 use super::{Evaluated, summaries};
-use crate::document::compose::{MergedObject, ObjectWriter};
 use crate::document::json::push_string;
 use crate::document::value::Kind;
+use crate::document::value::compose::{MergedObject, ObjectWriter};
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[

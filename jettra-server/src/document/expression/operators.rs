@@ -5,7 +5,7 @@ use super::{
     arithmetic, arrays, binary, calendar, conditions, date_text, dates, mathematics, objects, replicated, sets,
     strings, summaries, values,
 };
-use crate::document::semantics::Semantics;
+use crate::document::parsing::semantics::Semantics;
 
 /// Each table with its heading in the reference page.
 static FAMILIES: &[(&str, &[Operator])] = &[

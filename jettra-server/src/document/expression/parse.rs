@@ -7,15 +7,15 @@ use std::sync::atomic::Ordering;
 use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
 use super::{Call, Coercion, Node, Prepared, operators, patterns};
-use crate::document::date_literal;
+use crate::document::date::literal;
 use crate::document::extended::Typed;
-use crate::document::metadata::Meta;
 use crate::document::model::caused_by;
 use crate::document::names::shown_in;
-use crate::document::parse_limits::OPERATOR_PARTS;
+use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::limits::OPERATOR_PARTS;
+use crate::document::parsing::semantics::Semantics;
 use crate::document::pattern::literal_parts;
-use crate::document::place::{Place, quoted, unknown};
-use crate::document::semantics::Semantics;
+use crate::document::projection::metadata::Meta;
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collation, Notations, ValueModel};
@@ -116,7 +116,7 @@ impl Parser {
             "REMOVE" if path.is_none() => return Ok(Node::Missing),
             "NOW" if path.is_none() => {
                 let now_ms = at.together.now_ms.get_or_init(crate::sys::clock::now_ms);
-                let now = date_literal::parse(at.model.value(now_ms.to_string().as_bytes()))
+                let now = literal::parse(at.model.value(now_ms.to_string().as_bytes()))
                     .map_err(|message| at.error(message))?;
                 return Ok(Node::Date(now.to_json(at.model).into()));
             }
@@ -173,7 +173,7 @@ impl Parser {
             return here.require(meta).map(|()| Node::Meta(meta));
         }
         if name == "$date" {
-            let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;
+            let moment = literal::parse(operand).map_err(|message| here.error(message))?;
             return Ok(Node::Date(moment.to_json(at.model).into()));
         }
         let Some(operator) = operators::find(&name, at.semantics) else {

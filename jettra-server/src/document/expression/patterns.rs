@@ -7,8 +7,8 @@ use parking_lot::Mutex;
 use super::arguments::Arguments;
 use super::{Node, Prepared};
 use crate::document::model::caused_by;
+use crate::document::parsing::context::Place;
 use crate::document::pattern::{Pattern, literal_parts, regex};
-use crate::document::place::Place;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
 

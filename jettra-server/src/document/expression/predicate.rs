@@ -5,10 +5,11 @@ use std::cell::Cell;
 
 use super::arguments::Scope;
 use super::{Call, Coercion, Expression, Node};
-use crate::document::field_set::FieldSet;
+use crate::document::ValueModel;
+use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
+use crate::document::path::field_set::FieldSet;
 use crate::document::value::Kind;
-use crate::document::{ValueModel, numeric_id};
 
 /// A condition, with its negations moved into the comparisons.
 pub enum Predicate {

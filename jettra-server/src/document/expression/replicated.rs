@@ -3,7 +3,7 @@
 //! A released list never changes, and neither do the results, errors and costs of its operators at that level. A
 //! correction asks [`Semantics::has`] for a new level. `tests/golden/operators.txt` pins every level.
 
-use crate::document::semantics::Semantics;
+use crate::document::parsing::semantics::Semantics;
 use crate::feature;
 
 /// Each feature level with the operators that it added.

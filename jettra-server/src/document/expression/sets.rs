@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::arguments::{Arguments, MANY, Operator, array, list, null, truth};
 use super::{Evaluated, is_true};
-use crate::document::compose;
+use crate::document::value::compose;
 use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[

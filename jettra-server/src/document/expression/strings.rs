@@ -9,13 +9,13 @@ use super::arguments::{
 };
 use super::bson_casts::{coerced_text, special_text};
 use crate::document::ValueModel;
-use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::extended::nan;
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::unicode;
 use crate::document::value::Kind;
+use crate::document::value::compose::{self, ArrayWriter, ObjectWriter};
 use crate::error::{Result, ValueFault};
 
 const TRIM: &[&str] = &["input", "chars"];

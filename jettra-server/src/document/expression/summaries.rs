@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 
 use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Yields, list, named, null, number, owned};
-use crate::document::compose;
-use crate::document::percentile::{self, Fractions, Sample};
-use crate::document::statistics::{Deviation, Sum};
+use crate::document::number::percentile::{self, Fractions, Sample};
+use crate::document::number::statistics::{Deviation, Sum};
+use crate::document::value::compose;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

@@ -4,14 +4,15 @@ use std::borrow::Cow;
 
 use super::arguments::{Arguments, Operator, Yields, integer, list, named, null, owned, text, truth};
 use super::{Evaluated, date_text, dates, is_true, numeric_text};
-use crate::document::decimal::{Decimal, Rounding};
+use crate::document::date::literal;
 use crate::document::extended::nan;
+use crate::document::json;
 use crate::document::model::caused_by;
+use crate::document::number::decimal::{Decimal, Rounding};
+use crate::document::number::numeric::Numeric;
 use crate::document::number::{self as numbers, Number};
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
-use crate::document::{date_literal, json};
 use crate::error::{Result, ValueFault};
 use crate::feature;
 
@@ -133,11 +134,11 @@ fn to_bool<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluate
 }
 
 fn to_long<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
-    date_literal::instant(args.model().value(&value)).map_or_else(|| to_int(args, value), |date| integer(date.ms()))
+    literal::instant(args.model().value(&value)).map_or_else(|| to_int(args, value), |date| integer(date.ms()))
 }
 
 fn to_double<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
-    date_literal::instant(args.model().value(&value))
+    literal::instant(args.model().value(&value))
         .map_or_else(|| to_number(args, value).map(Some), |date| integer(date.ms()))
 }
 

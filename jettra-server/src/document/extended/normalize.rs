@@ -8,7 +8,7 @@ use super::nan;
 use super::typed::{Typed, dollar_key, kind_of_key};
 use crate::document::ValueModel;
 use crate::document::json::{JsonError, skip_string, skip_value, unquote};
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::error::Error;
 
 /// The stored form of checked, compact JSON. Unless `keeps_nans`, every decimal NaN becomes the plain one.

@@ -3,8 +3,8 @@ use proptest::prelude::*;
 use super::{BsonType, Common, Typed, id};
 use crate::document::expression::Expression;
 use crate::document::json::compact;
-use crate::document::numeric::Numeric;
-use crate::document::place::Place;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::Place;
 use crate::document::update::Update;
 use crate::document::{DocumentId, Filter, ValueModel, value};
 

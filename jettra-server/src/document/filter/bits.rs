@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::document::extended::Typed;
 use crate::document::model::caused_by;
-use crate::document::place::{Place, quoted};
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::{Result, ValueFault};
 

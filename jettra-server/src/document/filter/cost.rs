@@ -1,9 +1,9 @@
 //! The cost of evaluating a filter inside `apply`: an upper estimate that ignores short-circuiting.
 
 use super::{Condition, DateCondition, ElementTest, Filter, Operand, Test};
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::collation::COLLATION_SCANS;
 use crate::document::path::Path;
-use crate::document::steps::{Shape, StepBudget};
 use crate::error::Result;
 
 /// Steps to compare one value with a short operand.

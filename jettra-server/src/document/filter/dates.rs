@@ -1,8 +1,9 @@
 //! Conditions that contain date literals. They compare instants, however the stored string is spelled.
 
 use super::operand::{Comparison, Operand, is_in};
+use crate::document::Value;
 use crate::document::date::Moment;
-use crate::document::{Value, date_literal};
+use crate::document::date::literal;
 
 /// A condition with at least one date literal.
 #[derive(Debug, Clone)]
@@ -29,10 +30,10 @@ impl DateCondition {
     pub(super) fn is_met_by(&self, value: Value<'_>) -> bool {
         match self {
             DateCondition::Compare(comparison, bound) => {
-                date_literal::instant(value).is_some_and(|instant| comparison.accepts(instant.cmp(bound)))
+                literal::instant(value).is_some_and(|instant| comparison.accepts(instant.cmp(bound)))
             }
             DateCondition::In(set) => {
-                is_in(&set.plain, value) || is_in(&set.dated, value.model().value(&date_literal::canonical(value)))
+                is_in(&set.plain, value) || is_in(&set.dated, value.model().value(&literal::canonical(value)))
             }
         }
     }

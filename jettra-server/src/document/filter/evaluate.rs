@@ -4,12 +4,12 @@ use std::cell::Cell;
 
 use super::operand::{has_null, is_in};
 use super::{Condition, ElementTest, Test};
-use crate::document::compose::ObjectWriter;
-use crate::document::decimal::Rounding;
-use crate::document::metadata;
 use crate::document::number::Number;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
 use crate::document::path::Path;
+use crate::document::projection::metadata;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{self, Kind, Value};
 use crate::error::Result;
 

@@ -5,11 +5,12 @@ use std::cell::OnceCell;
 use serde::{Deserialize, Serialize};
 
 use super::{Condition, Filter, MeteredFilter, Test};
+use crate::document::budget::steps::StepBudget;
+use crate::document::date::literal;
 use crate::document::expression::Expression;
-use crate::document::parse_limits::ParseLimits;
+use crate::document::parsing::limits::ParseLimits;
 use crate::document::path::Path;
-use crate::document::steps::StepBudget;
-use crate::document::{Collation, Environment, Value, ValueModel, date_literal, json};
+use crate::document::{Collation, Environment, Value, ValueModel, json};
 use crate::error::Result;
 use crate::feature;
 
@@ -129,7 +130,7 @@ fn is_plain_equality(path: &Path, operand: &[u8], model: ValueModel) -> bool {
 /// Whether an operand is data, such as the key of a join, that would be parsed as a date literal.
 fn reads_as_date(condition: &Condition) -> bool {
     matches!(condition, Condition::In(_) | Condition::Compare(..))
-        && condition.operands().iter().any(|operand| date_literal::occurs_in(operand.value()))
+        && condition.operands().iter().any(|operand| literal::occurs_in(operand.value()))
 }
 
 impl Test {

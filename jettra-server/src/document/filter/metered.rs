@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use super::cost::Rate;
 use super::{Condition, Filter, Test};
-use crate::document::steps::{Shape, StepBudget};
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::{Collate, Collation, Environment, Value, ValueModel};
 use crate::error::{Error, Result};
 

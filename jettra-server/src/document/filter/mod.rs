@@ -34,15 +34,15 @@ pub(crate) use operand::{Comparison, Operand, TypeName, has_null, is_nan};
 pub(crate) use parse::reference;
 pub(crate) use search::{Search, SearchForm};
 
+pub(crate) use super::parsing::context::{Place, quoted};
 pub(crate) use super::pattern::{Pattern, regex};
-pub(crate) use super::place::{Place, quoted};
 
 use super::expression::Expression;
-use super::field_set::FieldSet;
 use super::geo::region::Region;
-use super::json_schema::JsonSchema;
 use super::names::DocumentId;
 use super::path::Path;
+use super::path::field_set::FieldSet;
+use super::validation::json_schema::JsonSchema;
 use super::value::{Kind, Value};
 use crate::document::{Collation, ValueModel};
 use crate::error::Result;

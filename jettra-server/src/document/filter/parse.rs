@@ -6,22 +6,24 @@ use super::bits::BitTest;
 use super::evaluate::truncated;
 use super::search::SearchForm;
 use super::{Comparison, Condition, DateCondition, DateOperands, ElementTest, Filter, Operand, Test, TypeName, sorted};
+use crate::document::date::literal;
 use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
 use crate::document::geo::near::Near;
 use crate::document::geo::region::Region;
-use crate::document::json_schema::JsonSchema;
 use crate::document::names::shown_in;
 use crate::document::number::Number;
-use crate::document::numeric::Numeric;
-use crate::document::parse_limits::OPERATOR_PARTS;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::{Place, cut, quoted, unknown};
+use crate::document::parsing::limits::OPERATOR_PARTS;
+use crate::document::parsing::numeric_id;
+use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::Path;
 use crate::document::pattern::{literal_parts, regex};
-use crate::document::place::{Place, cut, quoted, unknown};
-use crate::document::table::{self, Entry, entry};
 use crate::document::text::TextQuery;
+use crate::document::validation::json_schema::JsonSchema;
 use crate::document::value::{Kind, Value};
-use crate::document::{ParseMode, ValueModel, date_literal, json, numeric_id};
+use crate::document::{ParseMode, ValueModel, json};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -401,16 +403,16 @@ fn dollar(json: Value<'_>) -> Option<String> {
 }
 
 fn is_date(json: Value<'_>, at: &Place) -> bool {
-    !at.is_legacy() && date_literal::operand(json).is_some()
+    !at.is_legacy() && literal::operand(json).is_some()
 }
 
 fn has_date(json: Value<'_>, at: &Place) -> bool {
-    !at.is_legacy() && date_literal::occurs_in(json)
+    !at.is_legacy() && literal::occurs_in(json)
 }
 
 /// An operand with its date literals replaced by canonical strings.
 fn dated_literal(json: Value<'_>, at: &Place) -> Result<Operand> {
-    literal(at.model.value(&date_literal::stored(json).map_err(|message| at.error(message))?), at)
+    literal(at.model.value(&literal::stored(json).map_err(|message| at.error(message))?), at)
 }
 
 fn equal(json: Value<'_>, at: &Place) -> Result<Condition> {
@@ -431,10 +433,10 @@ fn compared(comparison: Comparison, Use { operand, here: at, .. }: Use<'_>) -> R
     if !has_date(json, at) {
         return Ok(Condition::Compare(comparison, literal(json, at)?));
     }
-    let Some(operand) = date_literal::operand(json) else {
+    let Some(operand) = literal::operand(json) else {
         return Ok(Condition::Compare(comparison, dated_literal(json, at)?));
     };
-    let moment = date_literal::parse(operand).map_err(|message| at.error(message))?;
+    let moment = literal::parse(operand).map_err(|message| at.error(message))?;
     Ok(Condition::Date(DateCondition::Compare(comparison, moment)))
 }
 
@@ -442,7 +444,7 @@ fn among(values: &[Value<'_>], at: &Place) -> Result<Condition> {
     let (mut plain, mut dated) = (Vec::new(), Vec::new());
     for value in values {
         if has_date(*value, at) {
-            dated.push(Operand::new(at.model.value(&date_literal::canonical(dated_literal(*value, at)?.value()))));
+            dated.push(Operand::new(at.model.value(&literal::canonical(dated_literal(*value, at)?.value()))));
         } else {
             plain.push(literal(*value, at)?);
         }

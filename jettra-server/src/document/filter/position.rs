@@ -4,8 +4,8 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use super::{Condition, Filter, Test};
+use crate::document::parsing::semantics::Semantics;
 use crate::document::path::{Path, place};
-use crate::document::semantics::Semantics;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 use crate::feature;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::{Condition, Filter, Test};
-use crate::document::compose::ObjectWriter;
 use crate::document::geo::near::Near;
-use crate::document::index_fault::IndexFault;
-use crate::document::metadata::Meta;
+use crate::document::index::fault::IndexFault;
 use crate::document::path::Path;
+use crate::document::projection::metadata::Meta;
 use crate::document::text::{TextMatcher, TextQuery};
+use crate::document::value::compose::ObjectWriter;
 use crate::document::vector::VectorQuery;
 use crate::document::{Sort, Value};
 use crate::error::{Error, Result};

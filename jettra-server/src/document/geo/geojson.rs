@@ -6,7 +6,7 @@ use super::geometry::Geometry;
 use super::outline::Outline;
 use super::polygon::Polygon;
 use super::sphere::{AXIS, Vector};
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 

@@ -27,10 +27,10 @@ mod sweep;
 mod tests;
 mod validate;
 
+use super::budget::steps::Shape;
 use super::model::ValueModel;
-use super::numeric::Numeric;
-use super::place::quoted;
-use super::steps::Shape;
+use super::number::numeric::Numeric;
+use super::parsing::context::quoted;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 

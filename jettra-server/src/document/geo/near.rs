@@ -8,8 +8,8 @@ use super::grid::Grid;
 use super::sphere::{self, EARTH_METERS, Vector};
 use super::{Point, earth_point, flat_distance, length, pair, stored_point, stored_shape};
 use crate::document::names::shown;
+use crate::document::parsing::context::quoted;
 use crate::document::path::Path;
-use crate::document::place::quoted;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
 

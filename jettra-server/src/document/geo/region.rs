@@ -10,8 +10,8 @@ use super::grid::Grid;
 use super::outline::Outline;
 use super::sphere::{self, Vector};
 use super::{Point, earth_point, flat_distance, length, pair, plane, stored_point, stored_shape};
-use crate::document::place::quoted;
-use crate::document::steps::Shape;
+use crate::document::budget::steps::Shape;
+use crate::document::parsing::context::quoted;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
 

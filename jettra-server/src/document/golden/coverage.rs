@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use super::file::{self, Case};
-use crate::document::semantics::Semantics;
-use crate::document::{expression, filter, json_schema, update};
+use crate::document::parsing::semantics::Semantics;
+use crate::document::validation::json_schema;
+use crate::document::{expression, filter, update};
 use crate::feature;
 
 /// The cases of these kinds that use an operator.

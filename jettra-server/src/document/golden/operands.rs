@@ -2,7 +2,7 @@
 //!
 //! All digests depend on this module and on `operands.ndjson`. To cover another value, add a case.
 
-use crate::document::compose::ObjectWriter;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{Value, ValueModel, json};
 
 const OPERANDS: &str = include_str!("../../../tests/golden/operands.ndjson");

@@ -1,14 +1,14 @@
 //! Evaluates a case through the functions that `apply` calls.
 
 use super::file::Case;
+use crate::document::budget::rule_budget::Work;
+use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
 use crate::document::filter::MeteredFilter;
 use crate::document::options::CollectionOptions;
-use crate::document::place::Place;
-use crate::document::rule::Rules;
-use crate::document::steps::StepBudget;
+use crate::document::parsing::context::Place;
 use crate::document::update::{Update, UpdatePipeline, UpdateTime};
-use crate::document::work::Work;
+use crate::document::validation::rule::Rules;
 use crate::document::{Environment, Filter, Value, ValueModel, json};
 use crate::error::{Error, Result};
 use crate::feature;

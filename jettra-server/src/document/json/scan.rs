@@ -9,7 +9,7 @@ use super::text::unescape;
 use crate::document::ValueModel;
 use crate::document::extended::normalize;
 use crate::document::names::shown_in;
-use crate::document::semantics::Semantics;
+use crate::document::parsing::semantics::Semantics;
 use crate::document::unicode;
 use crate::feature;
 

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use fancy_regex::{Input, Regex, RegexBuilder};
 
 use super::{Groups, TooMuchWork};
-use crate::document::regex_cost::max_backtracking_reads;
+use crate::document::budget::regex_cost::max_backtracking_reads;
 
 /// Each starting position counts as one, so this exceeds the length of the longest string.
 const MAX_BACKTRACKS: usize = 50_000_000;

@@ -11,7 +11,7 @@ use super::parser::Parsed;
 use super::syntax::{self, Tree};
 use super::translate::Translation;
 use super::{Matcher, cache_bytes};
-use crate::document::place::Place;
+use crate::document::parsing::context::Place;
 use crate::document::unicode;
 use crate::feature;
 

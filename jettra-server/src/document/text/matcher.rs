@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::language::may_be_stop_word;
 use super::query::{TextQuery, Wording};
 use super::{Language, Sensitivity};
-use crate::document::special_index::text::TextIndex;
+use crate::document::index::special::text::TextIndex;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Language, Sensitivity};
 use crate::document::model::caused_by;
 use crate::document::names::shown;
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
 

@@ -4,12 +4,13 @@ use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
 use super::{MAX_OPERANDS, Outcome, buffer_for};
-use crate::document::compose::ArrayWriter;
+use crate::document::date::literal;
 use crate::document::extended::is_dbref_field;
 use crate::document::filter::{ElementTest, Place, quoted};
 use crate::document::sort::ElementOrder;
+use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collate, Collation, ValueModel, date_literal};
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
 
 /// The operand of `$push`: the values to add, and the modifiers.
@@ -147,13 +148,13 @@ pub(super) struct Addition {
 
 /// Bytes that are equal for values that `$addToSet` treats as equal.
 fn set_key(value: Value<'_>, has_date: bool, collation: &Collation) -> Vec<u8> {
-    if has_date { collation.key(value.model().value(&date_literal::canonical(value))) } else { collation.key(value) }
+    if has_date { collation.key(value.model().value(&literal::canonical(value))) } else { collation.key(value) }
 }
 
 impl Addition {
     pub fn parse(json: Value<'_>, at: &Place) -> Result<Addition> {
-        let has_date = date_literal::occurs_in(json);
-        let stored = has_date.then(|| date_literal::stored(json)).transpose().map_err(|message| at.error(message))?;
+        let has_date = literal::occurs_in(json);
+        let stored = has_date.then(|| literal::stored(json)).transpose().map_err(|message| at.error(message))?;
         let json = stored.as_deref().map_or(json, |stored| at.model.value(stored));
         let values = each(json, at)?.map_or_else(|| vec![json.into()], Vec::from);
         if json.member("$each").is_some()
@@ -211,7 +212,7 @@ impl Removal {
     pub fn parse(json: Value<'_>, at: &Place) -> Result<Removal> {
         Ok(match json.kind() {
             Kind::Object | Kind::Regex => Removal::Passing(Box::new(ElementTest::parse(json, at)?)),
-            _ if date_literal::occurs_in(json) => Removal::Passing(Box::new(ElementTest::parse(
+            _ if literal::occurs_in(json) => Removal::Passing(Box::new(ElementTest::parse(
                 at.model.value(&[br#"{"$in":["#.as_slice(), &json, b"]}"].concat()),
                 at,
             )?)),
@@ -226,8 +227,8 @@ impl Removal {
                 at.error(format!("$pullAll takes a list of at most {MAX_OPERANDS} values, not {}", quoted(json)))
             );
         }
-        let has_date = date_literal::occurs_in(json);
-        let values = date_literal::stored(json).map_err(|message| at.error(message))?;
+        let has_date = literal::occurs_in(json);
+        let values = literal::stored(json).map_err(|message| at.error(message))?;
         let mut removal = Removal::Among { list: values, keys: HashSet::new(), has_date };
         removal.collate(at.model, Collation::SIMPLE);
         Ok(removal)

@@ -5,7 +5,7 @@
 
 use super::{Action, Change, Changes, Form, Update};
 use crate::document::Value;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 
 impl Update {
     /// The paths that must keep their values for the update of `document` to be applied to a later version.

@@ -1,9 +1,10 @@
 //! Updates that `apply` evaluates against a step budget.
 
 use super::{Form, Update, UpdateTime};
+use crate::document::Filter;
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::json::MAX_DEPTH;
-use crate::document::steps::{Shape, StepBudget};
-use crate::document::{Filter, compose};
+use crate::document::value::compose;
 use crate::error::Result;
 
 /// Operators add the levels of an operand, those of a path (at most 32), and a few for an array and a BSON type. If the

@@ -10,15 +10,18 @@
 //! - `footprint`: the fields on which an update in a transaction depends
 //! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
+//! - `patch`: JSON merge patches; [`difference`]: the fields that an update changed
 
 mod apply;
 mod arrays;
 mod changes;
 mod collate;
 mod computed;
+pub mod difference;
 mod footprint;
 mod metered;
 mod parse;
+pub(super) mod patch;
 mod pipeline;
 mod positional;
 #[cfg(test)]
@@ -43,15 +46,16 @@ use positional::ArrayFilters;
 pub use time::UpdateTime;
 
 use super::body::with_id_first;
+use super::budget::steps::Shape;
+use super::date::literal;
 use super::expression::Expression;
 use super::filter::position::Positions;
 use super::filter::{Condition, DateCondition, Filter, Operand, Test, quoted};
 use super::model::caused_by;
-use super::numeric::Numeric;
+use super::number::numeric::Numeric;
+use super::parsing::semantics::Semantics;
 use super::path::{Path, is_dollar_field};
-use super::semantics::Semantics;
-use super::steps::Shape;
-use super::{compose, date_literal};
+use super::value::compose;
 use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 
@@ -170,7 +174,7 @@ impl Limit {
         let model = stored.model();
         let own = model.value(&self.value);
         if self.has_date {
-            model.value(&date_literal::canonical(own)).compare(model.value(&date_literal::canonical(stored)))
+            model.value(&literal::canonical(own)).compare(model.value(&literal::canonical(stored)))
         } else {
             collation.compare(own, stored)
         }
@@ -376,7 +380,7 @@ fn only_value(condition: &Condition) -> Option<Operand> {
         Condition::In(operands) if operands.len() == 1 => operands.first().cloned(),
         Condition::Date(DateCondition::In(set)) if set.plain.is_empty() && set.dated.len() == 1 => {
             let written = set.written.first()?.value();
-            date_literal::stored(written).ok().map(|stored| Operand::new(written.model().value(&stored)))
+            literal::stored(written).ok().map(|stored| Operand::new(written.model().value(&stored)))
         }
         Condition::All(conditions) => {
             let mut values = conditions.iter().filter_map(only_value);

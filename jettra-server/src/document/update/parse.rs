@@ -6,15 +6,16 @@ use super::BitOperation;
 use super::arrays::{Addition, Push, Removal};
 use super::positional::ArrayFilters;
 use super::{Action, Changes, Form, Limit, MAX_OPERANDS, Update, is_insert_only};
+use crate::document::budget::steps::Shape;
+use crate::document::date::literal;
 use crate::document::model::caused_by;
 use crate::document::names::shown_in;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::Path;
-use crate::document::place::{Place, quoted, unknown};
-use crate::document::steps::Shape;
-use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
-use crate::document::{ParseMode, ValueModel, date_literal, json};
+use crate::document::{ParseMode, ValueModel, json};
 use crate::error::{Error, Result, ValueFault};
 
 /// Parses the operand for one path.
@@ -181,10 +182,10 @@ fn renamed(path: &str, operand: Value<'_>) -> Result<(Path, Path)> {
 }
 
 fn limit(operand: Value<'_>, at: &Place) -> Result<Limit> {
-    if !date_literal::occurs_in(operand) {
+    if !literal::occurs_in(operand) {
         return Ok(Limit { value: operand.into(), has_date: false });
     }
-    Ok(Limit { value: date_literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
+    Ok(Limit { value: literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
 }
 
 fn number(name: &str, operand: Value<'_>, at: &Place) -> Result<Numeric> {

@@ -7,12 +7,12 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
-use crate::document::field_positions::{self, PositionStage};
-use crate::document::parse_limits::OPERATOR_PARTS;
-use crate::document::place::Place;
-use crate::document::reshape::{self, Shape};
-use crate::document::steps::StepBudget;
+use crate::document::parsing::context::Place;
+use crate::document::parsing::limits::OPERATOR_PARTS;
+use crate::document::path::field_positions::{self, PositionStage};
+use crate::document::projection::reshape::{self, Shape};
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, json};
 use crate::error::Result;

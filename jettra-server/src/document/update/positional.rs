@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::is_insert_only;
-use crate::document::compose::ObjectWriter;
 use crate::document::expression::is_variable;
 use crate::document::filter::{Filter, Test};
 use crate::document::names::shown_in;
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::path::Path;
-use crate::document::place::{Place, quoted};
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};

@@ -14,7 +14,7 @@ use super::header::{array_of, is_path};
 use super::{MAX_COLUMNS, MAX_HEADER_BYTES, ORDER_COLUMN, literal};
 use crate::document::ValueModel;
 use crate::document::date::Moment;
-use crate::document::date_literal;
+use crate::document::date::literal as date_literal;
 use crate::document::extended::{Typed, number_text};
 use crate::document::names::shown;
 use crate::document::value::{Kind, Value};

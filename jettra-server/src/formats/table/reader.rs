@@ -14,7 +14,7 @@ use super::records::{Record, Records, STRAY_QUOTE};
 use super::{hints, literal};
 use crate::document::ValueModel;
 use crate::document::names::shown;
-use crate::document::type_loss;
+use crate::document::value::type_loss;
 use crate::error::{Error, Result};
 use crate::formats::encoding::{NOT_TEXT, Text};
 use crate::formats::entry::{Entry, Limits};

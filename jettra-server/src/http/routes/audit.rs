@@ -8,7 +8,7 @@ use crate::http::request::{Request, not_one_of};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::ADMINISTER;
-use crate::service::audit::{self, AuditFilter};
+use crate::service::admin::audit::{self, AuditFilter};
 use crate::state::{AuditKind, AuditScan};
 use crate::storage::Order;
 

@@ -14,7 +14,8 @@ use crate::http::request_bodies::{MemberRequest, RegisterRequest, UpgradeRequest
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, READ, STOP_NODES};
-use crate::service::{admin, autopilot};
+use crate::service::admin;
+use crate::service::admin::autopilot;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),

@@ -16,8 +16,9 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{CHANGE_SCHEMA, READ};
-use crate::service::tail::{self, TailPosition};
-use crate::service::{describe, options};
+use crate::service::catalog::options;
+use crate::service::describe;
+use crate::service::watch::tail::{self, TailPosition};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cols/options", Access::Role(READ), Read, ["db"], list),

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 use super::cursors;
 use crate::dialect::{DatabaseCommand, ResultColumn};
-use crate::document::{DatabaseName, type_loss};
+use crate::document::DatabaseName;
+use crate::document::value::type_loss;
 use crate::error::{Error, Result};
 use crate::formats::Format;
 use crate::http::app::App;
@@ -22,7 +23,7 @@ use crate::http::route::{Access, Route, route};
 use crate::mongo;
 use crate::service::access::READ;
 use crate::service::bulk::bulk_write::BulkSummary;
-use crate::service::indexes::{CreationStatus, IndexCreation};
+use crate::service::catalog::indexes::{CreationStatus, IndexCreation};
 use crate::service::relay::Owner;
 use crate::service::statements::{self, Execution, Layout, Options, StatementResult, WriteSummary};
 use crate::service::stream::{Chunk, Output};

@@ -18,7 +18,8 @@ use crate::http::request_bodies::{
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, READ};
-use crate::service::{catalog, database_options, options};
+use crate::service::catalog;
+use crate::service::catalog::{database_options, options};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs", Access::Role(READ), Read, [], list),

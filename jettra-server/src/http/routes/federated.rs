@@ -12,7 +12,7 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, READ, STOP_NODES};
-use crate::service::driver_addresses::DriverAddresses;
+use crate::service::admin::driver_addresses::DriverAddresses;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/federated", Access::Role(READ), Plain, [], federated),

@@ -11,7 +11,7 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::limits;
 use crate::service::access::READ;
-use crate::service::health;
+use crate::service::admin::health;
 use crate::storage::Order;
 
 /// The event log, which a node reads from its own state by default.

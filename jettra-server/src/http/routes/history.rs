@@ -14,7 +14,8 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, READ};
-use crate::service::{backups, history};
+use crate::service::admin::history;
+use crate::service::backups;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/history", Access::Role(READ), Read, ["db?"], report),

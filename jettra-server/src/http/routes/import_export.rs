@@ -21,8 +21,8 @@ use crate::http::route::{Access, Route, route};
 use crate::http::upload::Upload;
 use crate::service::access;
 use crate::service::access::{READ, WRITE};
-use crate::service::export::{self, Export, FileOptions};
-use crate::service::import::{self, DryRun, ImportSpec, Mode, RowError};
+use crate::service::bulk::export::{self, Export, FileOptions};
+use crate::service::bulk::import::{self, DryRun, ImportSpec, Mode, RowError};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/export", Access::Role(READ), Read, ["db", "col", "format?", "filter?", "sort?", "fields?", "typed?", "raw?"], export),

@@ -15,7 +15,7 @@ use crate::http::request::required;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{CHANGE_SCHEMA, READ};
-use crate::service::indexes::{self, IndexCreation, IndexList};
+use crate::service::catalog::indexes::{self, IndexCreation, IndexList};
 use crate::state::IndexBy;
 
 pub(super) const ROUTES: &[Route] = &[

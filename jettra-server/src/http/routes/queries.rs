@@ -15,10 +15,11 @@ use crate::http::request::Request;
 use crate::http::request_bodies::QueryRequest;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
+use crate::service::Namespace;
 use crate::service::access::READ;
+use crate::service::catalog::violations;
 use crate::service::queries;
 use crate::service::query::{CountSpec, FindSpec, NEWEST};
-use crate::service::{Namespace, violations};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "collation?", "explain?", "at?", "batch_rows?", "tx?"], query),

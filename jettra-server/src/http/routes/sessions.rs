@@ -11,7 +11,7 @@ use crate::http::request_bodies::{ChangePasswordRequest, LoginRequest, LogoutReq
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, READ};
-use crate::service::users;
+use crate::service::admin::users;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/login", Access::Public, Plain, [], login, LOGIN),

@@ -13,7 +13,8 @@ use crate::http::request_bodies::LogLevelRequest;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MONITOR};
-use crate::service::{admin, health, log_level};
+use crate::service::admin;
+use crate::service::admin::{health, log_level};
 
 /// The liveness probe.
 pub const LIVEZ: &str = "/livez";

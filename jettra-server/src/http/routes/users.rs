@@ -16,7 +16,7 @@ use crate::http::request_bodies::NewGrant;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{MANAGE_USERS, READ};
-use crate::service::users;
+use crate::service::admin::users;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/users", Access::Role(MANAGE_USERS), Read, [], list),

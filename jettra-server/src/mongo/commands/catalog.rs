@@ -6,19 +6,20 @@ use serde_json::json;
 
 use super::collection_uuid;
 use crate::dialect::command::{Argument, Arguments as _, Parser};
-use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::extended::Typed;
 use crate::document::json::compact as compact_json;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::options::{CHANGES, NAMES};
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::{CollectionName, DatabaseName, Value, ValueModel};
 use crate::error::Result;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request, find_collection, qualified};
+use crate::service::catalog::{database_options, options, system_views};
 use crate::service::output::copy::{self, Purpose};
-use crate::service::{access, catalog, database_options, options, system_views};
+use crate::service::{access, catalog};
 
 fn done(index: u64) -> Reply {
     Reply { index, ..Reply::empty() }

@@ -17,7 +17,8 @@ use crate::mongo::failure::{Cause, fail};
 use crate::mongo::request::Request;
 use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, PreImage};
 use crate::mongo::transaction_tag;
-use crate::service::{Context, ReadLevel, ReadOptions, changes, documents};
+use crate::service::watch::changes;
+use crate::service::{Context, ReadLevel, ReadOptions, documents};
 use crate::state::{Change, Changed};
 
 /// An event without its token and time.

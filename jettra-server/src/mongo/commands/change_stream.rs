@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use super::change_event::Event;
 use super::{expanded_event, split_event};
-use crate::document::compose::ObjectWriter;
-use crate::document::size::bson_bytes_over;
+use crate::document::value::compose::ObjectWriter;
+use crate::document::value::size::bson_bytes_over;
 use crate::document::{CollectionName, DatabaseName, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
@@ -25,7 +25,7 @@ use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::budgets::parsing::ParseCost;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
-use crate::service::changes::{self, Polled, Poller};
+use crate::service::watch::changes::{self, Polled, Poller};
 
 const OPTIONS: [&str; 7] = [
     "allChangesForCluster",

@@ -6,8 +6,8 @@ use serde_json::{Map, json};
 
 use super::collection_uuid::catalog_uuid;
 use super::indexes;
-use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{Collation, DatabaseName, IndexDefinition, Value, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;

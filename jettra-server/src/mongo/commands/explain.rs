@@ -10,7 +10,7 @@ use crate::dialect::command::{self, Hint, Parser};
 use crate::dialect::{Operation, Statement};
 use crate::document::CollectionName;
 use crate::document::extended::Typed;
-use crate::document::place::cut;
+use crate::document::parsing::context::cut;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
 use crate::mongo::encode::Writer;
@@ -19,7 +19,7 @@ use crate::mongo::fields::{Fields, missing};
 use crate::mongo::frame::MAX_DOCUMENTS;
 use crate::mongo::request::{self, Reply, Request};
 use crate::query::logical::Operator;
-use crate::service::indexes;
+use crate::service::catalog::indexes;
 
 const MAX_BYTES_BEFORE_TRIALS: usize = 256 << 10;
 

@@ -4,7 +4,8 @@ use crate::dialect::command::Hint;
 use crate::error::Result;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::Request;
-use crate::service::{Namespace, indexes};
+use crate::service::Namespace;
+use crate::service::catalog::indexes;
 
 pub async fn hinted_index(request: &Request<'_>, namespace: &Namespace, fields: &Fields<'_>) -> Result<Hint> {
     if let Some(hint) = Hint::built_in(fields)? {

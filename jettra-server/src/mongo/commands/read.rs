@@ -12,7 +12,7 @@ use crate::dialect::command::{
 };
 use crate::document::extended::Typed;
 use crate::document::names::STANDARD_COLLECTIONS;
-use crate::document::size::bson_bytes_over;
+use crate::document::value::size::bson_bytes_over;
 use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;

@@ -14,7 +14,7 @@ use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::server::Server;
 use crate::query::logical::{Report, ReportKind};
-use crate::service::statistics_source::StatisticsSource;
+use crate::service::query::statistics_source::StatisticsSource;
 use crate::service::{Context, Namespace};
 
 /// Runs a pipeline that reads nothing but the statistics of its first stage.

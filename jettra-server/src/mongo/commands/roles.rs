@@ -4,7 +4,7 @@ use bson::RawBsonRef;
 use serde_json::{Value, json};
 
 use crate::auth::{ALL_DATABASES, BuiltInRole, RoleGrant, Roles, parse_grant};
-use crate::document::place::cut;
+use crate::document::parsing::context::cut;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};

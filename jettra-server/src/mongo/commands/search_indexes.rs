@@ -5,8 +5,8 @@ use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use super::report_rows::run_later_stages;
+use crate::document::index::special::vector::FIELDS;
 use crate::document::names::shown;
-use crate::document::special_index::vector::FIELDS;
 use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
@@ -15,8 +15,9 @@ use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
 use crate::query::logical::Pipeline;
 use crate::service::budgets::parsing::ParseCost;
-use crate::service::search_indexes::{self, Selector, Status, id_text};
-use crate::service::{Context, Namespace, access, indexes};
+use crate::service::catalog::indexes;
+use crate::service::catalog::search_indexes::{self, Selector, Status, id_text};
+use crate::service::{Context, Namespace, access};
 use crate::state::IndexBy;
 
 const TYPE: &str = "vectorSearch";

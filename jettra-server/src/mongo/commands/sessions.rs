@@ -7,9 +7,9 @@ use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 
 use super::report_rows::run_later_stages;
-use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
+use crate::document::value::compose::ObjectWriter;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};

@@ -6,11 +6,11 @@
 use bytes::Bytes;
 
 use crate::document::ValueModel;
-use crate::document::compose::{ArrayWriter, ObjectWriter};
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::error::{Error, Result};
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::stream_state::{Phase, Token};
-use crate::service::changes::preceding;
+use crate::service::watch::changes::preceding;
 
 const STAGE: &str = "$changeStreamSplitLargeEvent";
 /// The first fragment also has these fields. Each other field has a fragment of its own.

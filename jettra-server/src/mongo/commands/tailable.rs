@@ -16,7 +16,7 @@ use crate::query::Budget;
 use crate::query::logical::Scan;
 use crate::service::Namespace;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
-use crate::service::tail::Tail;
+use crate::service::watch::tail::Tail;
 
 pub fn is_requested(fields: &Fields<'_>) -> Result<bool> {
     if fields.is_set("awaitData")? && !fields.is_set("tailable")? {

@@ -4,8 +4,8 @@ use bson::{RawBsonRef, RawDocument, Timestamp};
 
 use crate::dialect::{Change, Modification};
 use crate::document::ValueModel;
-use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
+use crate::document::value::compose::ObjectWriter;
 use crate::error::Result;
 use crate::mongo::request::Request;
 

@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 use super::login::MECHANISM;
 use super::roles;
 use crate::auth::{ALL_DATABASES, BuiltInRole, RoleChange, RoleGrant, UserChange, parse_grant};
-use crate::document::place::cut;
+use crate::document::parsing::context::cut;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, missing};
 use crate::mongo::request::{Reply, Request};
 use crate::service::access::{MANAGE_USERS, WRITE};
-use crate::service::users::{self, UserSummary};
+use crate::service::admin::users::{self, UserSummary};
 
 /// The elements of a list of users, roles or mechanisms.
 const MAX_NAMES: usize = 1_000;

@@ -5,7 +5,7 @@ use serde_json::{Map, json};
 use crate::error::Result;
 use crate::mongo::failure::unsupported;
 use crate::mongo::request::{Reply, Request};
-use crate::service::integrity;
+use crate::service::admin::integrity;
 
 pub async fn validate(request: &Request<'_>) -> Result<Reply> {
     if request.fields.is_set("repair")? {

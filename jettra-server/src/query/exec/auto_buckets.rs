@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::group::Partial;
 use super::row::{self, Rows};
-use crate::document::compose::ObjectWriter;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{Collation, Value, ValueModel};
 use crate::error::Result;
 use crate::query::logical::Group;

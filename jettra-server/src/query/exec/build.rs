@@ -10,8 +10,8 @@ use super::{
     auto_buckets, computed, densify, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact,
     set_operation, sort, subquery, unwind, window,
 };
-use crate::document::compose::ObjectWriter;
-use crate::document::metadata::{self, Meta};
+use crate::document::projection::metadata::{self, Meta};
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{Collate, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{Demand, Input, Operator, Pipeline, Plan, Scan, Stage};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::row::Rows;
 use super::scan::find;
 use crate::document::path::Path;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{Collate, Collation, Filter, Sort};

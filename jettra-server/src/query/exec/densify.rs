@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::row::{self, Row, Rows};
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
 use crate::document::{Collation, Sort};
 use crate::error::{Error, Result};
 use crate::query::logical::densify::{Bounds, Densify};

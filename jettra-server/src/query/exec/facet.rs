@@ -4,8 +4,8 @@ use bytes::Bytes;
 
 use super::context::{Executor, StartPlan};
 use super::row::{self, Row, Rows};
-use crate::document::compose::{self, ArrayWriter, ObjectWriter};
-use crate::document::metadata;
+use crate::document::projection::metadata;
+use crate::document::value::compose::{self, ArrayWriter, ObjectWriter};
 use crate::error::Result;
 use crate::query::logical::{Facets, Input, Pipeline, Plan, placed};
 use crate::query::memory::Reservation;

@@ -7,11 +7,12 @@ use bytes::Bytes;
 
 use super::context::Executor;
 use super::row::{Row, Rows};
-use crate::document::compose::ArrayWriter;
 use crate::document::filter::{Condition, Operand, Test, sorted};
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::numeric_id;
 use crate::document::value::Kind;
-use crate::document::{Filter, Value, numeric_id};
+use crate::document::value::compose::ArrayWriter;
+use crate::document::{Filter, Value};
 use crate::error::Result;
 use crate::query::logical::{GraphLookup, Scan};
 use crate::query::memory::{Reservation, RowMemory};

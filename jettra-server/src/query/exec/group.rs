@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::row::{Row, Rows};
-use crate::document::compose::{self, ObjectWriter};
+use crate::document::value::compose::{self, ObjectWriter};
 
 use crate::error::Result;
 use crate::query::logical::accumulator::State;

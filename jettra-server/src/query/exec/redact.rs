@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::row::{Row, Rows};
 use crate::document::Value;
-use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::Expression;
 use crate::document::filter::quoted;
-use crate::document::metadata;
+use crate::document::projection::metadata;
 use crate::document::value::Kind;
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::error::{Error, Result};
 use crate::query::memory::Reservation;
 

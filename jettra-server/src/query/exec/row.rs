@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::document::field_set::FieldSet;
+use crate::document::path::field_set::FieldSet;
 use crate::error::Result;
 use crate::query::memory::{pack, unpack};
 use crate::query::source::Items;

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::context::Executor;
 use super::row::{self, Row, Rows};
+use crate::document::ValueModel;
 use crate::document::geo::float_json;
-use crate::document::metadata::{self, Meta, MetaSet};
-use crate::document::{ValueModel, order_key};
+use crate::document::projection::metadata::{self, Meta, MetaSet};
+use crate::document::value::order_key;
 use crate::error::Result;
 use crate::query::logical::{OrderKey, SortKey};
 use crate::query::memory::{Reservation, Sorter};

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::context::{Executor, StartPlan};
 use super::row::{Row, Rows};
 use crate::document::ValueModel;
-use crate::document::compose::{self, ObjectWriter};
+use crate::document::value::compose::{self, ObjectWriter};
 use crate::error::{Error, Result};
 use crate::query::logical::{Extension, Invocation, Plan};
 use crate::query::memory::{Reservation, RowMemory};

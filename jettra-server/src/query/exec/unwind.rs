@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::row::{self, Row, Rows};
 use crate::document::json::skip_value;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::path::Path;
 use crate::document::value::Kind;
 use crate::document::{Value, ValueModel};

@@ -2,9 +2,9 @@
 
 use crate::document::Value;
 use crate::document::expression::{Expression, Unit};
-use crate::document::field_set::FieldSet;
 use crate::document::names::shown;
-use crate::document::place::{Place, quoted};
+use crate::document::parsing::context::{Place, quoted};
+use crate::document::path::field_set::FieldSet;
 use crate::error::Result;
 
 /// Checks that a value is an object without other members than `names`.

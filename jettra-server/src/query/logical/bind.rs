@@ -3,13 +3,13 @@
 //! Filters and expressions therefore need no support for these variables. The substitution follows the grammar of each
 //! stage: it leaves literals, and the operands of filters, unchanged.
 
-use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::{Expression, is_variable};
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
 use crate::document::names::shown;
-use crate::document::place::Place;
-use crate::document::semantics::Semantics;
+use crate::document::parsing::context::Place;
+use crate::document::parsing::semantics::Semantics;
+use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
 use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};

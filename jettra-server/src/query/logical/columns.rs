@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::joined_names::JoinedNames;
-use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::json::Fields;
+use crate::document::value::compose::ObjectWriter;
 use crate::error::{Error, Result};
 use crate::query::memory::MAX_REQUIRED_BYTES;
 

@@ -4,15 +4,16 @@
 
 use super::arguments::{check_members, parse_unit};
 use super::partition_fields;
+use crate::document::ValueModel;
+use crate::document::date::literal;
 use crate::document::expression::{Expression, Unit};
 use crate::document::number::Number;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::path::Path;
-use crate::document::place::{Place, quoted};
-use crate::document::reshape::Shape;
+use crate::document::projection::reshape::Shape;
 use crate::document::sort::{Sort, SortPart};
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, date_literal};
 use crate::error::{Error, Result};
 
 #[derive(Debug)]
@@ -112,7 +113,7 @@ impl Densify {
         match self.step {
             Step::Number(step) => Ok(Some(Numeric::of(point)?.add(step)?.to_json())),
             Step::Time(unit, amount) => {
-                let later = date_literal::instant(point).and_then(|start| unit.add(start, amount));
+                let later = literal::instant(point).and_then(|start| unit.add(start, amount));
                 Ok(later.map(|later| later.to_json(self.model)))
             }
         }
@@ -138,7 +139,7 @@ impl Step {
     fn point(self, value: Value<'_>) -> Option<Vec<u8>> {
         match self {
             Step::Number(_) => (value.kind() == Kind::Number && !Number::of(&value).is_nan()).then(|| value.to_vec()),
-            Step::Time(..) => date_literal::instant(value).map(|moment| moment.to_json(value.model())),
+            Step::Time(..) => literal::instant(value).map(|moment| moment.to_json(value.model())),
         }
     }
 
@@ -158,7 +159,7 @@ impl Bounds {
             _ => {}
         }
 
-        let stored = date_literal::stored(json).map_err(|message| at.error(message))?;
+        let stored = literal::stored(json).map_err(|message| at.error(message))?;
         let mut points = at.model.value(&stored).elements().map(|bound| step.point(bound));
         let (Some(Some(lower)), Some(Some(upper)), None) = (points.next(), points.next(), points.next()) else {
             let forms = "\"full\", \"partition\", or an array of two";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::document::percentile::{self, Fractions, Sample};
+use crate::document::number::percentile::{self, Fractions, Sample};
 use crate::document::{Collation, Value, ValueModel};
 use crate::error::Result;
 use crate::query::memory::{Reservation, Sorter};

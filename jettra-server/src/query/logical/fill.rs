@@ -6,10 +6,10 @@ use super::arguments::check_members;
 use super::partition_fields;
 use super::plan::Operator;
 use super::window::Window;
-use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
-use crate::document::place::{Place, quoted};
-use crate::document::reshape::Shape;
+use crate::document::parsing::context::{Place, quoted};
+use crate::document::projection::reshape::Shape;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

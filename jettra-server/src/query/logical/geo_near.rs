@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::plan::Operator;
-use crate::document::compose::ObjectWriter;
 use crate::document::expression::{Expression, is_true};
 use crate::document::filter::{Filter, Place, SearchForm, quoted};
 use crate::document::geo::near::{Near, non_negative};
-use crate::document::metadata::Meta;
 use crate::document::names::shown;
 use crate::document::path::Path;
-use crate::document::reshape::Shape;
+use crate::document::projection::metadata::Meta;
+use crate::document::projection::reshape::Shape;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

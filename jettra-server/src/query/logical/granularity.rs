@@ -1,8 +1,8 @@
 //! The bounds of `$bucketAuto`, which may be rounded to preferred numbers (ISO 3 and IEC 60063) or to powers of two.
 
 use crate::document::ValueModel;
-use crate::document::numeric::Numeric;
-use crate::document::place::{Place, quoted};
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 

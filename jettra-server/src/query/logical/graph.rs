@@ -4,7 +4,7 @@ use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
-use crate::document::reshape::Shape;
+use crate::document::projection::reshape::Shape;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

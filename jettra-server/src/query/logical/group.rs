@@ -4,12 +4,12 @@ use bytes::Bytes;
 
 use super::accumulator::Accumulator;
 use super::demand::Demand;
-use crate::document::date_literal;
+use crate::document::date::literal;
 use crate::document::expression::{Evaluated, Expression};
-use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::path::field_set::FieldSet;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
@@ -83,12 +83,12 @@ impl Group {
         }
         let key = json.member("groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
         let stored = |name: &str| {
-            let stored = json.member(name).map(date_literal::stored);
+            let stored = json.member(name).map(literal::stored);
             stored.transpose().map_err(|message| at.below(name).error(message))
         };
         let bounds: Box<[Box<[u8]>]> =
             at.model.value(&stored("boundaries")?.unwrap_or_default()).elements().map(Into::into).collect();
-        let has_dates = json.member("boundaries").is_some_and(date_literal::occurs_in);
+        let has_dates = json.member("boundaries").is_some_and(literal::occurs_in);
         let default: Option<Box<[u8]>> = stored("default")?.map(Into::into);
         let buckets = Buckets { bounds, default, has_dates, at: (&*at.text).into() };
         if has_dates || !json.member("boundaries").is_some_and(Value::has_string) {
@@ -183,7 +183,7 @@ impl Buckets {
 
     /// The lower bound of the bucket that contains `value`, or `None` if it is outside the boundaries.
     fn start(&self, value: Value<'_>, collation: &Collation) -> Option<&[u8]> {
-        let canonical = self.has_dates.then(|| date_literal::canonical(value));
+        let canonical = self.has_dates.then(|| literal::canonical(value));
         let value = canonical.as_deref().map_or(value, |canonical| value.model().value(canonical));
         let place = self.bounds.partition_point(|bound| collation.compare(value.model().value(bound), value).is_le());
         let start = self.bounds.get(place.checked_sub(1)?)?;

@@ -7,10 +7,11 @@ use std::sync::{Arc, OnceLock};
 use super::nested::{Extension, Invocation};
 use crate::document::expression::Expression;
 use crate::document::expression::sql::compare::typed_text;
-use crate::document::field_set::FieldSet;
 use crate::document::filter::{Condition, Operand, Test, sorted};
+use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
-use crate::document::{CollectionName, Filter, Value, numeric_id};
+use crate::document::path::field_set::FieldSet;
+use crate::document::{CollectionName, Filter, Value};
 use crate::query::memory::{RangeTable, Table};
 
 /// The field of a row of [`Foreign::Elements`] that has the element.

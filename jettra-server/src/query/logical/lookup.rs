@@ -1,13 +1,14 @@
 //! The operands of `$lookup`.
 
 use super::bind;
+use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
 use crate::document::names::shown;
+use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
-use crate::document::reshape::Shape;
+use crate::document::projection::reshape::Shape;
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, numeric_id};
 use crate::error::Result;
 
 const NAMES: [&str; 6] = ["from", "localField", "foreignField", "let", "pipeline", "as"];

@@ -54,7 +54,7 @@ mod vector_search;
 mod view_level;
 mod window;
 
-pub(super) use crate::document::reshape::placed;
+pub(super) use crate::document::projection::reshape::placed;
 pub use accumulator::{Accumulator, Summary};
 pub use bind::{CommandTime, Variables};
 pub use columns::{Column, Output};

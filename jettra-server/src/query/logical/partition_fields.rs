@@ -3,9 +3,9 @@
 use bytes::Bytes;
 
 use crate::document::json::push_string;
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::path::Path;
-use crate::document::place::{Place, quoted};
-use crate::document::reshape::Shape;
+use crate::document::projection::reshape::Shape;
 use crate::document::sort;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::plan::{Operator, Stage};
-use crate::document::field_positions::{self, PositionStage};
-use crate::document::field_set::FieldSet;
-use crate::document::reshape::{Shape, sees_placeholder};
+use crate::document::path::field_positions::{self, PositionStage};
+use crate::document::path::field_set::FieldSet;
+use crate::document::projection::reshape::{Shape, sees_placeholder};
 
 pub(super) fn keep(stages: &mut [Stage]) {
     field_positions::keep_removed(stages);

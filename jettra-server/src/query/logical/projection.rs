@@ -3,15 +3,15 @@
 use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
-use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
-use crate::document::field_set::FieldSet;
 use crate::document::filter::Place;
-use crate::document::metadata::{self, Meta, MetaSet};
-use crate::document::path_set::PathSet;
+use crate::document::path::field_set::FieldSet;
+use crate::document::path::set::PathSet;
 use crate::document::projection::QueryProjection;
-use crate::document::reshape::Shape;
+use crate::document::projection::metadata::{self, Meta, MetaSet};
+use crate::document::projection::reshape::Shape;
 use crate::document::value::Kind;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{Collate, Collation, Filter, Notations, ParseMode, Value, ValueModel, json};
 use crate::error::Result;
 use crate::limits::PARSED_BYTES_PER_BYTE;

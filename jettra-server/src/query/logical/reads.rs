@@ -5,7 +5,7 @@ use super::join::Foreign;
 use super::nested::{Extension, Invocation};
 use super::order::{OrderBy, OrderKey};
 use super::plan::{Operator, Plan, Scan, Stage};
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 
 impl Scan {
     /// The paths that decide whether it returns a document, and at which position.

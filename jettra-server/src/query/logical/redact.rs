@@ -4,7 +4,7 @@ use super::order::SortKey;
 use super::plan::{Input, Operator, Pipeline, Scan, Stage};
 use super::window::WindowOrder;
 use crate::document::Sort;
-use crate::document::metadata::Meta;
+use crate::document::projection::metadata::Meta;
 
 impl Scan {
     /// The filter, the sort and the kind of paging.

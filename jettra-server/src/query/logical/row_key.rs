@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::document::compose::ArrayWriter;
 use crate::document::expression::sql::Conversion;
+use crate::document::value::compose::ArrayWriter;
 use crate::document::{Collation, Value};
 
 /// The conversion of each column, by its position. By default, rows are compared as they are.

@@ -3,8 +3,8 @@
 use super::bind::{self, Variable};
 use crate::document::expression::Expression;
 use crate::document::names::shown;
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::path::Path;
-use crate::document::place::{Place, quoted};
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, CollectionName, DatabaseName, ParseMode, sort};
 use crate::error::{CollectionFault, Result};

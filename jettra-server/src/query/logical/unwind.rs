@@ -1,11 +1,11 @@
 //! The `$unwind` stage, which produces one document for each element of an array.
 
 use crate::document::ValueModel;
-use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
-use crate::document::reshape::Shape;
+use crate::document::path::field_set::FieldSet;
+use crate::document::projection::reshape::Shape;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

@@ -1,6 +1,6 @@
 //! The stages that members below [`feature::VIEW_SYNTAX`] can read. Expressions and filters check their own level.
 
-use crate::document::place::Place;
+use crate::document::parsing::context::Place;
 use crate::document::value::Kind;
 use crate::document::{Value, json};
 use crate::error::Result;

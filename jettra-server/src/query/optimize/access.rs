@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::range::Range;
 use crate::document::filter::{Filter, Pattern};
 use crate::document::index::PRIMARY;
-use crate::document::key_conditions::KeyConditions;
-use crate::document::key_parts::{self, KeyPart};
+use crate::document::index::key_conditions::KeyConditions;
+use crate::document::index::special::Layout;
+use crate::document::index::special::geo_key::RegionKeys;
 use crate::document::sort::{Sort, SortPart};
-use crate::document::special_index::Layout;
-use crate::document::special_index::geo_key::RegionKeys;
+use crate::document::value::key_parts::{self, KeyPart};
 use crate::query::source::Index;
 use crate::storage::Order;
 

@@ -1,12 +1,14 @@
 //! The index keys that a document must have to satisfy a condition.
 
 use super::range::{Range, complement, in_order, missing, shown_value};
+use crate::document::date::literal;
 use crate::document::extended::UNDEFINED;
 use crate::document::filter::{Comparison, Condition, DateCondition, ElementTest, Operand, Test, TypeName};
 use crate::document::filter::{has_null, is_nan};
 use crate::document::path::Path;
 use crate::document::value::Kind;
-use crate::document::{Collation, ValueModel, date_literal, order_key};
+use crate::document::value::order_key;
+use crate::document::{Collation, ValueModel};
 use crate::storage::keys::after_prefix;
 
 /// The conditions on one path that are turned into bounds. Combining them takes quadratic time.
@@ -325,7 +327,7 @@ impl Bounds {
             DateCondition::In(set) => {
                 let mut ranges = Bounds::points(&set.plain, model, false).ranges;
                 for operand in &set.dated {
-                    let moment = date_literal::instant(operand.value())?;
+                    let moment = literal::instant(operand.value())?;
                     ranges.push(Range::of_dates(Some(moment), Some(moment), model));
                 }
                 ranges

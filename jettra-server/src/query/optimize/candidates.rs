@@ -10,7 +10,7 @@ use super::index_path::Request;
 use super::{key_alternatives, special_path};
 use crate::document::filter::Test;
 use crate::document::index::PRIMARY;
-use crate::document::multikey::Multikey;
+use crate::document::index::multikey::Multikey;
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::sort::NaturalOrder;

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::implied::Implied;
-use crate::document::field_set::FieldSet;
 use crate::document::filter::{Condition, Test};
 use crate::document::path::Path;
+use crate::document::path::field_set::FieldSet;
 use crate::document::{Filter, ValueModel};
 use crate::query::logical::{Operator, Plan, Stage};
 

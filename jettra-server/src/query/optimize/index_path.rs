@@ -3,11 +3,12 @@
 use super::access::{IndexAccess, IndexOrder, KeyFilter, KeyRange, KeyTest, MAX_MERGED, Sortedness, Ties, direction};
 use super::bounds::{Bounds, KeyPath, MAX_CONDITIONS, Scope};
 use super::range::Range;
+use crate::document::Collation;
 use crate::document::filter::{Condition, Filter, Test, implies, needs_one_of};
-use crate::document::index_contents::Contents;
-use crate::document::index_key::KEPT;
+use crate::document::index::contents::Contents;
+use crate::document::index::key::KEPT;
 use crate::document::sort::{Sort, SortPart};
-use crate::document::{Collation, order_key};
+use crate::document::value::order_key;
 use crate::query::source::Index;
 use crate::storage::keys::after_prefix;
 

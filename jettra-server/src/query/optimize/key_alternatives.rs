@@ -8,7 +8,7 @@ use super::bounds::KeyPath;
 use super::index_path::{Request, encoded};
 use super::range::Range;
 use crate::document::filter::Test;
-use crate::document::key_conditions::{END, KeyCondition, KeyConditions};
+use crate::document::index::key_conditions::{END, KeyCondition, KeyConditions};
 use crate::query::source::Index;
 
 const MAX_BRANCHES: usize = 16;

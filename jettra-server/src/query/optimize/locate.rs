@@ -3,7 +3,7 @@
 use super::access::{Access, IndexAccess, KeyRange, Ties, single_id};
 use super::candidates::{Planner, find_small};
 use super::walk::WalkPlanner;
-use crate::document::metadata::Meta;
+use crate::document::projection::metadata::Meta;
 use crate::document::sort::NaturalOrder;
 use crate::feature;
 use crate::query::logical::Scan;

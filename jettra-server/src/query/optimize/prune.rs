@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::document::field_set::FieldSet;
-use crate::document::metadata;
+use crate::document::path::field_set::FieldSet;
+use crate::document::projection::metadata;
 use crate::query::logical::{Operator, Plan, Stage};
 
 pub(super) fn rewrite(plan: &mut Plan) {

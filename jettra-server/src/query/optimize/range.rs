@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use crate::document::date::{DAY, Moment};
+use crate::document::value::order_key;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, ValueModel, order_key};
+use crate::document::{Collation, ValueModel};
 use crate::storage::keys::after_prefix;
 
 /// A half-open range of order keys: `from` is included and `to` is excluded.

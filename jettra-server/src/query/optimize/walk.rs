@@ -3,9 +3,9 @@
 use super::access::{IndexAccess, IndexOrder, KeyRange, KeyTest, Ties};
 use super::key_alternatives;
 use crate::document::Filter;
-use crate::document::index_key::KEPT;
-use crate::document::key_conditions::{END, KeyCondition, KeyConditions, bound_past};
-use crate::document::key_walk::{KeyReader, KeyWalk};
+use crate::document::index::key::KEPT;
+use crate::document::index::key_conditions::{END, KeyCondition, KeyConditions, bound_past};
+use crate::document::index::key_walk::{KeyReader, KeyWalk};
 use crate::document::sort::NaturalOrder;
 use crate::query::logical::Scan;
 use crate::query::source::{Entry, Items, Source};

@@ -4,7 +4,7 @@ use proptest::sample::select;
 use serde_json::json;
 
 use super::*;
-use crate::document::index_key::KeyVersion;
+use crate::document::index::key::KeyVersion;
 use crate::document::path::Path;
 use crate::query::logical::{FindProjection, Plan};
 
@@ -227,8 +227,9 @@ fn a_unique_index_on_one_position_has_one_key() {
 
 #[test]
 fn a_wildcard_index_with_too_many_array_paths_assumes_arrays_everywhere() {
-    let many =
-        Value::from_iter((0..=crate::document::multikey::MAX_ARRAY_PATHS).map(|n| (format!("f{n}"), json!([1]))));
+    let many = Value::from_iter(
+        (0..=crate::document::index::multikey::MAX_ARRAY_PATHS).map(|n| (format!("f{n}"), json!([1]))),
+    );
     let memory = Arc::new(Memory::new(&[many.to_string(), r#"{"a":[1,9]}"#.into()], &[r#"{"keys":[["$**",1]]}"#]));
 
     assert_eq!(memory.indexes[0].multikey, Multikey::Anywhere);

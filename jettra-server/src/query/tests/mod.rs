@@ -22,8 +22,8 @@ use super::*;
 use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
-use crate::document::index_contents::Contents;
-use crate::document::multikey::Multikey;
+use crate::document::index::contents::Contents;
+use crate::document::index::multikey::Multikey;
 use crate::document::sort::{NaturalOrder, Sort};
 use crate::error::Result;
 use crate::feature::LEVEL;
@@ -118,7 +118,7 @@ fn in_order<T: Send + 'static>(items: Vec<T>, order: Order) -> Items<T> {
 impl Source for Memory {
     fn count_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, _: &Budget) -> Result<Option<u64>> {
         let entries = self.entries(index, from, to, Order::Ascending);
-        Ok(entries.map(|entry| (entry.unwrap().key.len() < crate::document::index_key::KEPT).then_some(1_u64)).sum())
+        Ok(entries.map(|entry| (entry.unwrap().key.len() < crate::document::index::key::KEPT).then_some(1_u64)).sum())
     }
 
     fn model(&self) -> ValueModel {

@@ -11,8 +11,9 @@ use crate::document::{IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::raft::Committed;
+use crate::service::catalog::rules;
 use crate::service::job::slice_size;
-use crate::service::{Context, Namespace, Service, documents, rules};
+use crate::service::{Context, Namespace, Service, documents};
 use crate::state::{Action, Answer, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
 
 /// An insert that has not been proposed yet.

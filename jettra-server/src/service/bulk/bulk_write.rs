@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::bulk_insert::{Insert, Inserted, Inserter};
 use crate::dialect::{BulkOperation, BulkOperations};
-use crate::document::size::DocumentLimit;
+use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::limits;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{FirstBatch, Query, advance, start};
 use crate::document::ValueModel;
-use crate::document::compose::ArrayWriter;
+use crate::document::value::compose::ArrayWriter;
 use crate::error::Result;
 use crate::service::activity::subject::Subject;
 use crate::service::context::Context;

@@ -111,7 +111,7 @@ pub(super) async fn open(
             .all(|stage| matches!(&stage.operator, Operator::Project(fields, _) if !fields.is_computed()))
         && scan.collation.as_ref().is_none_or(Collation::is_simple)
         && scan.bounds.is_none()
-        && namespace.1.as_str() != super::system_views::NAME
+        && namespace.1.as_str() != super::catalog::system_views::NAME
         && let Some(id) = scan.filter.only_id()
     {
         let lookup = documents::get_stored(service, context, namespace.clone(), id).await?;

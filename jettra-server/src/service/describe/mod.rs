@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 
 use self::fields::FieldTree;
 use super::activity::subject::Subject;
+use super::catalog::indexes;
 use super::context::{Context, Namespace};
-use super::indexes;
 use super::query::rows::QueryResult;
 use super::query::view::{self, Scope};
 use super::shared::{Service, internal};
 use crate::document::ValueModel;
-use crate::document::compose::ObjectWriter;
 use crate::document::options::CollectionOptions;
+use crate::document::value::compose::ObjectWriter;
 use crate::error::{Error, Result};
 use crate::state::State;
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 use crate::service::bulk::bulk_write::{BulkResult, BulkSummary};
-use crate::service::indexes::IndexCreation;
+use crate::service::catalog::indexes::IndexCreation;
 use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::stream::Output;
 use crate::service::updates::update_spec::UpdateResult;

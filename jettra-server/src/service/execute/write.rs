@@ -8,21 +8,22 @@ use super::insert_select;
 use super::outcome::{Outcome, WriteSummary};
 use crate::dialect::{CollectionChange, Index, IndexChoice, Operation, Returning};
 use crate::document::ValueModel;
-use crate::document::compose::ArrayWriter;
 use crate::document::extended::id::for_client;
+use crate::document::value::compose::ArrayWriter;
 use crate::document::{Collate, DatabaseName, Document, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::bulk::bulk_write::Bulk;
+use crate::service::catalog::indexes::{CreationStatus, IndexCreation};
+use crate::service::catalog::{indexes, options};
 use crate::service::context::{Context, Namespace};
-use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::shared::Service;
 use crate::service::stream::Output;
 use crate::service::updates::update_spec::UpdateSpec;
 use crate::service::updates::{update_many, update_writes};
-use crate::service::{access, documents, indexes, options};
+use crate::service::{access, documents};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
 
 pub(super) async fn execute(

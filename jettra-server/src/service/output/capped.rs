@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::replace::{Template, swap_in};
 use super::writer::Writer;
-use crate::document::compose::ObjectWriter;
 use crate::document::options::{Cap, CollectionOptions};
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{Filter, Sort, Value, ValueModel};
 use crate::error::{CollectionFault, Result};
 use crate::feature;

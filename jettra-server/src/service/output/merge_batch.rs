@@ -6,14 +6,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::writer::{MAX_STEP, Writer};
-use crate::document::compose::MergedObject;
-use crate::document::duplicate_key::duplicate_key;
 use crate::document::filter::{self, Operand, Test};
+use crate::document::index::duplicate_key::duplicate_key;
+use crate::document::parsing::context::quoted;
 use crate::document::path::Path;
-use crate::document::place::quoted;
 use crate::document::sort::SortPart;
 use crate::document::update::Update;
 use crate::document::value::Kind;
+use crate::document::value::compose::MergedObject;
 use crate::document::{Collate, Collation, Filter, IdentifiedDocument, Value};
 use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::query::exec::Executor;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 
 use crate::cluster::{AssumedModels, Call, Claims, Cluster, Consistency, Lease};
-use crate::document::size::DocumentLimit;
+use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;

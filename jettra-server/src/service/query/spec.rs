@@ -30,7 +30,7 @@ pub struct FindSpec {
     /// A collation as JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub collation: Option<String>,
-    /// The revision to read, or [`NEWEST`](crate::service::snapshots::NEWEST) to open a snapshot for later pages.
+    /// The revision to read, or [`NEWEST`](crate::service::query::snapshots::NEWEST) to open a snapshot for later pages.
     pub at: Option<u64>,
 }
 

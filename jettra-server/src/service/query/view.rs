@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::rows::{QueryResult, ReadPosition};
 use super::sources;
-use crate::document::compose::ArrayWriter;
+use crate::document::value::compose::ArrayWriter;
 use crate::document::vector::Scoring;
 use crate::document::{CollectionName, DatabaseName, Notations, ValueModel};
 use crate::error::{Error, Result};
@@ -27,12 +27,13 @@ use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
 use crate::service::budgets::quotas::QuotaPermit;
 use crate::service::budgets::work::READ_COPIES;
+use crate::service::catalog::system_views;
 use crate::service::context::{Context, Namespace};
 use crate::service::quarantine::Extent;
+use crate::service::query::snapshots::{NEWEST, Snapshots};
 use crate::service::shared::{Service, internal};
-use crate::service::snapshots::{NEWEST, Snapshots};
 use crate::service::stream::{MAX_BUFFERED_BYTES, Output, Sink, StreamError};
-use crate::service::{system_views, transactions};
+use crate::service::transactions;
 use crate::state::{Pin, State};
 use crate::transaction::{Entered, Session};
 

@@ -8,7 +8,7 @@ use jettra_client::wire::ErrorCode;
 use super::options::{RestoreOptions, Restored};
 use super::target::{Finished, Target};
 use crate::cluster::{Call, redaction};
-use crate::document::rule::Rules;
+use crate::document::validation::rule::Rules;
 use crate::document::{CollectionName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::legacy::walk::{self, Holds, OldBackup, OldFile};

@@ -7,6 +7,7 @@
 //! - `catalog`: the collections and definitions to restore
 //! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
 //! - `ordered`: insertion order
+//! - [`undo`]: a restore from the recovery window under a new name; `progress`: the restores that are running
 
 mod archive;
 mod catalog;
@@ -15,7 +16,9 @@ mod expected;
 mod legacy;
 mod options;
 mod ordered;
+pub(super) mod progress;
 mod target;
+pub mod undo;
 mod window;
 
 use std::collections::BTreeSet;

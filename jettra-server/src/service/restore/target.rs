@@ -16,15 +16,15 @@ use super::ordered::OrderedDocuments;
 use crate::cluster::redaction::visible_index;
 use crate::cluster::{AssumedModels, Call, Consistency};
 use crate::document::options::CollectionOptions;
-use crate::document::rule::{Needed, Rules};
 use crate::document::sort::NaturalOrder;
+use crate::document::validation::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::bulk::bulk_load::{Loader, Mode, Report};
+use crate::service::catalog::rules::create_needed_indexes;
 use crate::service::job::{JobWriter, step_call};
-use crate::service::restore_progress::Running;
-use crate::service::rules::create_needed_indexes;
+use crate::service::restore::progress::Running;
 use crate::service::shared::Service;
 use crate::state::{
     Action, CollectionAction, Condition, HistoryOp, IndexState, InsertPosition, Op, Outcome, RULES, RequestKey,

@@ -14,9 +14,10 @@ use crate::dialect::diagnostics::{Evidence, Probe, References, strict_error};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::Database;
+use crate::service::catalog::system_views;
 use crate::service::context::Context;
 use crate::service::shared::Service;
-use crate::service::{access, system_views, transactions};
+use crate::service::{access, transactions};
 use crate::state::{Pin, State};
 
 /// The warnings of one statement.

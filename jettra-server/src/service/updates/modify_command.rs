@@ -6,18 +6,17 @@ use bytes::Bytes;
 
 use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
+use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
 use crate::document::extended::is_dbref_field;
 use crate::document::path::is_dollar_field;
-use crate::document::size::DocumentLimit;
-use crate::document::steps::StepBudget;
-use crate::document::{
-    Collate, Collation, CollectionName, DatabaseName, DocumentId, Environment, Filter, json, zero_names,
-};
+use crate::document::value::size::DocumentLimit;
+use crate::document::value::zero_names;
+use crate::document::{Collate, Collation, CollectionName, DatabaseName, DocumentId, Environment, Filter, json};
 use crate::query::logical::Scan;
 use crate::service::budgets::parsing::{ParseCost, off_runtime};
-use crate::service::match_rule::MatchRule;
 use crate::service::shared::Service;
+use crate::service::updates::match_rule::MatchRule;
 use crate::state::{Access, Edit, Extension, Image, Modify, RULES, State};
 use crate::{feature, query};
 

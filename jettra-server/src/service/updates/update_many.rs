@@ -18,11 +18,12 @@ use crate::query::{Budget, Database};
 use crate::service::activity::contention_log::Delay;
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
+use crate::service::catalog::rules;
 use crate::service::contention::statements::Retries;
 use crate::service::context::{Context, Namespace};
 use crate::service::quarantine::Extent;
 use crate::service::shared::Service;
-use crate::service::{access, rules, transactions};
+use crate::service::{access, transactions};
 
 use super::update_one;
 use crate::document::update::UpdateTime;

@@ -8,8 +8,8 @@ use jettra_client::wire::Position;
 
 use super::update_spec::{UpdateSpec, WritePosition};
 use crate::dialect::Change;
-use crate::document::size::DocumentLimit;
 use crate::document::update::UpdateTime;
+use crate::document::value::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
 use crate::error::{Cause, Error, Result};
 use crate::feature;

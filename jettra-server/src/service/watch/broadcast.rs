@@ -18,7 +18,7 @@ use super::memory::{Memory, Step};
 use crate::cluster::{Cluster, Stop};
 use crate::document::ValueModel;
 use crate::error::Result;
-use crate::service::change_selection::{Selection, Users};
+use crate::service::watch::change_selection::{Selection, Users};
 use crate::state::{Changed, ChangesLimit, Scope, State, Subscription, Unread};
 use crate::sys::supervise::DropGuard;
 use crate::sys::task;

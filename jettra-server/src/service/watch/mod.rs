@@ -9,12 +9,17 @@
 //! - `filter`: the documents that one client wants
 //! - `outbox`: the events that one client has not read yet
 //! - `memory`: the memory budget of all watchers
+//! - `change_selection`: the changes that one user may read
+//! - [`changes`], [`tail`]: the feed for clients that poll, and the inserts of a capped collection
 
 mod broadcast;
+pub(super) mod change_selection;
+pub mod changes;
 mod filter;
 mod format;
 mod memory;
 mod outbox;
+pub mod tail;
 mod watcher;
 
 use std::sync::Arc;
@@ -24,13 +29,13 @@ use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::Semaphore;
 
 use self::broadcast::Broadcast;
+use self::change_selection::Selection;
 use self::filter::WatchFilter;
 pub use self::format::EventFormat;
 use self::memory::Memory;
 use self::outbox::Outbox;
 use self::watcher::Watcher;
 use super::access::{self, Grant};
-use super::change_selection::{self, Selection};
 use super::context::{Context, ReadLevel};
 use super::shared::Service;
 use super::stream::ChunkStream;

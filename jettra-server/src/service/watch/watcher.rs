@@ -19,7 +19,7 @@ use crate::limits;
 use crate::planted::inject;
 use crate::service::access::Grant;
 use crate::service::budgets::quotas::QuotaPermit;
-use crate::service::change_selection::Selection;
+use crate::service::watch::change_selection::Selection;
 use crate::state::{ChangesLimit, State};
 use crate::sys::log_limiter::LogLimiter;
 

@@ -3,8 +3,8 @@
 use super::LOOKUP_STEPS;
 use crate::document::ValueModel;
 use crate::document::options::Cap;
-use crate::document::size::BYTE_STEPS;
-use crate::state::model::options::{Usage, id_key, id_prefix, position_in, position_key, positioned};
+use crate::document::value::size::BYTE_STEPS;
+use crate::state::model::catalog::options::{Usage, id_key, id_prefix, position_in, position_key, positioned};
 use crate::state::model::{AnswerOrHalt, Halt, Lives, StoredOptions};
 use crate::state::stage::Stage;
 use crate::storage::Order;

@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::size_limits::describe_update;
 use crate::document::Value;
-use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
+use crate::document::value::compose::ObjectWriter;
 use crate::state::model::Envelope;
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::documents::delete;
 use super::indexes::{BACKGROUND_STEPS, UniqueClaims, correct_legacy_expiry};
-use crate::document::steps::StepBudget;
+use crate::document::budget::steps::StepBudget;
 use crate::feature;
 use crate::state::model::{Answer, AnswerOrHalt, ExpiryIndex, Halt, Lives};
 use crate::state::stage::{Stage, expiry_key};

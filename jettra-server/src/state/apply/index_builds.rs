@@ -9,9 +9,9 @@ use super::index_bulk::{self, Document, Part, Task};
 use super::indexes::{
     BACKGROUND_STEPS, CHANGED, ENTRY_OVERHEAD, UNCHANGED, fail, forget_entries, set, update_expiry_entry,
 };
+use crate::document::budget::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
-use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::feature;
 use crate::state::model::{Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState, stored_key};
 use crate::state::stage::Stage;

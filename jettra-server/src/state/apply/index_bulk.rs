@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::indexes::ENTRY_OVERHEAD;
-use crate::document::index_contents::Contents;
-use crate::document::plain_keys::KeyList;
+use crate::document::index::contents::Contents;
+use crate::document::index::plain_keys::KeyList;
 use crate::state::model::{Envelope, Halt, Index, Stats};
 use crate::state::stage::{NewEntry, Stage};
 use crate::storage::keys;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::indexes;
 use super::rules::{rules_of, ttl_conflict};
 use crate::document::names::shown;
-use crate::document::rule::{Needed, Rules};
+use crate::document::validation::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::feature;

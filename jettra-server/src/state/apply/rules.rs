@@ -9,10 +9,10 @@ use jettra_client::wire::ErrorCode;
 
 use super::{LOOKUP_STEPS, charge_read};
 use crate::document::ValueModel;
+use crate::document::budget::steps::{Shape, charge_path};
 use crate::document::names::{is_reserved, shown};
 use crate::document::path::Path;
-use crate::document::rule::{Rules, SIMPLE, Work, document_with};
-use crate::document::steps::{Shape, charge_path};
+use crate::document::validation::rule::{Rules, SIMPLE, Work, document_with};
 use crate::document::value::{Kind, Value};
 use crate::error::Error;
 use crate::feature;

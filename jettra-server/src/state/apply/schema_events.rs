@@ -1,7 +1,7 @@
 //! Records [`Change::Defined`] for the change streams of a `bson` database.
 
-use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
+use crate::document::value::compose::ObjectWriter;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::feature;
 use crate::state::model::Change;

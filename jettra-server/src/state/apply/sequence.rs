@@ -5,7 +5,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::{conclude, documents, run_once};
 use crate::document::ValueModel;
-use crate::document::steps;
+use crate::document::budget::steps;
 use crate::error::{Cause, Error, KeyRejection};
 use crate::state::command::{Command, Head, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Halt, Outcome};

@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 
 use crate::document::Value;
-use crate::document::rule::MAX_RULE_BYTES;
-use crate::document::{CollectionName, DatabaseName, IndexDefinition, difference};
+use crate::document::update::difference;
+use crate::document::validation::rule::MAX_RULE_BYTES;
+use crate::document::{CollectionName, DatabaseName, IndexDefinition};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::model::{AllRules, Catalog, RULES, staging_name};

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Edit;
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::filter::LoggedFilter;
-use crate::document::size::{self, bson_bytes_over};
-use crate::document::steps::{Shape, StepBudget};
 use crate::document::update::UpdateTime;
+use crate::document::value::size::{self, bson_bytes_over};
 use crate::document::{Environment, Filter, MergePatch, Value};
 use crate::error::{Error, Result};
 

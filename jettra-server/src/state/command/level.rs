@@ -11,7 +11,7 @@ use super::history::HistoryOp;
 use super::modify::Modify;
 use super::op::{NewUser, NodeChange, Op, Search};
 use super::write::{Action, Write};
-use crate::document::index_key::KeyVersion;
+use crate::document::index::key::KeyVersion;
 use crate::document::names::MAX_DOCUMENT_ID;
 use crate::document::options::INSERTION_ORDER;
 use crate::document::{DocumentId, Filter, IndexDefinition, ValueModel};

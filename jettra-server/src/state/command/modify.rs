@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Range;
-use crate::document::key_conditions::KeyCondition;
+use crate::document::index::key_conditions::KeyCondition;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Environment, ValueModel};
 
 /// Updates, replaces, upserts or deletes the first document that matches a filter.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::filter::LoggedFilter;
 use crate::document::path::Path;
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::document::sort::SortPart;
 use crate::document::{Collation, Sort, ValueModel};
 use crate::error::Result;

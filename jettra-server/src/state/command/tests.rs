@@ -38,7 +38,7 @@ fn patch(id: &str) -> Action {
 
 fn observed_commit() -> Op {
     use crate::document::filter::LoggedFilter;
-    use crate::document::path_set::PathSet;
+    use crate::document::path::set::PathSet;
     use crate::document::update::UpdateTime;
     use crate::document::{Environment, Sort};
 

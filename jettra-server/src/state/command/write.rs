@@ -1,7 +1,7 @@
 //! A write to one document: its action and its precondition.
 
 use super::DeferredUpdate;
-use crate::document::duplicate_key::duplicate_id;
+use crate::document::index::duplicate_key::duplicate_id;
 use crate::document::json::parse_u64;
 use crate::document::names::{shown, shown_in};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch, ValueModel};

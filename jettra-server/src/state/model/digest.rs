@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::stats::{Stats, StatsMap};
+use super::catalog::stats::{Stats, StatsMap};
 use crate::storage::keys::CollectionId;
 
 /// The digests of all collections as of one log index. Cloning is cheap.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::leadership::Leadership;
+use super::cluster::leadership::Leadership;
 use crate::document::NodeName;
 
 /// An entry of the Raft log.

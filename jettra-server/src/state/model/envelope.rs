@@ -9,9 +9,9 @@
 
 use bytes::{Buf as _, Bytes};
 
+use super::catalog::insertion::InsertPosition;
 use super::halt::Halt;
-use super::insertion::InsertPosition;
-use super::point::RestorePoint;
+use super::history::point::RestorePoint;
 
 const FORMAT: u8 = 1;
 const TOMBSTONE: u8 = 1;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use super::chain::Chain;
-use super::window::Window;
+use super::backup::chain::Chain;
+use super::history::window::Window;
 
 /// The names of the records in the `META` key space.
 pub const META_FORMAT: &str = "format";

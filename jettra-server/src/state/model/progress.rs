@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
-use super::stats::Stats;
+use super::catalog::stats::Stats;
 use crate::storage::Batch;
 use crate::storage::keys::{self, CollectionId};
 

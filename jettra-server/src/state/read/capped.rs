@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::collection::CollectionView;
 use crate::state::model::Halt;
-use crate::state::model::options::{Usage, id_prefix, position_in, position_key};
+use crate::state::model::catalog::options::{Usage, id_prefix, position_in, position_key};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 

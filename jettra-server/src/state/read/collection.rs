@@ -12,7 +12,7 @@ use super::near::Near;
 use super::positions::PositionReader;
 use super::vectors::{IndexedField, VectorReader};
 use crate::document::Collation;
-use crate::document::index_key::KEPT;
+use crate::document::index::key::KEPT;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jettra_client::wire::DatabaseInfo;
 
 use crate::document::names::shown;
-use crate::document::rule::Work;
+use crate::document::validation::rule::Work;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::state::apply::{check_caller, outcome_of};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use crate::document::steps::StepBudget;
+use crate::document::budget::steps::StepBudget;
 use crate::document::update::UpdateTime;
 use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
 use crate::state::apply::Program;

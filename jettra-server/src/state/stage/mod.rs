@@ -29,7 +29,7 @@ use super::model::{
 use super::versions::Versions;
 use super::view::{Core, View};
 use crate::document::ValueModel;
-use crate::document::steps::StepBudget;
+use crate::document::budget::steps::StepBudget;
 use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};

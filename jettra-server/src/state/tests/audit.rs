@@ -27,7 +27,8 @@ fn a_flood_of_denials_evicts_only_denials() {
 
     // The statistics stand in for a full collection, which would take too long to write.
     let fill = replica.state.staged(|stage| {
-        let stats = Stats { count: crate::state::model::audit::MAX_ENTRIES, ..stage.stats(system::AUDIT_DENIALS) };
+        let stats =
+            Stats { count: crate::state::model::access::audit::MAX_ENTRIES, ..stage.stats(system::AUDIT_DENIALS) };
         stage.set_stats(system::AUDIT_DENIALS, stats);
         stage.commit();
         Ok(())

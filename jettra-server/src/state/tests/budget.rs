@@ -5,8 +5,8 @@ use serde_json::json;
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::document::rule::{Rules, Work};
-use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
+use crate::document::budget::steps::{MAX_STEPS, Shape, StepBudget};
+use crate::document::validation::rule::{Rules, Work};
 
 fn index(json: &str) -> Op {
     let definition = Box::new(IndexDefinition::parse(json.as_bytes()).unwrap());

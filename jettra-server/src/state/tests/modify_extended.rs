@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::document::steps::StepBudget;
+use crate::document::budget::steps::StepBudget;
 use crate::error::Cause;
 use crate::state::stage::Stage;
 

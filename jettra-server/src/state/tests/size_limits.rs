@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::document::rule::{RuleCache, Rules, Work};
-use crate::document::steps::{MAX_STEPS, StepBudget};
+use crate::document::budget::steps::{MAX_STEPS, StepBudget};
+use crate::document::validation::rule::{RuleCache, Rules, Work};
 use crate::state::Edit;
 use crate::storage::keys;
 

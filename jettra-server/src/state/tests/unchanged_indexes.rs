@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::document::index_contents::Contents;
+use crate::document::index::contents::Contents;
 
 fn definition(json: &Value) -> IndexDefinition {
     IndexDefinition::parse(json.to_string().as_bytes()).unwrap()

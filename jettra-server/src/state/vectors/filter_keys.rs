@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::document::index_key::{self, KEPT, KeyVersion, Missing};
+use crate::document::index::key::{self, KEPT, KeyVersion, Missing};
 use crate::document::path::Path;
 use crate::document::sort::SortPart;
 use crate::document::{Collation, Value};
@@ -48,7 +48,7 @@ impl FilterKey {
         let mut all = Vec::with_capacity(paths.len());
         for (field, path) in paths.iter().enumerate() {
             let parts = [SortPart { path: path.clone(), is_descending: false }];
-            match index_key::of(&parts, document, Missing::Apart, Collation::SIMPLE, MAX_KEYS, KeyVersion::PerPath) {
+            match key::of(&parts, document, Missing::Apart, Collation::SIMPLE, MAX_KEYS, KeyVersion::PerPath) {
                 Ok(keys) if !keys.is_empty() => all.extend(keys.iter().map(|key| FilterKey::new(field, key))),
                 _ => all.push(FilterKey::unknown(field)),
             }

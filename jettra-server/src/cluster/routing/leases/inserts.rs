@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::claims::{Claims, Queries};
 use super::table::Ticket;
-use crate::document::steps::StepBudget;
+use crate::document::budget::steps::StepBudget;
 use crate::state::{Action, Condition, Op, State, Write};
 use crate::sys::environment::Blocking;
 

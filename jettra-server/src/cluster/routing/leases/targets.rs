@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::document::budget::steps::StepBudget;
 use crate::document::filter::MeteredFilter;
-use crate::document::steps::StepBudget;
 use crate::state::{Modify, State};
 use crate::sys::environment::Blocking;
 

@@ -9,10 +9,11 @@ use crate::dialect::data_type::DataType;
 use crate::dialect::scalar::{Conversion, Function, Relation, Scalar, Type};
 use crate::dialect::sql::input::Input;
 use crate::dialect::sql::term::Typed;
+use crate::document::ValueModel;
 use crate::document::expression::sql::date_arithmetic::{is_interval_text, is_time};
-use crate::document::place::quoted;
+use crate::document::parsing::context::quoted;
+use crate::document::parsing::numeric_id;
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, numeric_id};
 use crate::error::Result;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use crate::dialect::select::Summary;
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::term::{AggregateCall, AggregateForm, Kind, Term};
 use crate::document::expression::sql::Listing;
-use crate::document::percentile::{self, Percentile};
-use crate::document::table::Entry;
+use crate::document::number::percentile::{self, Percentile};
+use crate::document::parsing::table::Entry;
 use crate::error::Result;
 
 /// The result of `GROUPING` has a bit for each key, and is a 32-bit integer.

@@ -11,8 +11,9 @@ use crate::dialect::relaxed;
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar};
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::term::{Kind, Term};
+use crate::document::date::literal;
 use crate::document::expression::sql::{REGEXP_LIKE, similarity_of};
-use crate::document::{date_literal, table};
+use crate::document::parsing::table;
 use crate::error::Result;
 
 /// The constructors of mongosh that are constants in a `bson` database, so that a printed value can be pasted into SQL.
@@ -190,7 +191,7 @@ impl Walker<'_, '_> {
     /// The time of the statement.
     fn now(&self) -> Result<Term> {
         let model = self.input.model();
-        let now = date_literal::parse(model.value(self.input.now_ms().to_string().as_bytes()));
+        let now = literal::parse(model.value(self.input.now_ms().to_string().as_bytes()));
         Ok(self.literal(Scalar::literal(now.map_err(|message| self.input.error(message))?.to_json(model))))
     }
 

@@ -4,8 +4,8 @@ use jettra_client::nearest;
 use sqlparser::ast::{DuplicateTreatment, Expr, FunctionArgumentList, OrderByExpr};
 
 use crate::dialect::select::Summary;
-use crate::document::percentile::Percentile;
-use crate::document::table::{Entry, entry};
+use crate::document::number::percentile::Percentile;
+use crate::document::parsing::table::{Entry, entry};
 
 /// The functions that return rows.
 pub(in crate::dialect::sql) const TABLE_FUNCTIONS: [&str; 2] = ["UNNEST", "GENERATE_SERIES"];

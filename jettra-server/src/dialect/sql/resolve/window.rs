@@ -7,7 +7,7 @@ use super::walker::{Walker, WindowDefinition};
 use crate::dialect::select::Analytic;
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::term::{Kind, Term, WindowCall, WindowFunction};
-use crate::document::table::{self, Entry};
+use crate::document::parsing::table::{self, Entry};
 use crate::error::Result;
 use crate::query::logical::{Frame, FrameBound};
 

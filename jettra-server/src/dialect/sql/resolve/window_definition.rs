@@ -6,7 +6,7 @@ use sqlparser::ast::{
 
 use super::walker::{Walker, WindowDefinition};
 use crate::dialect::sql::term::Term;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::logical::{Frame, FrameBound};

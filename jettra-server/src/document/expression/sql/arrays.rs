@@ -7,9 +7,9 @@ use std::cmp::Ordering;
 use super::cast::text_of;
 use super::operands::{Operands, Returned};
 use super::{Definition, Parameter, unprepared};
-use crate::document::compose::{self, ArrayWriter};
 use crate::document::expression::Evaluated;
 use crate::document::expression::arguments::{Arguments, MANY, array, count, owned, text};
+use crate::document::value::compose::{self, ArrayWriter};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

@@ -6,11 +6,11 @@ use super::date_arithmetic::Time;
 use super::dates::{moment, read_moment};
 use super::interval::{Interval, MONTH, ratio};
 use super::operands::{Operands, Returned};
+use crate::document::date::zone::Zone;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::expression::arguments::{integer, number, owned};
 use crate::document::names::shown;
 use crate::document::value::Kind;
-use crate::document::zone::Zone;
 use crate::error::Result;
 
 const WEEK: i64 = 7 * DAY;

@@ -7,14 +7,14 @@ use super::interval::Interval;
 use super::numbers::{as_decimal, decimal_literal, json_number, literal, rounded};
 use super::{Definition, Parameter, unprepared};
 use crate::document::date::{DAY, Moment};
-use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{Arguments, owned};
 use crate::document::expression::{Evaluated, bson_casts};
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
 use crate::document::number::Number;
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 

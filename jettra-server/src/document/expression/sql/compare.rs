@@ -11,8 +11,9 @@ use crate::document::date::Moment;
 use crate::document::expression::arguments::{Arguments, MANY, owned, truth};
 use crate::document::expression::{Evaluated, Node, bson_casts};
 use crate::document::filter::is_nan;
+use crate::document::parsing::numeric_id;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, ValueModel, numeric_id};
+use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 
 /// Requires [`Parameter::Relation`].

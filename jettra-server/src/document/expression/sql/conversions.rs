@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use super::date_arithmetic::Time;
 use super::interval::Interval;
 use super::{Definition, compare};
-use crate::document::compose::ArrayWriter;
 use crate::document::expression::Evaluated;
 use crate::document::expression::arguments::Arguments;
-use crate::document::numeric_id;
+use crate::document::parsing::numeric_id;
+use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

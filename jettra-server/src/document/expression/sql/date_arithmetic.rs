@@ -4,13 +4,13 @@ use super::interval::Interval;
 use super::operands::{Operands, Returned, unless_null};
 use super::{Arithmetic, Definition, Parameter, numbers, unprepared};
 use crate::document::ValueModel;
-use crate::document::compose::{self, ArrayWriter};
 use crate::document::date::{DAY, Moment};
 use crate::document::expression::arguments::{MANY, owned};
 use crate::document::expression::{Node, bson_casts};
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
-use crate::document::statistics::to_float;
+use crate::document::number::numeric::Numeric;
+use crate::document::number::statistics::to_float;
+use crate::document::parsing::context::quoted;
+use crate::document::value::compose::{self, ArrayWriter};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 

@@ -8,14 +8,14 @@ use super::cast::text_of;
 use super::date_arithmetic::Time;
 use super::numbers::json_number;
 use super::operands::{Operands, Returned};
-use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::decimal::{Decimal, Rounding};
 use crate::document::expression::arguments::{integer, number, text};
 use crate::document::expression::bson_casts;
 use crate::document::names::shown;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::{Decimal, Rounding};
+use crate::document::number::numeric::Numeric;
 use crate::document::value::Kind;
+use crate::document::value::compose;
 use crate::error::Result;
 
 /// The start of 1970, in milliseconds since Julian day 0.

@@ -6,8 +6,8 @@
 use super::numbers::json_number;
 use crate::document::ValueModel;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::numeric::Numeric;
-use crate::document::statistics::to_float;
+use crate::document::number::numeric::Numeric;
+use crate::document::number::statistics::to_float;
 use crate::document::value::{Kind, Value};
 
 /// The length of a month in comparisons and fractions, as in PostgreSQL.

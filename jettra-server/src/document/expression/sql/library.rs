@@ -10,10 +10,10 @@ use super::{
     unprepared, vectors,
 };
 use crate::document::date::Moment;
-use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{MANY, Run, integer, number, owned};
-use crate::document::numeric::Numeric;
-use crate::document::table::{Entry, entry};
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::table::{Entry, entry};
 
 /// The function whose second and third arguments are a regular expression and its options.
 pub(crate) const REGEXP_LIKE: &str = "REGEXP_LIKE";

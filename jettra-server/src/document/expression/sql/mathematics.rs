@@ -3,10 +3,10 @@
 use super::Arithmetic;
 use super::numbers::{calculate, rounded};
 use super::operands::{Operands, Returned};
-use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{integer, number};
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::quoted;
 
 /// Rounds to the number of places in the second argument, or to an integer.
 pub(super) fn round(args: &Operands<'_>, how: Rounding) -> Returned {

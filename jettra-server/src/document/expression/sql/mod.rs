@@ -47,9 +47,9 @@ pub(crate) use vectors::similarity_of;
 
 use super::arguments::{Arguments, Operator, Run, Takes, list};
 use super::{Call, Coercion, Evaluated, Expression, Node, Prepared};
+use crate::document::parsing::semantics::Semantics;
+use crate::document::parsing::table::Entry;
 use crate::document::path::Path;
-use crate::document::semantics::Semantics;
-use crate::document::table::Entry;
 use crate::document::{Collation, Notations, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;

@@ -2,12 +2,12 @@
 
 use super::operands::{Operands, Returned, unless_null};
 use super::{Definition, Parameter, unprepared};
-use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{Arguments, MANY, number};
 use crate::document::expression::{Evaluated, Node};
 use crate::document::extended::Typed;
 use crate::document::number::Number;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
 use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 

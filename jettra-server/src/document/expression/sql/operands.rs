@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use crate::document::ValueModel;
 use crate::document::expression::Evaluated;
 use crate::document::expression::arguments::{Arguments, truth};
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 

@@ -10,11 +10,12 @@
 use serde_json::{Value as Json, json};
 
 use super::{Arithmetic, Constants, Definition, FUNCTIONS, Parameter, Relation, Term, compare, logic, numbers};
+use crate::document::ValueModel;
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::expression::{Evaluated, Expression, Node};
 use crate::document::json::compact;
+use crate::document::parsing::table;
 use crate::document::path::Path;
-use crate::document::steps::{Shape, StepBudget};
-use crate::document::{ValueModel, table};
 use crate::error::Result;
 use crate::feature;
 

@@ -5,12 +5,12 @@ use std::collections::{HashMap, HashSet};
 use super::arrays::join;
 use super::cast::text_of;
 use super::operands::{Operands, Returned};
-use crate::document::compose;
 use crate::document::expression::Evaluated;
 use crate::document::expression::arguments::{Arguments, array, count, text, truth};
 use crate::document::expression::strings::trim_ends;
 use crate::document::json::push_string;
 use crate::document::value::Kind;
+use crate::document::value::compose;
 use crate::error::Result;
 
 pub(super) fn lower(args: &Operands<'_>) -> Returned {

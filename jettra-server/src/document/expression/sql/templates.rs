@@ -7,11 +7,11 @@ use super::cast::text_of;
 use super::date_arithmetic::Time;
 use super::dates::read_moment;
 use super::operands::{Operands, Returned};
+use crate::document::date::notation::names::{MONTHS, WEEKDAYS};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::date_string::names::{MONTHS, WEEKDAYS};
-use crate::document::decimal::{Decimal, Rounding};
 use crate::document::expression::arguments::{owned, text};
 use crate::document::names::shown;
+use crate::document::number::decimal::{Decimal, Rounding};
 use crate::document::value::Kind;
 use crate::error::Result;
 

@@ -63,7 +63,7 @@ pub struct FederatedConfig {
     config: wire::FederatedConfig,
     /// Only with `drivers=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    drivers: Option<crate::service::driver_addresses::DriverAddresses>,
+    drivers: Option<crate::service::admin::driver_addresses::DriverAddresses>,
 }
 
 /// The plan and the cost of an operation, with the alternatives. It is also the result of an `EXPLAIN` statement.

@@ -165,7 +165,7 @@ async fn undo(app: &Arc<App>, request: &Request) -> Result<Response> {
     undo.into = into;
     undo.ttl = ttl;
 
-    match service::undo::undo(&app.service, &request.context, undo, skip.unwrap_or_default()).await? {
+    match service::restore::undo::undo(&app.service, &request.context, undo, skip.unwrap_or_default()).await? {
         Some(result) => restored(None, result),
         None => Response::status_only("restored"),
     }

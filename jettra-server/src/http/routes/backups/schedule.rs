@@ -11,10 +11,10 @@ use crate::error::Result;
 use crate::http::app::App;
 use crate::http::request::Request;
 use crate::http::response::Response;
-use crate::service::backup_schedule;
+use crate::service::backups::schedule;
 
 pub(super) async fn get(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let index = backup_schedule::prepare_read(&app.service, &request.context).await?;
+    let index = schedule::prepare_read(&app.service, &request.context).await?;
     Ok(Response::json(&current(app, request).await?)?.index(index))
 }
 
@@ -50,11 +50,11 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupReport> {
 }
 
 pub(super) async fn set(app: &Arc<App>, request: &Request) -> Result<Response> {
-    backup_schedule::replace(&app.service, &request.context, request.json()?).await?;
+    schedule::replace(&app.service, &request.context, request.json()?).await?;
     Response::json(&current(app, request).await?)
 }
 
 pub(super) async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
-    backup_schedule::alter(&app.service, &request.context, request.json()?).await?;
+    schedule::alter(&app.service, &request.context, request.json()?).await?;
     Response::json(&current(app, request).await?)
 }

@@ -14,7 +14,8 @@ use crate::mongo::decode::invalid;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::frame::MAX_DOCUMENTS;
 use crate::mongo::request::{Reply, Request};
-use crate::service::{access, system_views};
+use crate::service::access;
+use crate::service::catalog::system_views;
 
 pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
     let started = tokio::time::Instant::now();

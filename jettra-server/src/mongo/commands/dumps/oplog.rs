@@ -16,7 +16,7 @@ use crate::mongo::decode::invalid;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
-use crate::service::system_views::NAME as VIEWS;
+use crate::service::catalog::system_views::NAME as VIEWS;
 
 pub async fn apply_ops(request: &Request<'_>) -> Result<Reply> {
     // The writes of a statement would share one idempotency key, so the later ones would count as retries.

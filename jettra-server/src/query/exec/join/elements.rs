@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::quoted;
 use crate::document::value::Kind;
+use crate::document::value::compose::ObjectWriter;
 use crate::error::{Error, Result};
 use crate::query::logical::{ELEMENT, ORDINALITY};
 use crate::query::memory::{Budget, RowMemory};

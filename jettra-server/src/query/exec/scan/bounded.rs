@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use super::reader::{Hit, Reader, SCAN_COST, items};
 use crate::document::index::PRIMARY;
-use crate::document::index_key::KEPT;
+use crate::document::index::key::KEPT;
+use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
 use crate::document::sort::SortPart;
-use crate::document::{Collation, DocumentId, Filter, Value, numeric_id};
+use crate::document::{Collation, DocumentId, Filter, Value};
 use crate::error::{Error, Result};
 use crate::query::logical::KeyBounds;
 use crate::query::optimize::access::{Access, IndexAccess, KeyRange};

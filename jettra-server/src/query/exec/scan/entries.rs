@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::reader::{Hit, Pending, Reader, SEEK_COST};
-use crate::document::index_key::KEPT;
-use crate::document::key_conditions::RejectedRun;
-use crate::document::key_parts::KeyPart;
-use crate::document::special_index::geo_key::{self, RegionKeys, Verdict};
+use crate::document::index::key::KEPT;
+use crate::document::index::key_conditions::RejectedRun;
+use crate::document::index::special::geo_key::{self, RegionKeys, Verdict};
 use crate::document::value::Kind;
+use crate::document::value::key_parts::KeyPart;
 use crate::error::Result;
 use crate::query::optimize::access::{IndexAccess, KeyFilter, KeyRange, KeyTest};
 use crate::query::optimize::range::Range;

@@ -1,7 +1,7 @@
 //! Scans whose results a transaction records. No plan changes a result, so the record does not depend on the plan.
 
 use super::{Choice, resolved, start_planned};
-use crate::document::path_set::PathSet;
+use crate::document::path::set::PathSet;
 use crate::error::Result;
 use crate::query::logical::{Demand, Scan};
 use crate::query::memory::Budget;

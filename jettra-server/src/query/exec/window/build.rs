@@ -11,7 +11,7 @@ use super::selection::{Extreme, Positions};
 use super::series::{LinearFill, Locf, MovingAverage, Shift};
 use super::sums::{Count, RemovableSum, RunningSum, SlidingSum, SumResult};
 use crate::document::ValueModel;
-use crate::document::statistics::Sum;
+use crate::document::number::statistics::Sum;
 use crate::error::{Error, Result};
 use crate::query::logical::accumulator::{Choice, State};
 use crate::query::logical::ranking::{Keep, Rank};

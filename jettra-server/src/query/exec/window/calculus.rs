@@ -8,8 +8,8 @@ use super::function::write_number;
 use super::partition::Inputs;
 use super::sums::{Change, RemovableSum};
 use crate::document::ValueModel;
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::quoted;
 use crate::error::Result;
 
 /// `rise / run × scale`; `None` if `run` is 0.

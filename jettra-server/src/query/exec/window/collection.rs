@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::frame::Aggregate;
 use super::partition::Inputs;
 use crate::document::Collation;
-use crate::document::compose::{self, ArrayWriter};
+use crate::document::value::compose::{self, ArrayWriter};
 use crate::error::Result;
 use crate::query::memory::Reservation;
 

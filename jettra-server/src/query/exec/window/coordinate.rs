@@ -1,10 +1,11 @@
 //! The sort key of a row as a number, for ranges, slopes and areas.
 
+use crate::document::ValueModel;
+use crate::document::date::literal;
 use crate::document::extended::Typed;
-use crate::document::numeric::Numeric;
-use crate::document::place::quoted;
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, date_literal};
 use crate::error::{Error, Result};
 use crate::query::exec::row::Row;
 use crate::query::logical::{KeyType, Window, WindowOrder};
@@ -25,7 +26,7 @@ pub(super) fn of_value(value: Value<'_>) -> Result<Option<Coordinate>> {
     let ms = match value.kind() {
         Kind::Number => return Ok(Some(Coordinate { number: Numeric::of(value)?, is_date: false })),
         Kind::Date if let Some(Typed::Date(ms)) = Typed::parse(value.bytes()) => Some(ms),
-        Kind::String if value.model().is_json() => date_literal::instant(value).map(|moment| moment.ms()),
+        Kind::String if value.model().is_json() => literal::instant(value).map(|moment| moment.ms()),
         _ => None,
     };
     Ok(ms.map(|ms| Coordinate { number: Numeric::long(ms, value.model()), is_date: true }))

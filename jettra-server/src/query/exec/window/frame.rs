@@ -7,9 +7,9 @@ use super::function::Function;
 use super::partition::{Inputs, Partition};
 use crate::document::ValueModel;
 use crate::document::date::{DAY, Moment};
-use crate::document::decimal::Rounding;
 use crate::document::expression::Unit;
-use crate::document::numeric::Numeric;
+use crate::document::number::decimal::Rounding;
+use crate::document::number::numeric::Numeric;
 use crate::error::Result;
 use crate::query::logical::{Frame, FrameBound};
 

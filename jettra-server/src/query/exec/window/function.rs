@@ -3,7 +3,7 @@
 use super::partition::Inputs;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::error::Result;
 
 /// Computes one output for the rows of a partition, in order.

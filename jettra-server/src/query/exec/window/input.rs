@@ -5,10 +5,11 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes};
 
 use super::coordinate;
-use crate::document::metadata::Meta;
-use crate::document::place::quoted;
+use crate::document::ValueModel;
+use crate::document::parsing::context::quoted;
+use crate::document::projection::metadata::Meta;
 use crate::document::value::Kind;
-use crate::document::{ValueModel, order_key};
+use crate::document::value::order_key;
 use crate::error::{Error, Result};
 use crate::query::exec::row::{Row, Rows};
 use crate::query::logical::{Window, WindowOrder, placed};

@@ -33,7 +33,8 @@ use bytes::Bytes;
 
 use super::context::Executor;
 use super::row::{self, Row, Rows};
-use crate::document::{ValueModel, compose};
+use crate::document::ValueModel;
+use crate::document::value::compose;
 use crate::error::Result;
 use crate::query::logical::{Window, placed};
 use crate::query::memory::{Reservation, RowMemory, pack};

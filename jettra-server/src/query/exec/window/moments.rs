@@ -6,8 +6,8 @@ use super::frame::Aggregate;
 use super::function::{float, write_count, write_number};
 use super::partition::Inputs;
 use super::sums::{Change, Compensated, HUGE, RemovableSum};
-use crate::document::numeric::Numeric;
-use crate::document::statistics::{Deviation, to_float};
+use crate::document::number::numeric::Numeric;
+use crate::document::number::statistics::{Deviation, to_float};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

@@ -7,7 +7,7 @@ use std::ops::Range;
 use super::frame::Aggregate;
 use super::partition::Inputs;
 use crate::document::number;
-use crate::document::percentile::{self, Fractions};
+use crate::document::number::percentile::{self, Fractions};
 use crate::error::Result;
 use crate::query::logical::Accumulator;
 use crate::query::memory::Reservation;

@@ -2,7 +2,7 @@
 
 use super::function::{Function, write_count, write_number};
 use super::partition::Inputs;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::error::Result;
 
 #[derive(Clone, Copy)]

@@ -7,8 +7,8 @@ use super::function::{Function, float, write_number};
 use super::partition::Inputs;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
-use crate::document::numeric::Numeric;
-use crate::document::statistics::to_float;
+use crate::document::number::numeric::Numeric;
+use crate::document::number::statistics::to_float;
 use crate::error::Result;
 use crate::query::exec::row::Row;
 

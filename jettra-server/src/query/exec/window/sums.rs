@@ -5,8 +5,8 @@ use std::ops::Range;
 use super::frame::Aggregate;
 use super::function::{write_count, write_number};
 use super::partition::Inputs;
-use crate::document::numeric::Numeric;
-use crate::document::statistics::Sum;
+use crate::document::number::numeric::Numeric;
+use crate::document::number::statistics::Sum;
 use crate::document::{ValueModel, number};
 use crate::error::Result;
 

@@ -4,12 +4,12 @@ use bytes::Bytes;
 
 use super::{Accumulator, Choice, State};
 use crate::document::Collation;
-use crate::document::compose::ArrayWriter;
 use crate::document::expression::Evaluated;
-use crate::document::numeric::Numeric;
-use crate::document::percentile::{Fractions, Percentile};
-use crate::document::place::quoted;
-use crate::document::reshape::placed;
+use crate::document::number::numeric::Numeric;
+use crate::document::number::percentile::{Fractions, Percentile};
+use crate::document::parsing::context::quoted;
+use crate::document::projection::reshape::placed;
+use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 use crate::query::logical::distribution::Distribution;

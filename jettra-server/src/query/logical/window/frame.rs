@@ -2,8 +2,8 @@
 
 use super::KeyType;
 use crate::document::expression::Unit;
-use crate::document::numeric::Numeric;
-use crate::document::place::{Place, quoted};
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::{Place, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::logical::arguments::{check_members, constant, integer, parse_unit};

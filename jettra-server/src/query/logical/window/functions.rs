@@ -1,12 +1,12 @@
 //! The functions of `$setWindowFields`.
 
 use super::WindowFunction;
-use crate::document::compose::ObjectWriter;
 use crate::document::date::DAY;
 use crate::document::expression::{Expression, Unit};
-use crate::document::numeric::Numeric;
-use crate::document::place::{Place, quoted, unknown};
-use crate::document::table::{self, Entry, entry};
+use crate::document::number::numeric::Numeric;
+use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::table::{self, Entry, entry};
+use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::logical::Accumulator;

@@ -14,10 +14,10 @@ pub(crate) use functions::reference;
 use super::accumulator::Accumulator;
 use super::order::{OrderBy, OrderKey};
 use crate::document::expression::Expression;
-use crate::document::field_set::FieldSet;
-use crate::document::numeric::Numeric;
+use crate::document::number::numeric::Numeric;
 use crate::document::path::Path;
-use crate::document::reshape::Shape;
+use crate::document::path::field_set::FieldSet;
+use crate::document::projection::reshape::Shape;
 use crate::document::sort::SortPart;
 use crate::document::{Collate, Collation, Sort};
 

@@ -2,10 +2,10 @@
 
 use super::{Frame, KeyType, Window, WindowFunction, WindowOrder, WindowOutput, functions};
 use crate::document::expression::Expression;
-use crate::document::field_set::FieldSet;
-use crate::document::parse_limits::OPERATOR_PARTS;
-use crate::document::place::{Place, quoted};
-use crate::document::reshape::Shape;
+use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::limits::OPERATOR_PARTS;
+use crate::document::path::field_set::FieldSet;
+use crate::document::projection::reshape::Shape;
 use crate::document::{Sort, Value};
 use crate::error::Result;
 use crate::query::logical::arguments::check_members;

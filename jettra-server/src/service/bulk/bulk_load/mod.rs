@@ -17,16 +17,16 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub(in crate::service) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
+use crate::document::budget::steps::StepBudget;
 use crate::document::names::shown_in;
-use crate::document::steps::StepBudget;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::formats::documents::{Entry, SyntaxError};
 use crate::formats::encoding::NOT_TEXT;
 use crate::raft::Committed;
+use crate::service::catalog::rules::create_needed_indexes;
 use crate::service::job::{JobWriter, StepSize};
-use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
 use crate::state::{Action, Condition, Op, RULES, Stats, Write};
 

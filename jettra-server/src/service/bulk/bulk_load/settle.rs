@@ -9,8 +9,8 @@ use super::{BATCH, Loader, Mode, NumberedDocument, excerpt};
 use crate::document::extended::id::for_client;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
+use crate::service::catalog::rules::may_link_documents;
 use crate::service::job::slice_size;
-use crate::service::rules::may_link_documents;
 use crate::state::{Answer, Outcome, is_operation_error};
 
 /// The minimum number of documents in a step to which rejections can shrink a batch.

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::journal::{self, Bounds};
 use crate::error::{Cause, Error};
 use crate::state::command::Op;
-use crate::state::model::audit::{MAX_BYTES, MAX_ENTRIES};
+use crate::state::model::access::audit::{MAX_BYTES, MAX_ENTRIES};
 use crate::state::model::{
     Answer, AnswerOrHalt, Audit, AuditDoc, AuditEvent, FieldChange, Halt, Outcome, event_id, system,
 };

@@ -2,8 +2,8 @@
 
 use super::conflict::{ChangedDocument, conflict_message};
 use super::{collection, has_changed};
-use crate::document::path_set::PathSet;
-use crate::document::steps::Shape;
+use crate::document::budget::steps::Shape;
+use crate::document::path::set::PathSet;
 use crate::document::{Value, ValueModel};
 use crate::error::Error;
 use crate::feature;

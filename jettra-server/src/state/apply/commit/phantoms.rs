@@ -9,7 +9,7 @@ use super::conflict::range_conflict;
 use super::queries::Queries;
 use super::{collection, has_changed};
 use crate::document::ValueModel;
-use crate::document::steps::Shape;
+use crate::document::budget::steps::Shape;
 use crate::feature;
 use crate::planted::inject;
 use crate::state::apply::charge_read;

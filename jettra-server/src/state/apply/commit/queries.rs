@@ -7,13 +7,13 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::collation::COLLATION_SCANS;
 use crate::document::environment::PARSE_STEPS;
 use crate::document::filter::MeteredFilter;
-use crate::document::member_cache::MemberCache;
 use crate::document::path::Path;
-use crate::document::path_set::PathSet;
-use crate::document::steps::{Shape, StepBudget};
+use crate::document::path::member_cache::MemberCache;
+use crate::document::path::set::PathSet;
 use crate::document::{Collation, Sort, Value, ValueModel};
 use crate::error::Result;
 use crate::state::command::{ObservedQuery, Seen};

@@ -10,11 +10,11 @@ mod walk;
 use bytes::Bytes;
 
 use super::documents;
-use crate::document::duplicate_key::duplicate_id;
+use crate::document::budget::steps::StepBudget;
+use crate::document::index::duplicate_key::duplicate_id;
 use crate::document::names::shown_in;
-use crate::document::size::{self, BsonSize, bson_bytes_over};
-use crate::document::steps::StepBudget;
 use crate::document::update::UpdateTime;
+use crate::document::value::size::{self, BsonSize, bson_bytes_over};
 use crate::document::{Environment, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error};
 use crate::state::command::{Action, Image, Modify, Write};

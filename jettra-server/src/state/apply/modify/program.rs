@@ -9,13 +9,14 @@ use bytes::Bytes;
 use serde_json::Value as Json;
 
 use super::declined;
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::environment::PARSE_STEPS;
 use crate::document::expression::Expression;
 use crate::document::filter::MeteredFilter;
-use crate::document::steps::{Shape, StepBudget};
-use crate::document::type_loss::without_id_hint;
 use crate::document::update::{Update, UpdatePipeline, UpdateTime};
-use crate::document::{Document, DocumentId, Environment, Filter, IdentifiedDocument, ValueModel, zero_names};
+use crate::document::value::type_loss::without_id_hint;
+use crate::document::value::zero_names;
+use crate::document::{Document, DocumentId, Environment, Filter, IdentifiedDocument, ValueModel};
 use crate::error::Result;
 use crate::state::command::{Action, Edit, Extension, Modify};
 

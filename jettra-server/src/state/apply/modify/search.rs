@@ -6,7 +6,7 @@
 use bytes::Bytes;
 
 use super::{Program, Result, declined};
-use crate::document::index_key::KEPT;
+use crate::document::index::key::KEPT;
 use crate::document::{DocumentId, Sort};
 use crate::error::Cause;
 use crate::state::apply::LOOKUP_STEPS;

@@ -2,9 +2,9 @@
 
 use super::search::{Search, Visitor};
 use super::{Result, declined};
-use crate::document::index_key::KEPT;
-use crate::document::key_conditions::{END, KeyCondition, KeyConditions, bound_past};
-use crate::document::key_walk::{KeyReader, KeyWalk};
+use crate::document::index::key::KEPT;
+use crate::document::index::key_conditions::{END, KeyCondition, KeyConditions, bound_past};
+use crate::document::index::key_walk::{KeyReader, KeyWalk};
 use crate::state::command::{Access, Range, Walk};
 use crate::state::model::AnswerOrHalt;
 use crate::state::stage::Stage;

@@ -16,7 +16,7 @@ use super::reader::{Hit, Reader};
 use crate::document::filter::{Filter, Search, SearchForm, Test};
 use crate::document::geo::float_json;
 use crate::document::geo::near::Near;
-use crate::document::metadata::{self, Meta};
+use crate::document::projection::metadata::{self, Meta};
 use crate::document::text::TextMatcher;
 use crate::document::{Sort, Value};
 use crate::error::Result;
@@ -126,7 +126,7 @@ impl Checks {
 impl Ranker {
     fn metadata(&self, document: Value<'_>, rank: Option<f64>) -> Vec<u8> {
         let mut json = Vec::with_capacity(128);
-        let mut object = crate::document::compose::ObjectWriter::new(&mut json);
+        let mut object = crate::document::value::compose::ObjectWriter::new(&mut json);
         match self {
             Ranker::Text(matcher) => {
                 let score = rank.or_else(|| matcher.score(document).ok()?);

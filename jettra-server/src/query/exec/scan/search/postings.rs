@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::document::special_index::text::id_key;
+use crate::document::index::special::text::id_key;
 use crate::error::Result;
 use crate::query::exec::scan::reader::{Hit, Reader, SEEK_COST, items};
 use crate::query::memory::Sorter;

@@ -12,8 +12,8 @@ use bytes::Bytes;
 
 use super::Statement;
 use crate::dialect::{self, CollectionChange, Operation};
-use crate::document::size::DocumentLimit;
 use crate::document::update::UpdateTime;
+use crate::document::value::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::{self, Budget};

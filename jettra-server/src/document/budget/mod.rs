@@ -1,0 +1,9 @@
+//! Deterministic limits on the work of a replicated command.
+//!
+//! - [`steps`]: the step budget; `rule_budget`: the budget of validation rules
+//! - `regex_cost`, `metered_pattern`: the cost of regular expressions
+
+pub(super) mod metered_pattern;
+pub(super) mod regex_cost;
+pub(super) mod rule_budget;
+pub mod steps;

@@ -1,0 +1,116 @@
+//! The size, retention and erasure of history. Each function also returns the log index that its result reflects.
+
+use jettra_client::wire::{HistoryReport, Purged, RemainingCopy, Retention};
+
+use crate::document::names::{SYSTEM_DATABASE, is_reserved};
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::{Error, Result};
+use crate::service::access::{self, ADMINISTER};
+use crate::service::context::Context;
+use crate::service::shared::Service;
+use crate::state::{HistoryOp, Op, Settings, State, staging_name};
+
+const MAX_AGE_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
+
+/// The recovery window and the collections that the user may see. Only administrators see those of dropped databases.
+pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<(HistoryReport, u64)> {
+    let principal = &context.principal;
+    db.map_or(Ok(()), |db| access::check_inspect(principal, db))?;
+    let index = service.wait_until_readable(context).await?;
+    let state = service.cluster.state()?;
+    let is_admin = principal.has(ADMINISTER);
+    let mut report = HistoryReport::default();
+    report.window = state.recovery_window();
+    report.collections = state.usage(|name, exists| {
+        db.map_or(name != SYSTEM_DATABASE, |db| db.as_str() == name)
+            && (is_admin || (exists && principal.can(access::INSPECT, name)))
+    });
+    report
+        .collections
+        .retain(|usage| !is_reserved(&usage.col) || (is_admin && usage.documents + usage.history_bytes > 0));
+    report.purging = service.read_state(|state| state.unfinished_purge()).await?.is_some();
+    Ok((report, index))
+}
+
+/// Replaces the retention of a collection.
+pub async fn set_retention(
+    service: &Service,
+    context: &Context,
+    (db, col): (&DatabaseName, &CollectionName),
+    retention: Retention,
+) -> Result<u64> {
+    access::check_schema_change(&context.principal, db, col)?;
+    // `apply` exempts staging areas from the lock of the recovery window.
+    let is_staging = staging_name(db.as_str()).is_some() || staging_name(col.as_str()).is_some();
+    if is_staging && service.cluster.state()?.settings().is_window_locked() {
+        context.principal.require(ADMINISTER)?;
+    }
+
+    Settings::check(
+        &retention.max_versions.map(|count| ("maxVersions".to_owned(), count.into())).into_iter().collect(),
+    )?;
+    if let Some(age) = retention.max_age_ms.filter(|age| *age > MAX_AGE_MS) {
+        return Err(Error::bad_request(format!("maxAgeMs: {age} is not an integer from 0 to {MAX_AGE_MS}")));
+    }
+    let op = HistoryOp::SetRetention { db: db.to_string(), col: col.to_string(), retention };
+    let committed = service.propose(context, Op::History(op)).await?;
+    committed.outcome.into_result().map(|_| committed.index)
+}
+
+/// Erases the history of a collection, of a database or, without a `scope`, of all. The caller adds the [`backup_copies`].
+pub async fn purge(
+    service: &Service,
+    context: &Context,
+    scope: Option<(DatabaseName, Option<CollectionName>)>,
+) -> Result<(Purged, u64)> {
+    context.principal.require(ADMINISTER)?;
+    let (db, col) = scope.unzip();
+    db.as_ref().map_or(Ok(()), DatabaseName::check_creatable)?;
+    let op = HistoryOp::Purge { db: db.map(|db| db.to_string()), col: col.flatten().map(|col| col.to_string()) };
+    let committed = service.propose(context, Op::History(op)).await?;
+    let mut purged = Purged::default();
+    purged.rev = committed.outcome.rev;
+    committed.outcome.into_result()?;
+    purged.copies = remaining_copies(&service.cluster.state()?, purged.rev);
+    Ok((purged, committed.index))
+}
+
+fn copy(kind: &str, node: Option<&str>, location: &str, removal: &str) -> RemainingCopy {
+    RemainingCopy { kind: kind.into(), node: node.map(Into::into), location: location.into(), removal: removal.into() }
+}
+
+fn remaining_copies(state: &State, rev: u64) -> Vec<RemainingCopy> {
+    let store =
+        "rewritten in the background until GET /api/history shows purging false; sled may keep data in free slots";
+    let log = format!(
+        "deleted once later writes push entry {} beyond LogRetainEntries or LogRetainBytes",
+        state.index_of(rev)
+    );
+    let settings = state.settings();
+    let mut copies = Vec::new();
+    for member in state.members() {
+        copies.push(copy("store", Some(&member.id), "DataDir/state", store));
+        copies.push(copy("log", Some(&member.id), "DataDir/log", &log));
+        if settings.is_backup_continuous() {
+            let backlog =
+                "changes that are not archived yet stay in the store: purge again once the archive is current";
+            copies.push(copy("archive", Some(&member.id), "the backlog in DataDir/state", backlog));
+        }
+    }
+    let results = "ids and returned documents are kept for retries, and evicted after requestMs or sessionMs";
+    copies.push(copy("results", None, "stored results of writes", results));
+    if !settings.backup_to.is_empty() {
+        copies.push(copy("archive", None, &settings.backup_to, "delete the objects from before the purge"));
+    } else if settings.backup_every_ms > 0 {
+        copies.push(copy("archive", None, "BackupDir/_archive_*", "delete any segments from before the purge"));
+    }
+    copies
+}
+
+/// The copies among a member's backup `files`, which are `None` if it did not respond.
+pub fn backup_copies(node: &str, files: Option<Vec<String>>) -> Vec<RemainingCopy> {
+    let Some(files) = files else {
+        return vec![copy("backup", Some(node), "BackupDir", "its files could not be listed: check them on that node")];
+    };
+    files.iter().map(|file| copy("backup", Some(node), file, "delete it if it includes the purged data")).collect()
+}

@@ -1,0 +1,91 @@
+//! Administration of users and their tokens.
+
+use std::sync::Arc;
+
+use jettra_client::wire::Login;
+
+use crate::auth::{Roles, UserChange};
+use crate::error::{Error, Result};
+use crate::limits;
+use crate::service::access::{ADMINISTER, MANAGE_USERS};
+use crate::service::context::Context;
+use crate::service::shared::Service;
+
+/// A user, without credentials.
+pub struct UserSummary {
+    pub name: String,
+    pub roles: Arc<Roles>,
+}
+
+/// Lists the users whom the caller may manage, with the log index that the list reflects.
+pub async fn list(service: &Service, context: &Context) -> Result<(Vec<UserSummary>, u64)> {
+    context.principal.require(MANAGE_USERS)?;
+    let index = service.wait_until_readable(context).await?;
+
+    let users = service.cluster.state()?.users();
+    let visible = users.iter().filter(|(_, user)| context.principal.roles.may_manage(&user.roles));
+    let summaries = visible.map(|(name, user)| UserSummary { name: name.clone(), roles: user.roles.clone() });
+    Ok((summaries.collect(), index))
+}
+
+/// Whether a name is taken.
+pub async fn exists(service: &Service, context: &Context, name: &str) -> Result<bool> {
+    context.principal.require(MANAGE_USERS)?;
+    service.wait_until_readable(context).await?;
+    Ok(service.cluster.state()?.user(name).is_some())
+}
+
+/// The caller's own account, which needs no permission.
+pub fn own(context: &Context) -> UserSummary {
+    UserSummary { name: context.principal.name.clone(), roles: context.principal.current_roles() }
+}
+
+pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<()> {
+    context.principal.require(MANAGE_USERS)?;
+    if service.was_applied(context).await? {
+        return Ok(());
+    }
+    service.auth.create_user(&context.principal, (&context.call, context.key()?), name, user).await
+}
+
+pub async fn update(service: &Service, context: &Context, name: &str, change: UserChange) -> Result<()> {
+    context.principal.require(MANAGE_USERS)?;
+    if name == context.principal.name && change.password.is_some() && !service.auth.is_protected_mode() {
+        return Err(Error::bad_request(
+            "password: changing your own password requires the old one: POST /api/change-password with oldPassword and \
+             newPassword",
+        ));
+    }
+    if service.was_applied(context).await? {
+        return Ok(());
+    }
+    service.auth.change_user(&context.principal, (&context.call, context.key()?), name, change).await
+}
+
+pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<()> {
+    context.principal.require(MANAGE_USERS)?;
+    if service.was_applied(context).await? {
+        return Ok(());
+    }
+    service.auth.delete_user(&context.principal, (&context.call, context.key()?), name).await
+}
+
+/// Lists the active logins, newest first, with the log index that the list reflects.
+pub async fn logins(service: &Service, context: &Context, limit: Option<usize>) -> Result<(Vec<Login>, u64)> {
+    context.principal.require(ADMINISTER)?;
+    let index = service.wait_until_readable(context).await?;
+    let limit = limit.unwrap_or(limits::LOGINS).min(limits::LOGINS);
+    Ok((service.auth.logins(&context.principal, limit).await?, index))
+}
+
+/// Revokes one login on every node.
+pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Result<()> {
+    context.principal.require(ADMINISTER)?;
+    service.auth.end_login(&context.call, id).await
+}
+
+/// Revokes every login by replacing the key that signs tokens.
+pub async fn revoke_all_logins(service: &Service, context: &Context) -> Result<()> {
+    context.principal.require(ADMINISTER)?;
+    service.auth.rotate_token_key(&context.call).await
+}

@@ -1,0 +1,115 @@
+//! Validation rules: the checks and indexes that a new rule needs before it is written.
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+
+use super::indexes::{self, CreationStatus};
+use crate::cluster::Call;
+use crate::document::budget::steps::StepBudget;
+use crate::document::validation::rule::{Needed, RuleCache, Rules};
+use crate::document::{CollectionName, ValueModel};
+use crate::error::{Error, Result};
+use crate::service::budgets::parsing::off_runtime;
+use crate::service::context::Namespace;
+use crate::service::shared::Service;
+use crate::state::{Action, RULES, State, Write};
+
+/// The error for rules in a `bson` database.
+pub(in crate::service) fn unsupported() -> Error {
+    Error::bad_request("a bson database does not support validation rules")
+}
+
+/// Whether rules may require that documents are written together, because they refer to each other.
+pub(in crate::service) fn may_link_documents(state: &State, (db, col): &Namespace) -> Result<bool> {
+    Ok(col.as_str() == RULES || state.count(db, &CollectionName::parse(RULES)?) > 0)
+}
+
+/// Returns the `_rules` document that results from `write`, if it writes one.
+fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
+    match &write.action {
+        _ if write.col.as_str() != RULES => Ok(None),
+        Action::Save(_) if service.cluster.state()?.value_model(&write.db) == Some(ValueModel::Bson) => {
+            Err(unsupported())
+        }
+        Action::Save(document) => Ok(Some(document.json.clone())),
+        Action::Update { id, patch } => {
+            let known = service.cluster.state()?.get(&write.db, &write.col, id);
+            let Some(known) = known.map_err(|e| Error::internal(e.to_string()))? else { return Ok(None) };
+            Ok(Some(
+                patch
+                    .merged_into(ValueModel::Json.value(&known.body))
+                    .map_err(|e| Error::bad_request(e.to_string()))?
+                    .into(),
+            ))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Rejects new rules that cannot be enforced. Imported and restored rules skip this check, because they may contain
+/// settings that JettraDBVM accepted and ignored.
+pub(in crate::service) fn check_new(service: &Service, writes: &[Write]) -> Result<()> {
+    compile(service, writes, Rules::check_new).map(drop)
+}
+
+/// Checks and compiles the rules that `writes` make, within the budget of `apply`. Returns the indexes that each needs.
+fn compile<'a>(
+    service: &Service,
+    writes: &'a [Write],
+    check: fn(&[u8]) -> Result<()>,
+) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
+    if writes.iter().all(|write| write.col.as_str() != RULES) {
+        return Ok(Vec::new());
+    }
+    let compile_all = || {
+        let (budget, mut compiled) = (StepBudget::at_level(service.cluster.state()?.feature_level()), Vec::new());
+        for write in writes {
+            let Some(json) = rules_in(service, write)? else { continue };
+            check(&json)?;
+            compiled.push((write, Rules::parse_within(&json, &budget, &RuleCache::new(0))?.needed_in_turn()));
+        }
+        Ok(compiled)
+    };
+    // This can take seconds, and the worker's other tasks may include Raft's heartbeats.
+    off_runtime(compile_all)
+}
+
+/// [`check_new`], then [`create_needed_indexes`].
+pub(in crate::service) async fn prepare_new(service: &Service, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
+    check_new(service, writes)?;
+    create_needed_indexes(service, call, writes).await
+}
+
+/// Creates the missing indexes that new rules need, and returns them as `collection.field`. Rules are rejected unless their
+/// indexes are ready.
+pub(in crate::service) async fn create_needed_indexes(
+    service: &Service,
+    call: &Call,
+    writes: &[Write],
+) -> Result<Vec<String>> {
+    let mut created = Vec::new();
+    // A restore brings rules back as they were stored.
+    let check: fn(&[u8]) -> Result<()> = if call.is_step { |_| Ok(()) } else { Rules::check_schemas };
+    for (write, all_needed) in compile(service, writes, check)? {
+        for needed in all_needed {
+            let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
+            let known = service.cluster.state()?.indexes(&write.db, &col);
+            if known.iter().any(|(index, _)| index.is_ready() && needed.is_served_by(&index.definition)) {
+                continue;
+            }
+            let definition = needed.definition_beside(known.iter().map(|(index, _)| &*index.definition))?;
+            let place = format!("{col}.{}", definition.field());
+            let (status, _) =
+                indexes::build(service, call, None, (write.db.clone(), col), definition, crate::limits::INDEX_BUILD)
+                    .boxed()
+                    .await?;
+            if status != CreationStatus::Created {
+                let message =
+                    format!("the index on {place} is still being built, and these rules need it: try again later");
+                return Err(Error::busy(message));
+            }
+            created.push(place);
+        }
+    }
+    Ok(created)
+}
