@@ -1,9 +1,8 @@
-//! The client and the state that its calls share.
+//! The client, and the path of every call through it.
 
 use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::Instant;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -11,15 +10,13 @@ use serde::de::DeserializeOwned;
 use crate::codec::Codec;
 use crate::connector::Connector;
 use crate::error::{Error, Result};
-use crate::lock::Waiters;
+use crate::inner::Inner;
 use crate::lossless::find_loss;
-use crate::pool::Pool;
 use crate::request::Request;
-use crate::session::Sessions;
 use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
-use crate::transaction::TransactionHandle;
-use crate::transport::{Answer, Authorization};
+use crate::transaction_handle::TransactionHandle;
+use crate::transport::Answer;
 
 /// A client of a JettraDB node or cluster. Create one with [`builder`](JettraClient::builder), then call
 /// [`database`](JettraClient::database) to work with documents.
@@ -50,25 +47,6 @@ pub struct JettraClient {
     transaction: Option<Arc<TransactionHandle>>,
 }
 
-/// The state that all clones of a client share.
-pub(crate) struct Inner {
-    /// For the checks of new connections. It is weak, because this struct owns their pools.
-    pub(crate) this: Weak<Inner>,
-    /// Unchecked connections. Requests get theirs from [`Inner::route`].
-    pub(crate) http: reqwest::Client,
-    pub(crate) connector: Connector,
-    pub(crate) settings: Settings,
-    pub(crate) pool: Pool,
-    pub(crate) sessions: Sessions,
-    pub(crate) lock_waiters: Waiters,
-    /// The lock is never held across an await.
-    targets: Mutex<Targets>,
-    /// The lock is never held across an await.
-    identity: Mutex<Identity>,
-    /// The highest log index in any response.
-    pub(crate) index: AtomicU64,
-}
-
 impl JettraClient {
     /// Creates a client that fails every call with `error`.
     pub(crate) fn unusable(error: Error) -> JettraClient {
@@ -81,19 +59,7 @@ impl JettraClient {
         targets: Targets,
         identity: Identity,
     ) -> Result<JettraClient> {
-        let http = connector.pool()?;
-        let inner = Arc::new_cyclic(|this| Inner {
-            this: this.clone(),
-            http,
-            connector,
-            pool: Pool::new(settings.max_concurrent_requests),
-            sessions: Sessions::new(settings.max_concurrent_requests),
-            lock_waiters: Waiters::default(),
-            settings,
-            targets: Mutex::new(targets),
-            identity: Mutex::new(identity),
-            index: AtomicU64::new(0),
-        });
+        let inner = Inner::new(connector, settings, targets, identity)?;
         Ok(JettraClient { inner: Ok(inner), transaction: None })
     }
 
@@ -168,38 +134,5 @@ pub(crate) fn decode<T: DeserializeOwned>(call: &str, written: bool, body: &[u8]
 impl fmt::Debug for JettraClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("JettraClient").field("urls", &self.urls()).finish_non_exhaustive()
-    }
-}
-
-impl Inner {
-    pub(crate) fn targets(&self) -> MutexGuard<'_, Targets> {
-        self.targets.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn identity(&self) -> MutexGuard<'_, Identity> {
-        self.identity.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn pick(&self, prefer_leader: bool, tried: &[String]) -> Option<String> {
-        self.targets().pick(prefer_leader, tried, Instant::now())
-    }
-
-    pub(crate) fn authorization(&self) -> Authorization {
-        match self.identity().clone() {
-            Identity { token: Some(token), .. } => Authorization::Token(token),
-            Identity { credentials: Some((user, password)), .. } => Authorization::Basic(user, password),
-            Identity { .. } => Authorization::None,
-        }
-    }
-
-    /// Discards a rejected token, so that requests use the password. Without a password, it keeps the token and returns
-    /// false.
-    pub(crate) fn forget_token(&self) -> bool {
-        let mut identity = self.identity();
-        let has_credentials = identity.credentials.is_some();
-        if has_credentials {
-            identity.token = None;
-        }
-        has_credentials
     }
 }

@@ -14,9 +14,9 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 
 use crate::address_check::{AddressCheck, Rejection, Sighting};
-use crate::client::Inner;
 use crate::connector::Check;
 use crate::error::Result;
+use crate::inner::Inner;
 use crate::request::Request;
 use crate::retry::Failure;
 use crate::targets::normalize;

@@ -10,9 +10,9 @@ use futures_util::future::{Either, select};
 use tracing::{Instrument as _, Span};
 
 use crate::address_check::Rejection;
-use crate::client::Inner;
 use crate::discovery::Route;
 use crate::error::{Error, NOT_SERVED, Result};
+use crate::inner::Inner;
 use crate::pool::{Lane, Slot};
 use crate::request::{Request, Source};
 use crate::retry::{self, Failure, Next, Safety};

@@ -89,7 +89,10 @@
 //! | `test-util` | no | `testing::FakeNode`, an in-memory node with a small part of the API |
 
 // Layout: `api/` has the calls, one file per area, and `spec/` and `options` their arguments. `transaction/` and `lock/`
-// are protocols of several calls. A call builds a `request`, which `exchange` runs until its deadline: `pool` limits the
+// are protocols of several calls. Their state lies below `client`, in `transaction_handle`, `lock_state` and `lock_waiters`,
+// and `inner` has all that the clones of a client share.
+//
+// A call builds a `request`, which `exchange` runs until its deadline: `pool` limits the
 // requests in flight, `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides what follows a failure,
 // `session` numbers the writes, and `span` traces the call. `task` has the work that outlasts a canceled future.
 // `codec` converts documents, and `events` parses Server-Sent Events. `syntax`, `nearest`, `spreadsheet` and
@@ -139,7 +142,13 @@ pub mod extended;
 #[cfg(feature = "client")]
 mod identities;
 #[cfg(feature = "client")]
+mod inner;
+#[cfg(feature = "client")]
 mod lock;
+#[cfg(feature = "client")]
+mod lock_state;
+#[cfg(feature = "client")]
+mod lock_waiters;
 #[cfg(feature = "client")]
 mod lossless;
 #[cfg(feature = "client")]
@@ -175,6 +184,8 @@ pub mod tls;
 pub mod tls_failure;
 #[cfg(feature = "client")]
 mod transaction;
+#[cfg(feature = "client")]
+mod transaction_handle;
 #[cfg(feature = "client")]
 mod transport;
 #[cfg(feature = "client")]

@@ -9,7 +9,7 @@ use super::find::json;
 use crate::client::JettraClient;
 use crate::document::DocumentBody;
 use crate::error::{Error, Result};
-use crate::lock::LockCheck;
+use crate::lock_state::LockCheck;
 use crate::options::Condition;
 use crate::request::Request;
 use crate::wire::{BatchWritten, ErrorCode};

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::client::{Inner, JettraClient, decode};
+use crate::client::{JettraClient, decode};
 use crate::error::Result;
+use crate::inner::Inner;
 use crate::request::Request;
 use crate::wire::NodeReport;
 

@@ -6,20 +6,17 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
-use super::check::LockCheck;
 use super::waiters::Queue;
 use crate::api::{BatchOperation, Collection, batch_request};
 use crate::client::JettraClient;
 use crate::error::Result;
+use crate::lock_state::{COLLECTION, LOCK_PREFIX, LockCheck, Observation};
 use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::values::Date;
 use crate::wire::{BatchWritten, ErrorCode};
 
-pub(super) const COLLECTION: &str = "jettra_locks";
-/// With these prefixes, an id has the same text in both value models.
-pub(super) const LOCK_PREFIX: &str = "lock:";
 const RENEWAL_PREFIX: &str = "renewal:";
 
 /// The holder of a lock, from [`Lock::holder`](crate::Lock::holder).
@@ -79,23 +76,6 @@ pub(super) async fn list(client: &JettraClient, database: &str) -> Result<Vec<Lo
         locks.extend(LockDocuments::new(client, database, name.to_owned()).status().await?);
     }
     Ok(locks)
-}
-
-/// The state of a held lock, as a contender has read it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Observation {
-    token: u64,
-    /// The revision and the time of the last renewal.
-    renewal: Option<(u64, Date)>,
-    pub(super) period: Duration,
-}
-
-impl Observation {
-    /// Compares the clocks of two machines, so it must never justify a takeover.
-    pub(super) fn seems_alive(&self) -> bool {
-        let Some((_, Date(renewed))) = self.renewal else { return false };
-        renewed.elapsed().unwrap_or_else(|ahead| ahead.duration()) < self.period
-    }
 }
 
 #[derive(Debug, Clone)]

@@ -1,29 +1,26 @@
 //! Locks and leader election, as a protocol on ordinary documents (`docs/guide/locks.md`).
 //!
 //! - `documents`: the two documents of a lock, and the conditional batches that change them
-//! - `check`: the errors of guarded writes
 //! - `guard`: a held lock, and its renewal
 //! - `waiters`: the tasks of one client that wait for a release
 //!
 //! Safety rests on one rule: the token is the revision of the lock document, and a guarded write checks that revision.
 //! Clocks only decide when a contender tries a takeover, as in Kubernetes' leader election.
 
-mod check;
 mod documents;
 mod guard;
 mod waiters;
 
 use std::time::Duration;
 
-pub(crate) use check::LockCheck;
-use documents::{LockDocuments, Observation};
+use documents::LockDocuments;
 pub use documents::{LockHolder, LockStatus};
 pub use guard::LockGuard;
 use tokio::time::Instant;
-pub(crate) use waiters::Waiters;
 
 use crate::api::{BatchOperation, Database};
 use crate::error::{Error, Result};
+use crate::lock_state::Observation;
 use crate::task::uncancelled;
 
 const DEFAULT_PERIOD: Duration = Duration::from_secs(15);

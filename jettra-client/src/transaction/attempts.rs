@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::SemaphorePermit;
 
-use super::handle::{Retry, TransactionHandle};
-use super::{Control, Transaction};
+use super::Transaction;
 use crate::api::BatchOperation;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
 use crate::pool::Lane;
 use crate::task::uncancelled;
+use crate::transaction_handle::{Control, Retry, TransactionHandle};
 use crate::wire::ErrorCode;
 
 /// No attempt starts later than this after the first.

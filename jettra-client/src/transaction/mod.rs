@@ -1,14 +1,10 @@
 //! Interactive transactions.
 //!
-//! - `handle`: the state that all handles of one transaction share, and the rollback when the last one is dropped
-//! - `attempts`: runs a closure in a transaction, and retries it
+//! `attempts` runs a closure in a transaction, and retries it
 
 mod attempts;
-mod handle;
 
 use std::sync::Arc;
-
-pub(crate) use handle::TransactionHandle;
 
 use crate::client::{JettraClient, decode};
 use crate::error::{Error, Result};
@@ -16,6 +12,7 @@ use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::task::uncancelled;
+use crate::transaction_handle::{Control, TransactionHandle};
 use crate::wire::{Begun, ErrorCode};
 
 const BEGIN: &str = "/api/tx/begin";
@@ -62,14 +59,6 @@ impl Transaction {
     }
 }
 
-/// Who decides whether a transaction commits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Control {
-    Application,
-    /// The client, which never commits after a write whose outcome is unknown.
-    Client,
-}
-
 impl JettraClient {
     /// Begins a transaction. Prefer [`run_transaction`](JettraClient::run_transaction), which also retries it.
     ///
@@ -112,7 +101,7 @@ impl JettraClient {
             let response = client.call(request).await?;
             let begun: Begun = decode(&name, true, &response.body)?;
 
-            let handle = Arc::new(TransactionHandle::new(client.outside(), begun.id, control));
+            let handle = Arc::new(TransactionHandle::new(client.inner()?.clone(), begun.id, control));
             Ok(Transaction { client: client.within(handle.clone()), handle, rev: begun.rev })
         })
         .await

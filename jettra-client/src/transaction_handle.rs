@@ -1,12 +1,13 @@
 //! The state that all handles of one transaction share.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::Control;
-use crate::client::JettraClient;
+use crate::codec::Codec;
 use crate::error::{Error, Result};
-use crate::lock::LockCheck;
+use crate::inner::Inner;
+use crate::lock_state::LockCheck;
 use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry::Safety;
@@ -25,11 +26,17 @@ const ROUTES: [&str; 8] = [
     "/api/cursor",
 ];
 
+/// Who decides whether a transaction commits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Control {
+    Application,
+    /// The client, which never commits after a write whose outcome is unknown.
+    Client,
+}
+
 /// An open transaction. Dropping it rolls the transaction back.
-#[derive(Debug)]
 pub(crate) struct TransactionHandle {
-    /// Outside the transaction.
-    client: JettraClient,
+    inner: Arc<Inner>,
     id: String,
     control: Control,
     /// The runtime of `begin`, for a drop on a thread without one.
@@ -49,15 +56,15 @@ struct State {
 
 /// The failures of a transaction's statements. An application's error type may hide them, or the application may ignore them.
 #[derive(Debug, Default, Clone)]
-pub(super) struct Failures {
+pub(crate) struct Failures {
     /// The latest reason to expect that a new transaction would succeed.
-    pub(super) retry: Option<Retry>,
+    pub(crate) retry: Option<Retry>,
     /// The error of a write that may or may not be part of the transaction.
-    pub(super) uncertain_write: Option<Error>,
+    pub(crate) uncertain_write: Option<Error>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Retry {
+pub(crate) enum Retry {
     /// The transaction has lost a conflict, or is no longer open.
     Aborted,
     /// A node did not respond, or has no majority.
@@ -65,7 +72,7 @@ pub(super) enum Retry {
 }
 
 impl Retry {
-    pub(super) fn after(error: &Error) -> Option<Retry> {
+    pub(crate) fn after(error: &Error) -> Option<Retry> {
         match error {
             Error::Connect { .. } | Error::Disconnected { .. } | Error::Timeout { .. } => Some(Retry::NodeFailed),
             Error::Server { code, status, details, .. } => match code {
@@ -83,16 +90,16 @@ impl Retry {
 }
 
 impl TransactionHandle {
-    pub(super) fn new(client: JettraClient, id: String, control: Control) -> Self {
+    pub(crate) fn new(inner: Arc<Inner>, id: String, control: Control) -> Self {
         let runtime = tokio::runtime::Handle::current();
-        TransactionHandle { client, id, control, runtime, state: Mutex::default() }
+        TransactionHandle { inner, id, control, runtime, state: Mutex::default() }
     }
 
-    pub(super) fn id(&self) -> &str {
+    pub(crate) fn id(&self) -> &str {
         &self.id
     }
 
-    pub(super) fn failures(&self) -> Failures {
+    pub(crate) fn failures(&self) -> Failures {
         self.state().failures.clone()
     }
 
@@ -111,7 +118,7 @@ impl TransactionHandle {
             request.safety = Safety::Once;
         }
         let request = request.param("tx", &self.id).lane(Lane::Statement);
-        self.client.inner()?.call(&request).await.map_err(|error| self.record_failure(&request, error))
+        self.inner.call(&request).await.map_err(|error| self.record_failure(&request, error))
     }
 
     fn record_failure(&self, request: &Request, error: Error) -> Error {
@@ -139,10 +146,10 @@ impl TransactionHandle {
     }
 
     /// The caller must not drop this future, which would leave the commit unresolved.
-    pub(super) async fn commit(&self) -> Result<u64> {
+    pub(crate) async fn commit(&self) -> Result<u64> {
         self.state().unresolved_commits += 1;
         let request = Request { safety: Safety::Commit, ..self.completion("/api/tx/commit") };
-        let error = match self.client.call_json::<StatusAnswer>(request).await {
+        let error = match self.send_commit(&request).await {
             Ok(status) => {
                 self.state().has_ended = true;
                 return Ok(status.rev.unwrap_or_default());
@@ -163,14 +170,19 @@ impl TransactionHandle {
         }
     }
 
-    pub(super) async fn rollback(&self) -> Result<()> {
-        self.client.call(self.rollback_request()).await?;
+    async fn send_commit(&self, request: &Request) -> Result<StatusAnswer> {
+        let response = self.inner.call(request).await?;
+        Codec::Json.decode_response(&request.name(), request.safety.is_write(), &response.body)
+    }
+
+    pub(crate) async fn rollback(&self) -> Result<()> {
+        self.inner.call(&self.rollback_request()).await?;
         self.state().has_ended = true;
         Ok(())
     }
 
     /// Rolls back without waiting, unless the transaction has ended or may be committing.
-    pub(super) fn abandon(&self) {
+    pub(crate) fn abandon(&self) {
         let mut state = self.state();
         if state.has_ended || state.unresolved_commits > 0 {
             return;
@@ -178,11 +190,11 @@ impl TransactionHandle {
         state.has_ended = true;
         drop(state);
 
-        let client = self.client.clone();
+        let inner = self.inner.clone();
         let request = self.rollback_request();
         crate::task::spawn_cleanup(&self.runtime, async move {
             // The node also rolls back an idle transaction, so a failure needs no handling.
-            client.call(request).await.ok();
+            inner.call(&request).await.ok();
         });
     }
 
@@ -196,6 +208,13 @@ impl TransactionHandle {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for TransactionHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut fields = f.debug_struct("TransactionHandle");
+        fields.field("id", &self.id).field("control", &self.control).field("state", &self.state).finish_non_exhaustive()
     }
 }
 

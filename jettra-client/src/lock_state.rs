@@ -1,15 +1,38 @@
-//! Recognizes the conflicts that mean the loss of a lock.
+//! The facts about a lock that batches, transactions and waiters need: its document, its observed state, and its loss.
+
+use std::time::Duration;
 
 use serde_json::Value;
 
-use super::documents::{COLLECTION, LOCK_PREFIX};
 use crate::error::{Error, LOST_LOCK};
+use crate::values::Date;
+
+pub(crate) const COLLECTION: &str = "jettra_locks";
+/// With these prefixes, an id has the same text in both value models.
+pub(crate) const LOCK_PREFIX: &str = "lock:";
+
+/// The state of a held lock, as a contender has read it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Observation {
+    pub(crate) token: u64,
+    /// The revision and the time of the last renewal.
+    pub(crate) renewal: Option<(u64, Date)>,
+    pub(crate) period: Duration,
+}
+
+impl Observation {
+    /// Compares the clocks of two machines, so it must never justify a takeover.
+    pub(crate) fn seems_alive(&self) -> bool {
+        let Some((_, Date(renewed))) = self.renewal else { return false };
+        renewed.elapsed().unwrap_or_else(|ahead| ahead.duration()) < self.period
+    }
+}
 
 /// The lock that an operation of a batch checks.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct LockCheck {
-    pub(super) database: String,
-    pub(super) name: String,
+    pub(crate) database: String,
+    pub(crate) name: String,
 }
 
 impl LockCheck {
