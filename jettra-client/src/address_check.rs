@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::request::Request;
 use crate::retry::{Failure, Safety};
-use crate::transport::{Answer, Attempt, Authorization, Way, attempt};
+use crate::transport::{Answer, AttemptContext, AttemptError, Authorization, attempt};
 
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
@@ -37,11 +37,11 @@ pub(crate) enum Rejection {
     Unconfirmed,
 }
 
-impl From<Attempt> for Rejection {
-    fn from(attempt: Attempt) -> Rejection {
+impl From<AttemptError> for Rejection {
+    fn from(attempt: AttemptError) -> Rejection {
         match attempt {
-            Attempt::Failed(failure, _) if failure.is_other_cluster() => Rejection::OtherCluster,
-            Attempt::Failed(Failure::Unreachable(message) | Failure::Lost { message, .. }, _) => {
+            AttemptError::Failed(failure, _) if failure.is_other_cluster() => Rejection::OtherCluster,
+            AttemptError::Failed(Failure::Unreachable(message) | Failure::Lost { message, .. }, _) => {
                 Rejection::Unreachable(message)
             }
             _ => Rejection::Unconfirmed,
@@ -71,7 +71,7 @@ impl AddressCheck<'_> {
         let signs = match self.send(Request::read("/livez"), &Authorization::None).await {
             Ok(response) => response.signs,
             // A node identifies itself in an error too.
-            Err(Attempt::Failed(Failure::Refused(_), signs)) if signs.node.is_some() => signs,
+            Err(AttemptError::Failed(Failure::Refused(_), signs)) if signs.node.is_some() => signs,
             Err(failed) => return Err(failed.into()),
         };
         if let Some(cluster) = &signs.cluster {
@@ -121,8 +121,8 @@ impl AddressCheck<'_> {
         }
     }
 
-    async fn send(&self, request: Request, authorization: &Authorization) -> Result<Answer, Attempt> {
-        let way = Way {
+    async fn send(&self, request: Request, authorization: &Authorization) -> Result<Answer, AttemptError> {
+        let way = AttemptContext {
             http: &self.http,
             url: self.url,
             cluster: Some(self.cluster),

@@ -20,7 +20,7 @@ use crate::inner::Inner;
 use crate::request::Request;
 use crate::retry::Failure;
 use crate::targets::normalize;
-use crate::transport::{Answer, Attempt, Signs, Way, attempt};
+use crate::transport::{Answer, AttemptContext, AttemptError, ResponseMetadata, attempt};
 use crate::wire::{ClusterView, FederatedConfig, NodeView};
 
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -104,7 +104,7 @@ impl Inner {
     }
 
     /// Records the headers of a response from `url`.
-    pub(crate) fn note(&self, url: &str, signs: &Signs) {
+    pub(crate) fn note(&self, url: &str, signs: &ResponseMetadata) {
         let mut targets = self.targets();
         if let Some(cluster) = &signs.cluster
             && !targets.announced(url, cluster)
@@ -171,7 +171,7 @@ impl Inner {
             let url = self.pick(false, &tried)?;
             match self.fetch(&url, "/api/federated/config").await {
                 Ok(response) => break response,
-                Err(Attempt::Failed(Failure::Unreachable(_), _)) => tried.push(url),
+                Err(AttemptError::Failed(Failure::Unreachable(_), _)) => tried.push(url),
                 Err(_) => return None,
             }
         };
@@ -225,7 +225,7 @@ impl Inner {
         targets.set_sightings(sightings);
     }
 
-    async fn fetch(&self, url: &str, path: &str) -> std::result::Result<Answer, Attempt> {
+    async fn fetch(&self, url: &str, path: &str) -> std::result::Result<Answer, AttemptError> {
         self.attempt_at(url, &Request::read(path), TIMEOUT, MAX_RESPONSE_BYTES).await
     }
 
@@ -236,10 +236,10 @@ impl Inner {
         request: &Request,
         limit: Duration,
         max_bytes: usize,
-    ) -> std::result::Result<Answer, Attempt> {
-        let route = self.route(url).map_err(|error| Attempt::Unsendable(error.to_string()))?;
+    ) -> std::result::Result<Answer, AttemptError> {
+        let route = self.route(url).map_err(|error| AttemptError::Unsendable(error.to_string()))?;
         let authorization = self.authorization();
-        let way = Way {
+        let way = AttemptContext {
             http: &route.http,
             url,
             cluster: route.cluster.as_deref(),
@@ -254,8 +254,8 @@ impl Inner {
     }
 
     /// Closes the connections to `url` if an attempt has reached the wrong party there.
-    pub(crate) fn discard_if_misdirected(&self, url: &str, attempted: &std::result::Result<Answer, Attempt>) {
-        if matches!(attempted, Err(Attempt::Failed(failure, _)) if failure.is_misdirected()) {
+    pub(crate) fn discard_if_misdirected(&self, url: &str, attempted: &std::result::Result<Answer, AttemptError>) {
+        if matches!(attempted, Err(AttemptError::Failed(failure, _)) if failure.is_misdirected()) {
             self.targets().discard_pool(url);
         }
     }

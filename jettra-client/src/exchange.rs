@@ -18,7 +18,7 @@ use crate::request::{Request, Source};
 use crate::retry::{self, Failure, Next, Safety};
 use crate::session::Ticket;
 use crate::span;
-use crate::transport::{Answer, Attempt, Authorization, NO_CONNECTION, Signs, Way, attempt};
+use crate::transport::{Answer, AttemptContext, AttemptError, Authorization, NO_CONNECTION, ResponseMetadata, attempt};
 use crate::wire::ErrorCode;
 
 /// The number of consecutive unanswered liveness probes after which a node counts as hung.
@@ -106,7 +106,7 @@ impl Inner {
             // Any response proves that the node is alive. So does a closed connection: the node may be at its limit.
             let is_there = !matches!(
                 self.ask("/livez", url, &route).await,
-                Err(Attempt::Failed(Failure::Unreachable(_) | Failure::Lost { timed_out: true, .. }, _))
+                Err(AttemptError::Failed(Failure::Unreachable(_) | Failure::Lost { timed_out: true, .. }, _))
             );
             silent = if is_there { 0 } else { silent + 1 };
         }
@@ -119,9 +119,9 @@ impl Inner {
     }
 
     /// Sends one probe without credentials, and does not retry it.
-    async fn ask(&self, path: &str, url: &str, route: &Route) -> std::result::Result<Answer, Attempt> {
+    async fn ask(&self, path: &str, url: &str, route: &Route) -> std::result::Result<Answer, AttemptError> {
         let _slot = self.pool.acquire(Lane::Probe).await;
-        let way = Way {
+        let way = AttemptContext {
             http: &route.http,
             url,
             cluster: route.cluster.as_deref(),
@@ -157,7 +157,7 @@ impl<'a> Exchange<'a> {
 
             let route = self.inner.route(&url)?;
             let authorization = if self.request.anonymous { Authorization::None } else { self.inner.authorization() };
-            let way = Way {
+            let way = AttemptContext {
                 http: &route.http,
                 url: &url,
                 cluster: route.cluster.as_deref(),
@@ -178,21 +178,21 @@ impl<'a> Exchange<'a> {
                     self.inner.note(&url, &answer.signs);
                     return Ok(answer);
                 }
-                Err(Attempt::TooLarge) => {
+                Err(AttemptError::TooLarge) => {
                     let written = self.request.safety.is_write();
                     return Err(Error::AnswerTooLarge { limit: self.inner.settings.max_response_bytes, written });
                 }
-                Err(Attempt::Unsendable(message)) => {
+                Err(AttemptError::Unsendable(message)) => {
                     return Err(Error::invalid(format!("cannot send the request: {message}")));
                 }
-                Err(Attempt::Failed(failure, signs)) if failure.is_other_cluster() => {
+                Err(AttemptError::Failed(failure, signs)) if failure.is_other_cluster() => {
                     // Nothing was executed, so any request may be sent again.
                     if self.leave_if_replaced(&route, &url).await {
                         continue;
                     }
                     (Failure::Unreachable(Rejection::OtherCluster.to_string()), signs)
                 }
-                Err(Attempt::Failed(failure, signs)) => (failure, signs),
+                Err(AttemptError::Failed(failure, signs)) => (failure, signs),
             };
             self.note_failure(&url, &failure, &signs);
             match retry::next(self.request.safety, &failure) {
@@ -243,7 +243,7 @@ impl<'a> Exchange<'a> {
         has_left && !self.time_left().is_zero()
     }
 
-    async fn attempt(&self, way: Way<'_>) -> std::result::Result<Answer, Attempt> {
+    async fn attempt(&self, way: AttemptContext<'_>) -> std::result::Result<Answer, AttemptError> {
         let url = way.url;
         let answered = attempt(self.request, way);
         if self.request.attempt.is_none() {
@@ -265,7 +265,7 @@ impl<'a> Exchange<'a> {
             Either::Left((answered, _)) => answered,
             Either::Right(_) => {
                 let failure = Failure::Lost { message: "the node stopped responding".to_owned(), timed_out: true };
-                Err(Attempt::Failed(failure, Signs::default()))
+                Err(AttemptError::Failed(failure, ResponseMetadata::default()))
             }
         }
     }
@@ -330,7 +330,7 @@ impl<'a> Exchange<'a> {
         Ok(())
     }
 
-    fn note_failure(&mut self, url: &str, failure: &Failure, signs: &Signs) {
+    fn note_failure(&mut self, url: &str, failure: &Failure, signs: &ResponseMetadata) {
         self.unavailable.remove(url);
 
         let what = match failure {

@@ -220,19 +220,19 @@ impl Request {
     }
 
     /// Sets both the deadline and the attempt timeout to `time`, for operations that are known to be slow.
-    pub(crate) fn patient(mut self, time: Duration) -> Request {
+    pub(crate) fn with_deadline(mut self, time: Duration) -> Request {
         self.deadline = Some(time);
         self.attempt = Some(time);
         self
     }
 
     /// Lets one attempt use the entire deadline. This suits a slow query, which another node would have to restart.
-    pub(crate) fn at_length(mut self) -> Request {
+    pub(crate) fn without_attempt_timeout(mut self) -> Request {
         self.attempt = Some(Duration::MAX);
         self
     }
 
-    /// Whether [`at_length`](Self::at_length) has removed the attempt timeout.
+    /// Whether [`without_attempt_timeout`](Self::at_length) has removed the attempt timeout.
     pub(crate) fn is_long(&self) -> bool {
         self.attempt == Some(Duration::MAX)
     }

@@ -45,7 +45,7 @@ pub(crate) struct Answer {
     pub(crate) warning: Option<String>,
     /// The header `X-Jettra-Feature-Level`.
     pub(crate) feature_level: Option<u64>,
-    pub(crate) signs: Signs,
+    pub(crate) signs: ResponseMetadata,
     /// The unread response of a streaming request. `body` is then empty.
     pub(crate) opened: Option<Opened>,
 }
@@ -60,7 +60,7 @@ pub(crate) struct Opened {
 
 /// The `X-Jettra-*` headers that describe the responding node and its state.
 #[derive(Debug, Default)]
-pub(crate) struct Signs {
+pub(crate) struct ResponseMetadata {
     /// The id of the node's cluster. Servers before 0.5.0 do not send it.
     pub(crate) cluster: Option<Arc<str>>,
     /// Whether the node is the leader.
@@ -77,9 +77,9 @@ pub(crate) struct Signs {
 
 /// The outcome of an unsuccessful attempt.
 #[derive(Debug)]
-pub(crate) enum Attempt {
+pub(crate) enum AttemptError {
     /// The attempt failed. The headers are empty if there was no response.
-    Failed(Failure, Signs),
+    Failed(Failure, ResponseMetadata),
     /// The response body exceeds the size limit.
     TooLarge,
     /// The HTTP request cannot be built, for example because a token is not a valid header value.
@@ -87,7 +87,7 @@ pub(crate) enum Attempt {
 }
 
 /// The parameters of one attempt: its destination, credentials and limits.
-pub(crate) struct Way<'a> {
+pub(crate) struct AttemptContext<'a> {
     pub(crate) http: &'a reqwest::Client,
     pub(crate) url: &'a str,
     /// The only cluster that may execute the request.
@@ -100,25 +100,31 @@ pub(crate) struct Way<'a> {
 }
 
 /// Sends the request once and reads the entire response, or only its headers if the request is streaming.
-pub(crate) async fn attempt(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
+pub(crate) async fn attempt(request: &Request, way: AttemptContext<'_>) -> Result<Answer, AttemptError> {
     if !request.fits_in_url() {
         let size = request.query.len();
-        return Err(Attempt::Unsendable(format!("its parameters take {size} bytes, which exceeds the limit of a URL")));
+        return Err(AttemptError::Unsendable(format!(
+            "its parameters take {size} bytes, which exceeds the limit of a URL"
+        )));
     }
     if !request.streams {
         return send(request, way).await;
     }
     let silence = Failure::Lost { message: "timed out".to_owned(), timed_out: true };
     let sent = tokio::time::timeout(way.limit, send(request, way)).await;
-    sent.unwrap_or(Err(Attempt::Failed(silence, Signs::default())))
+    sent.unwrap_or(Err(AttemptError::Failed(silence, ResponseMetadata::default())))
 }
 
-async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
-    let built = build(request, &way).build().map_err(|error| Attempt::Unsendable(innermost(&error)))?;
-    let answer = way.http.execute(built).await.map_err(|error| Attempt::Failed(failure(&error), Signs::default()))?;
+async fn send(request: &Request, way: AttemptContext<'_>) -> Result<Answer, AttemptError> {
+    let built = build(request, &way).build().map_err(|error| AttemptError::Unsendable(innermost(&error)))?;
+    let answer = way
+        .http
+        .execute(built)
+        .await
+        .map_err(|error| AttemptError::Failed(failure(&error), ResponseMetadata::default()))?;
     let status = answer.status();
     let headers = answer.headers().clone();
-    let signs = Signs::of(&headers);
+    let signs = ResponseMetadata::of(&headers);
     let url = way.url.to_owned();
     if request.streams && status.is_success() {
         let opened = Some(Opened { url: way.url.to_owned(), response: answer });
@@ -136,8 +142,8 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
     }
     let body = match read(answer, way.max_bytes).await {
         Ok(Some(body)) => body,
-        Ok(None) => return Err(Attempt::TooLarge),
-        Err(error) => return Err(Attempt::Failed(failure(&error), signs)),
+        Ok(None) => return Err(AttemptError::TooLarge),
+        Err(error) => return Err(AttemptError::Failed(failure(&error), signs)),
     };
     if status.is_success() {
         let next = text(&headers, "x-jettra-next").map(str::to_owned);
@@ -156,10 +162,10 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
             opened: None,
         });
     }
-    Err(Attempt::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
+    Err(AttemptError::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
 }
 
-fn build(request: &Request, way: &Way<'_>) -> reqwest::RequestBuilder {
+fn build(request: &Request, way: &AttemptContext<'_>) -> reqwest::RequestBuilder {
     // The node gets 90 % of the time limit, so that its own, more specific error arrives before the client gives up.
     let told = way.limit.mul_f32(0.9).as_millis().max(1);
     let join = if request.query.is_empty() { "" } else { "&" };
@@ -283,10 +289,10 @@ fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 
-impl Signs {
-    fn of(headers: &HeaderMap) -> Signs {
+impl ResponseMetadata {
+    fn of(headers: &HeaderMap) -> ResponseMetadata {
         let owned = |name| text(headers, name).map(str::to_owned);
-        Signs {
+        ResponseMetadata {
             cluster: text(headers, "x-jettra-cluster").map(Arc::from),
             is_leader: text(headers, "x-jettra-role") == Some("LEADER"),
             node: owned("x-jettra-node"),

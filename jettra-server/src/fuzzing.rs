@@ -11,7 +11,7 @@ use crate::backup::file::Backup;
 use crate::config::{Config, FileText, Flags};
 use crate::dialect;
 use crate::document::update::Update;
-use crate::document::validation::rule::{Rules, Work};
+use crate::document::validation::rule::{RuleBudget, Rules};
 use crate::document::{Document, Filter, Sort, ValueModel};
 use crate::formats::Format;
 use crate::formats::documents::documents;
@@ -87,7 +87,7 @@ fn pipeline(input: &[u8]) {
 fn rules(input: &[u8]) {
     let Some((first, document)) = split_line_and_document(input) else { return };
     if let Ok(rules) = Rules::parse(first) {
-        rules.all().for_each(|(_, rule)| drop(rule.check(&document, &mut Work::bounded())));
+        rules.all().for_each(|(_, rule)| drop(rule.check(&document, &mut RuleBudget::bounded())));
     }
 }
 

@@ -26,7 +26,7 @@ pub const STOP_PROMISED: Duration = Duration::from_secs(5);
 pub const LEADER_ROUND: Duration = Duration::from_secs(2);
 /// The timeout for obtaining a read index on any node, regardless of the callers' deadlines. It allows for two
 /// [`LEADER_ROUND`]s and the network delay.
-pub const CONFIRMING: Duration = Duration::from_secs(5);
+pub const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The default of `RequestTimeoutMs`.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ pub const BODY: Duration = Duration::from_secs(60);
 /// The maximum body size, in bytes, of a request that needs no credentials.
 pub const PUBLIC_BODY: usize = 8 << 10;
 /// One network may have a quarter of this many KiB of unauthenticated request bodies in flight.
-pub const STRANGERS_KIB: usize = 8 << 10;
+pub const UNAUTHENTICATED_KIB: usize = 8 << 10;
 /// The maximum number of concurrent requests on one HTTP/2 connection.
 pub const STREAMS: u32 = 64;
 
@@ -75,7 +75,7 @@ pub const IMPORTS: usize = 8;
 /// The maximum number of concurrent scans. Each holds a snapshot, which delays the deletion of obsolete data.
 pub const SCANS: usize = 64;
 /// One user's quota of [`SCANS`].
-pub const SCANS_OF_ONE: usize = SCANS / 4 * 3;
+pub const SCANS_PER_USER: usize = SCANS / 4 * 3;
 /// Queries that have run for long and no longer count against [`SCANS`], if the node has the memory for them.
 pub const LONG_SCANS: usize = 256;
 /// Running operations that one node reports, oldest first.
@@ -107,7 +107,7 @@ pub const WATCH_PROGRESS: Duration = Duration::from_secs(5);
 /// A watcher that reads nothing for this long is disconnected. It must exceed [`WATCH_PROGRESS`].
 pub const WATCH_IDLE: Duration = Duration::from_secs(10);
 /// The maximum number of concurrent web UI streams on one node.
-pub const PAGES: usize = 64;
+pub const UI_STREAMS: usize = 64;
 
 /// The lifetime of a token from its issue or last renewal, in milliseconds.
 pub const TOKEN_MS: u64 = 15 * 60 * 1000;
@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn what_depends_on_another_fits_it() {
         assert!(REQUESTS_FINISH < STOP && STOP < EXIT && EXIT < STOP_PROMISED);
-        assert!(CONFIRMING >= 2 * LEADER_ROUND);
+        assert!(READ_INDEX_TIMEOUT >= 2 * LEADER_ROUND);
         assert!(SCAN_TURN < SCAN && TIMEOUT <= SCAN);
         assert!(HEAD < BODY);
         assert!(WATCH_PROGRESS < WATCH_IDLE, "who takes what it is told is not idle");

@@ -204,7 +204,7 @@ impl Browser {
 
     /// Returns the console's errors and warnings since the last call, such as script errors and Content Security Policy
     /// violations. Failed requests are omitted, because an unreachable node or a rejected request is not a bug in the UI.
-    pub async fn complaints(&self) -> Vec<String> {
+    pub async fn console_errors(&self) -> Vec<String> {
         let logged = self.driver_call("se/log", json!({ "type": "browser" })).await;
         let of_network = |text: &str| text.contains("Failed to load resource") || text.contains("net::ERR_");
         let entries = logged.as_array().cloned().unwrap_or_default();
@@ -241,7 +241,7 @@ impl Browser {
 
     /// Saves four screenshots in `target/screenshots`: light and dark, at widths of 1280 and 375 pixels.
     /// Panics if the page overflows horizontally.
-    pub async fn pictures(&self, name: &str, whole: bool) {
+    pub async fn save_screenshots(&self, name: &str, whole: bool) {
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap().join("screenshots");
         for (colours, width, height) in
             [("light", 1280, 900), ("dark", 1280, 900), ("light", 375, 812), ("dark", 375, 812)]

@@ -123,7 +123,7 @@ impl Cluster {
 
     /// Triggers a digest check and waits until it has covered every node. Panics if the replicas differ.
     pub async fn digests_agree(&self) {
-        let applied: u64 = self.nodes[self.leader().await].figure("jettra_raft_applied_index").await.unwrap();
+        let applied: u64 = self.nodes[self.leader().await].metric("jettra_raft_applied_index").await.unwrap();
         let set = async |ms: u64| {
             eventually(LIMIT, "the digests are compared so often", async || {
                 let settings = json!({ "digestCheckMs": ms });
@@ -137,8 +137,8 @@ impl Cluster {
             let text = leader.try_get("/metrics").await?.body;
             let differs = |line: &&str| line.starts_with("jettra_digest_mismatch{") && line.ends_with(" 1");
             assert!(!text.lines().any(|line| differs(&line)), "{:?}", text.lines().find(differs));
-            let index: u64 = leader.figure("jettra_digest_check_index").await?;
-            let nodes: usize = leader.figure("jettra_digest_compared_nodes").await?;
+            let index: u64 = leader.metric("jettra_digest_check_index").await?;
+            let nodes: usize = leader.metric("jettra_digest_compared_nodes").await?;
             if index > applied && nodes == self.nodes.len() { Ok(()) } else { Err(format!("{nodes} nodes at {index}")) }
         })
         .await;

@@ -41,7 +41,7 @@ pub async fn fail_transaction(node: &Node) -> String {
 pub async fn leases(nodes: impl IntoIterator<Item = &Node>, event: &str) -> u64 {
     let mut sum = 0;
     for node in nodes {
-        sum += node.figure::<u64>(&format!("jettra_leases_total{{event=\"{event}\"}}")).await.unwrap_or(0);
+        sum += node.metric::<u64>(&format!("jettra_leases_total{{event=\"{event}\"}}")).await.unwrap_or(0);
     }
     sum
 }

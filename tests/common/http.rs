@@ -38,7 +38,7 @@ pub async fn send(request: RequestBuilder) -> Result<Answer, String> {
     let (status, headers) = (response.status().as_u16(), response.headers().clone());
     let body = response.bytes().await.map_err(|error| format!("{error:?}"))?;
     let answer = Answer { status, headers, body: String::from_utf8(body.into()).expect("answers are UTF-8") };
-    answer.is_for_people();
+    answer.assert_readable_error();
     Ok(answer)
 }
 
@@ -78,48 +78,48 @@ impl Answer {
     /// Parses the body as JSON if the status is 200. Otherwise the error contains the status and the body.
     pub fn success(&self) -> Result<Value, String> {
         match self.status {
-            200 => serde_json::from_str(&self.body).map_err(|error| format!("{error}: {}", self.shown())),
-            _ => Err(self.shown()),
+            200 => serde_json::from_str(&self.body).map_err(|error| format!("{error}: {}", self.summary())),
+            _ => Err(self.summary()),
         }
     }
 
     /// Asserts that this is a well-formed error response with `code` and the matching status, and returns the error object.
     #[track_caller]
     pub fn error(&self, code: &str) -> Value {
-        let body: Value = serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.shown()));
+        let body: Value = serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.summary()));
         let error = body["error"].clone();
-        assert_eq!(error["code"], code, "{}", self.shown());
-        assert!(error["message"].as_str().is_some_and(|message| !message.is_empty()), "{}", self.shown());
-        assert_eq!(self.header("content-type").as_deref(), Some("application/json"), "{}", self.shown());
+        assert_eq!(error["code"], code, "{}", self.summary());
+        assert!(error["message"].as_str().is_some_and(|message| !message.is_empty()), "{}", self.summary());
+        assert_eq!(self.header("content-type").as_deref(), Some("application/json"), "{}", self.summary());
         let known = ErrorCode::ALL.iter().find(|known| known.as_str() == code).expect("a code of the contract");
         if *known == ErrorCode::Unsupported {
-            assert!(matches!(self.status, 404 | 405), "{}", self.shown());
+            assert!(matches!(self.status, 404 | 405), "{}", self.summary());
         } else {
-            assert_eq!(self.status, known.status(), "{}", self.shown());
+            assert_eq!(self.status, known.status(), "{}", self.summary());
         }
         error
     }
 
     /// Panics if the error message contains Rust `Debug` output or repeats its advice.
     #[track_caller]
-    pub fn is_for_people(&self) {
+    pub fn assert_readable_error(&self) {
         let Ok(body) = serde_json::from_str::<Value>(&self.body) else { return };
         let Some(message) = body["error"]["message"].as_str() else { return };
         let plain = unquoted(message).replace("[::", "[");
         // `Debug` prints a space after an opening brace, which distinguishes a struct from a JSON example.
         for sign in ["{ ", "Some(", "None)", "Err(", "Ok(", "::"] {
-            assert!(!plain.contains(sign), "{sign} is in the message of {}", self.shown());
+            assert!(!plain.contains(sign), "{sign} is in the message of {}", self.summary());
         }
         for advice in [": try again", "may or may not have", "no leader within"] {
-            assert!(plain.matches(advice).count() <= 1, "said twice: {}", self.shown());
+            assert!(plain.matches(advice).count() <= 1, "said twice: {}", self.summary());
         }
     }
 
     /// Returns `error.code` from the body. Panics if the response is not an error.
     #[track_caller]
     pub fn error_code(&self) -> String {
-        let body: Value = serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.shown()));
-        body["error"]["code"].as_str().unwrap_or_else(|| panic!("no error: {}", self.shown())).to_owned()
+        let body: Value = serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.summary()));
+        body["error"]["code"].as_str().unwrap_or_else(|| panic!("no error: {}", self.summary())).to_owned()
     }
 
     pub fn header(&self, name: &str) -> Option<String> {
@@ -129,12 +129,12 @@ impl Answer {
     /// Parses a header as a number. Panics if it is missing or not numeric.
     #[track_caller]
     pub fn number(&self, name: &str) -> u64 {
-        let value = self.header(name).unwrap_or_else(|| panic!("no {name}: {}", self.shown()));
+        let value = self.header(name).unwrap_or_else(|| panic!("no {name}: {}", self.summary()));
         value.parse().unwrap_or_else(|_| panic!("{name} is {value}"))
     }
 
     /// Formats the status and the first 600 characters of the body for an assertion message.
-    pub fn shown(&self) -> String {
+    pub fn summary(&self) -> String {
         format!("{} {}", self.status, self.body.chars().take(600).collect::<String>())
     }
 }

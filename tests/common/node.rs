@@ -301,12 +301,12 @@ impl Node {
     pub async fn stop_gracefully(&mut self) -> (ExitStatus, Duration) {
         let asked = Instant::now();
         self.signal(Signal::SIGTERM);
-        let status = self.ended(20 * SECOND).await;
+        let status = self.wait_for_exit(20 * SECOND).await;
         (status, asked.elapsed())
     }
 
     /// Waits up to `limit` for the process to exit.
-    pub async fn ended(&mut self, limit: Duration) -> ExitStatus {
+    pub async fn wait_for_exit(&mut self, limit: Duration) -> ExitStatus {
         let (id, process) = (&self.id, self.process.as_mut().expect("a running node"));
         let status = eventually(limit, &format!("{id} ends"), async || match process.try_wait().unwrap() {
             Some(status) => Ok(status),
@@ -392,7 +392,7 @@ impl Node {
     }
 
     /// Reads one metric from `/metrics`. `name` includes the labels, if there are any.
-    pub async fn figure<T: std::str::FromStr>(&self, name: &str) -> Result<T, String> {
+    pub async fn metric<T: std::str::FromStr>(&self, name: &str) -> Result<T, String> {
         let answer = self.try_get("/metrics").await?;
         let line = answer.body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         line.and_then(|value| value.parse().ok()).ok_or_else(|| format!("no {name}"))

@@ -33,6 +33,6 @@ pub fn with(path: &str, parameters: &[(&str, &str)]) -> String {
 #[track_caller]
 pub fn ids(answer: &Answer) -> String {
     let body = answer.ok();
-    let documents = body.as_array().unwrap_or_else(|| panic!("no array: {}", answer.shown()));
+    let documents = body.as_array().unwrap_or_else(|| panic!("no array: {}", answer.summary()));
     documents.iter().map(|document| document["_id"].as_str().expect("an _id")).collect::<Vec<_>>().join(" ")
 }

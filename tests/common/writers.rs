@@ -47,7 +47,7 @@ impl Writers {
     }
 
     /// Waits until another `more` writes are acknowledged.
-    pub async fn go_on(&self, more: u64) {
+    pub async fn wait_for_writes(&self, more: u64) {
         let before = self.count.load(Ordering::Relaxed);
         eventually(30 * SECOND, "writing goes on", async || match self.count.load(Ordering::Relaxed) - before {
             written if written >= more => Ok(()),

@@ -159,7 +159,7 @@ fn the_three_node_example_runs_on_hosts_80_ms_apart() {
 
         let answer = accepted(second, "/api/cluster/stop", json!({ "node": third.url() })).await;
         assert_eq!(answer["status"], "stop_sent", "{answer}");
-        assert_eq!(third.ended(LIMIT).await.code(), Some(0));
+        assert_eq!(third.wait_for_exit(LIMIT).await.code(), Some(0));
         shell_shows(first, &[(first, "ACTIVE"), (second, "ACTIVE"), (third, "INACTIVE")]).await;
 
         let answer = accepted(first, "/api/cluster/deregister", json!({ "url": third.url() })).await;

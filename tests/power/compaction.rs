@@ -38,7 +38,7 @@ impl Writer<'_> {
                 Ok(response) if response.status == 200 => return response.ok(),
                 // An earlier attempt has dropped the collection.
                 Ok(response) if response.status == 404 && method == "DELETE" => return Value::Null,
-                Ok(response) => response.shown(),
+                Ok(response) => response.summary(),
                 Err(error) => error,
             };
             assert!(self.disk.injected_errors() > self.errors_at_start, "{method} {path}: {failure}");

@@ -188,7 +188,7 @@ impl ExpectedDocument<'_> {
                 self.compare(Some((rev, &answer.body)))
             }
             404 => self.compare(None),
-            _ => Err(format!("a read was answered {}", answer.shown())),
+            _ => Err(format!("a read was answered {}", answer.summary())),
         }
     }
 }

@@ -97,9 +97,9 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
     cluster.nodes[left_behind].kill();
     let leader = cluster.leader().await;
     // The follower may have unacknowledged entries, so use the leader's last index. The entry after that must be purged too.
-    let next = cluster.nodes[leader].figure::<u64>("jettra_raft_last_index").await.unwrap() + 1;
+    let next = cluster.nodes[leader].metric::<u64>("jettra_raft_last_index").await.unwrap() + 1;
     eventually(LIMIT, "the log is purged", async || {
-        let first: u64 = cluster.nodes[leader].figure("jettra_log_first_index").await?;
+        let first: u64 = cluster.nodes[leader].metric("jettra_log_first_index").await?;
         if first > next { Ok(()) } else { Err(format!("{first}, not behind {next}")) }
     })
     .await;
@@ -141,7 +141,7 @@ async fn vote(cluster: &Cluster, place: usize) -> u64 {
     let (cluster_id, to) = peer::membership(node);
     let (_, from) = peer::membership(&cluster.nodes[(place + 1) % SIZE]);
     eventually(LIMIT, "a vote is granted", async || {
-        let session = Session::open(node, &node.secret(), from).await.map_err(|answer| answer.shown())?;
+        let session = Session::open(node, &node.secret(), from).await.map_err(|answer| answer.summary())?;
         let view = node.try_get("/api/cluster").await?.success()?;
         let term = view["term"].as_u64().ok_or("no term")? + 1;
         let candidate = json!({
@@ -155,7 +155,7 @@ async fn vote(cluster: &Cluster, place: usize) -> u64 {
         });
         let answer = session.call(node, "vote", 1, &candidate.to_string()).await;
         let granted = answer.success()?["vote_granted"] == true;
-        if granted { Ok(term) } else { Err(answer.shown()) }
+        if granted { Ok(term) } else { Err(answer.summary()) }
     })
     .await
 }

@@ -248,7 +248,7 @@ async fn the_cluster_is_shown_and_changed() {
     assert_eq!(as_json(&cluster.nodes[0], "federated leader").await["id"], "node2");
     let out = commands(&cluster.nodes[0], "cluster stop node3").await.ok();
     assert_eq!(out, "node3 is shutting down\n");
-    assert_eq!(cluster.nodes[2].ended(20 * SECOND).await.code(), Some(0));
+    assert_eq!(cluster.nodes[2].wait_for_exit(20 * SECOND).await.code(), Some(0));
     assert_eq!(commands(&cluster.nodes[0], "cluster stop node3").await.ok(), "node3 is already stopped\n");
     let refused = commands(&cluster.nodes[0], "cluster stop node1").await;
     assert!(refused.code == 1 && refused.err.contains("(quorum_at_risk)"), "{}", refused.err);

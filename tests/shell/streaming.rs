@@ -32,7 +32,7 @@ fn skip(shell: &mut Child, bytes: u64) {
 
 async fn wait_for_cursors(node: &Node, expected: u64) {
     eventually(LIMIT, "the number of cursors", async || {
-        let open: u64 = node.figure("jettra_cursors").await?;
+        let open: u64 = node.metric("jettra_cursors").await?;
         if open == expected { Ok(()) } else { Err(open.to_string()) }
     })
     .await;

@@ -130,11 +130,11 @@ pub struct Change {
     pub key: Key,
     /// The index of the document in its group, or 0 for a single document.
     pub member: u8,
-    pub what: Told,
+    pub what: ChangeKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Told {
+pub enum ChangeKind {
     Saved(Content),
     /// A save whose content the node no longer retains.
     SavedUnseen,
@@ -193,7 +193,7 @@ pub enum Protocol {
 
 /// The reads, writes and outcome of a transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Transacted {
+pub struct TransactionRecord {
     /// The unique tag that the transaction stores in its rows.
     pub tag: u64,
     pub start: u64,
@@ -289,7 +289,7 @@ pub struct History {
     /// Sorted by start.
     pub calls: Vec<Call>,
     pub repeats: Vec<Repeat>,
-    pub transactions: Vec<Transacted>,
+    pub transactions: Vec<TransactionRecord>,
     pub scenarios: Vec<Scenario>,
     /// `None` if the server is too old for these workloads and for MongoDB clients.
     pub updates: Option<Updates>,

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::transport;
 use crate::workload::clients::{Http, document};
 use crate::workload::directory::Target;
-use crate::workload::history::{Change, Event, Feed, Name, Told};
+use crate::workload::history::{Change, ChangeKind, Event, Feed, Name};
 use crate::workload::seed::Seed;
 use crate::workload::work::Work;
 
@@ -223,11 +223,11 @@ impl Watcher {
         }
         let (name, member) = named(&data_of.col, id).ok_or_else(|| wrong("nobody wrote it"))?;
         let what = match (data_of.op, &data_of.doc) {
-            (ChangeOp::Delete, None) => Told::Deleted,
-            (ChangeOp::Save, None) => Told::SavedUnseen,
+            (ChangeOp::Delete, None) => ChangeKind::Deleted,
+            (ChangeOp::Save, None) => ChangeKind::SavedUnseen,
             (ChangeOp::Save, Some(doc)) => {
                 let value: Value = serde_json::from_str(doc.get()).map_err(|error| wrong(&error.to_string()))?;
-                Told::Saved(document(id, &value)?)
+                ChangeKind::Saved(document(id, &value)?)
             }
             _ => return Err(wrong("nobody did that")),
         };

@@ -82,7 +82,7 @@ pub(super) fn pipeline_request(
 ) -> Request {
     let safety = if may_write(&pipeline) { Safety::Numbered } else { Safety::Read };
     let request = place(Request::post("/api/aggregate", safety), database, collection).reading(options);
-    request.maybe("collation", collation).bytes(pipeline.into()).at_length()
+    request.maybe("collation", collation).bytes(pipeline.into()).without_attempt_timeout()
 }
 
 /// Whether JSON or mongosh text has `$out` or `$merge` as a key. Such a pipeline is numbered, so that a retry writes once.

@@ -88,7 +88,9 @@ impl JettraClient {
     ) -> Result<TailBatch<T>> {
         let request =
             place(Request::read("/api/tail"), database, collection).maybe("filter", filter).maybe("after", after);
-        self.call_json(request.param("wait_ms", MAX_WAIT.as_millis().to_string()).at_length().lane(Lane::Dedicated))
-            .await
+        self.call_json(
+            request.param("wait_ms", MAX_WAIT.as_millis().to_string()).without_attempt_timeout().lane(Lane::Dedicated),
+        )
+        .await
     }
 }

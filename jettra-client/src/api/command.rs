@@ -213,7 +213,7 @@ pub(super) fn command_request<P: Serialize>(
     let request = if options.strict { request.param("strict", "true") } else { request };
 
     let body = DocumentBody::of(&Body { command, params })?.into_bytes();
-    Ok(request.param("db", database).bytes(body).at_length())
+    Ok(request.param("db", database).bytes(body).without_attempt_timeout())
 }
 
 /// Skips `db["name"`, because the name may contain dots and parentheses.

@@ -65,7 +65,7 @@ impl Cursor {
     fn closing(&mut self) -> Option<impl Future<Output = Result<()>> + use<>> {
         let request = Request::delete(CURSOR, Safety::Read).param("cursor", self.token.take()?).preferring(&self.url);
         let client = self.client.outside();
-        Some(async move { client.call(request.patient(CLOSE_TIMEOUT).lane(Lane::Completion)).await.map(drop) })
+        Some(async move { client.call(request.with_deadline(CLOSE_TIMEOUT).lane(Lane::Completion)).await.map(drop) })
     }
 }
 

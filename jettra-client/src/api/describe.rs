@@ -21,7 +21,7 @@ impl JettraClient {
         sample: Option<u32>,
     ) -> Result<CollectionDescription> {
         let request = place(Request::read("/api/describe"), database, collection).maybe("sample", sample);
-        self.outside().call_json(request.at_length()).await
+        self.outside().call_json(request.without_attempt_timeout()).await
     }
 }
 

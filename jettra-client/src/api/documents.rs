@@ -304,7 +304,7 @@ impl JettraClient {
             return Ok(counts.first().map_or(0, |answer| answer.count));
         }
 
-        let request = if options.timeout.is_some() { request.at_length() } else { request };
+        let request = if options.timeout.is_some() { request.without_attempt_timeout() } else { request };
         let answer: CountAnswer = self.call_json(request).await?;
         Ok(answer.count)
     }

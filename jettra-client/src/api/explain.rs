@@ -15,7 +15,7 @@ impl JettraClient {
     /// # Errors
     /// As [`explain`](JettraClient::explain).
     pub async fn explain_query(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<PlanReport> {
-        self.call_json(query(database, collection, options, true)?.at_length()).await
+        self.call_json(query(database, collection, options, true)?.without_attempt_timeout()).await
     }
 
     /// Runs a count, and returns its plan and cost.
@@ -33,7 +33,7 @@ impl JettraClient {
         if let Some(filter) = filter.filter(|_| !request.fits_in_url()) {
             return self.explain_aggregate(database, collection, count_pipeline(filter)?, options).await;
         }
-        self.call_json(request.param("explain", "true").reading(options).at_length()).await
+        self.call_json(request.param("explain", "true").reading(options).without_attempt_timeout()).await
     }
 
     /// Runs a pipeline, and returns its plan and cost.
@@ -48,6 +48,7 @@ impl JettraClient {
         options: &ReadOptions,
     ) -> Result<PlanReport> {
         let request = place(Request::post("/api/aggregate", Safety::Read), database, collection).reading(options);
-        self.call_json(request.param("explain", "true").bytes(pipeline.to_string().into()).at_length()).await
+        self.call_json(request.param("explain", "true").bytes(pipeline.to_string().into()).without_attempt_timeout())
+            .await
     }
 }

@@ -153,7 +153,7 @@ fn with_options(mut body: Value, options: &IndexOptions) -> Result<Request> {
         body = format!("{body},\"filter\":{}}}", checked("the filter", filter)?);
     }
     // The request is idempotent, so it needs no sequence number, which would stall its session's window during the build.
-    Ok(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).patient(CREATE_DEADLINE))
+    Ok(Request::post(INDEX, Safety::Idempotent).bytes(body.into()).with_deadline(CREATE_DEADLINE))
 }
 
 /// `a,b:desc` as `[["a",1],["b",-1]]`.

@@ -76,7 +76,8 @@ impl JettraClient {
         if let Some(description) = description {
             body["description"] = description.into();
         }
-        let request = Request::post("/api/cluster/register", Safety::Idempotent).json(&body).patient(CHANGE_DEADLINE);
+        let request =
+            Request::post("/api/cluster/register", Safety::Idempotent).json(&body).with_deadline(CHANGE_DEADLINE);
         self.call_json(request).await
     }
 
@@ -108,7 +109,8 @@ impl JettraClient {
         if let Some(description) = description {
             body["description"] = description.into();
         }
-        let request = Request::post("/api/cluster/register", Safety::Idempotent).json(&body).patient(CHANGE_DEADLINE);
+        let request =
+            Request::post("/api/cluster/register", Safety::Idempotent).json(&body).with_deadline(CHANGE_DEADLINE);
         self.call_json(request).await
     }
 
@@ -121,7 +123,7 @@ impl JettraClient {
     /// Code `not_found` if `node` is not a member; `conflict` if the replica is unreachable.
     pub async fn promote(&self, node: &str) -> Result<StatusAnswer> {
         let request = Request::post("/api/cluster/promote", Safety::Idempotent).json(&json!({"node": node}));
-        self.call_json(request.patient(CHANGE_DEADLINE)).await
+        self.call_json(request.with_deadline(CHANGE_DEADLINE)).await
     }
 
     /// Demotes a voter, given by its id or URL, to a read replica. If it is the leader, it transfers leadership first.
@@ -132,7 +134,7 @@ impl JettraClient {
     /// `conflict` if the member is the leader and no other voter can take over.
     pub async fn demote(&self, node: &str) -> Result<StatusAnswer> {
         let request = Request::post("/api/cluster/demote", Safety::Idempotent).json(&json!({"node": node}));
-        self.call_json(request.patient(CHANGE_DEADLINE)).await
+        self.call_json(request.with_deadline(CHANGE_DEADLINE)).await
     }
 
     /// Removes a member, given by its id or URL, from the cluster. If it is the leader, it transfers leadership first.
@@ -161,7 +163,7 @@ impl JettraClient {
     /// As [`deregister`](JettraClient::deregister).
     pub async fn deregister_with(&self, node: &str, options: &MembershipOptions) -> Result<StatusAnswer> {
         let request = Request::post("/api/cluster/deregister", Safety::Idempotent);
-        let answer = self.call_json(request.json(&names(node, options)).patient(CHANGE_DEADLINE)).await;
+        let answer = self.call_json(request.json(&names(node, options)).with_deadline(CHANGE_DEADLINE)).await;
         match answer {
             // An earlier attempt probably removed the member, but its response was lost.
             Err(Error::Server { code: ErrorCode::NotFound, outcome_unknown: true, .. }) => {
@@ -199,7 +201,7 @@ impl JettraClient {
     /// As [`stop`](JettraClient::stop).
     pub async fn stop_with(&self, node: &str, options: &MembershipOptions) -> Result<StatusAnswer> {
         let request = Request::post("/api/cluster/stop", Safety::Once).json(&names(node, options));
-        self.call_json(request.patient(CHANGE_DEADLINE)).await
+        self.call_json(request.with_deadline(CHANGE_DEADLINE)).await
     }
 
     /// Excludes a member, given by its id or URL, from leadership, even after it restarts. A paused member still replicates
@@ -238,7 +240,7 @@ impl JettraClient {
     /// ```
     pub async fn transfer(&self, node: &str) -> Result<TransferAnswer> {
         let request = Request::post("/api/cluster/transfer", Safety::Once).json(&json!({"node": node}));
-        self.call_json(request.patient(CHANGE_DEADLINE)).await
+        self.call_json(request.with_deadline(CHANGE_DEADLINE)).await
     }
 
     /// Predicts the effect of [`deregister`](JettraClient::deregister) on the majority, without changing anything.

@@ -26,7 +26,7 @@ impl JettraClient {
     /// Code `forbidden` unless the user may monitor the cluster; `unsupported` from a server before 0.5.0.
     pub async fn get_node_reports(&self) -> Result<Vec<NodeReport>> {
         let inner = self.inner()?;
-        let mut first = request().patient(ATTEMPT_TIMEOUT);
+        let mut first = request().with_deadline(ATTEMPT_TIMEOUT);
         first.deadline = Some(3 * ATTEMPT_TIMEOUT);
         let response = self.outside().call(first).await?;
         let mut reports: Vec<NodeReport> = vec![decode(&request().name(), false, &response.body)?];

@@ -136,7 +136,7 @@ impl RowStream {
 
             let fetch = || {
                 let client = cursor.client().clone();
-                let request = cursor.next_batch().patient(self.timeout);
+                let request = cursor.next_batch().with_deadline(self.timeout);
                 async move { client.call(request).await }
             };
             let response = self.fetch.resume_or(fetch).await;

@@ -98,7 +98,8 @@ impl JettraClient {
         tell: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<Imported> {
         readable(path.as_ref())?;
-        let request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG_DEADLINE);
+        let request =
+            place(Request::post("/api/import", Safety::Once), database, collection).with_deadline(LONG_DEADLINE);
         let request = with_parameters(request, parameters)?;
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
     }
@@ -147,7 +148,7 @@ impl JettraClient {
         parameters: &[(&str, &str)],
     ) -> Result<ImportReport> {
         let mut request =
-            place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG_DEADLINE);
+            place(Request::post("/api/import", Safety::Once), database, collection).with_deadline(LONG_DEADLINE);
         for (name, value) in parameters {
             request = match (*name, *value) {
                 ("encoding", "gzip" | "zstd") => Request { encoding: Some((*value).to_owned()), ..request },
@@ -165,7 +166,7 @@ impl JettraClient {
     /// # Errors
     /// Code `bad_request` if a parameter is invalid; [`Error::InvalidInput`] for any other value of `encoding`.
     pub async fn export(&self, database: &str, collection: &str, parameters: &[(&str, &str)]) -> Result<Download> {
-        let request = place(Request::read("/api/export"), database, collection).patient(LONG_DEADLINE);
+        let request = place(Request::read("/api/export"), database, collection).with_deadline(LONG_DEADLINE);
         let request = with_parameters(request, parameters)?;
         self.download(request).await
     }
@@ -178,7 +179,8 @@ impl JettraClient {
         progress: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<ImportReport> {
         readable(path)?;
-        let request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG_DEADLINE);
+        let request =
+            place(Request::post("/api/import", Safety::Once), database, collection).with_deadline(LONG_DEADLINE);
         self.call_json(options.apply(request).sending(reading(path.to_owned(), progress))).await
     }
 
@@ -189,7 +191,7 @@ impl JettraClient {
         read: &ReadOptions,
     ) -> Result<Download> {
         let request = place(Request::read("/api/export"), database, collection).reading(read);
-        self.download(options.apply(request.patient(read.timeout.unwrap_or(LONG_DEADLINE)))).await
+        self.download(options.apply(request.with_deadline(read.timeout.unwrap_or(LONG_DEADLINE)))).await
     }
 
     async fn download(&self, request: Request) -> Result<Download> {
@@ -204,7 +206,7 @@ impl JettraClient {
     /// # Errors
     /// Code `busy` if the node is already writing a backup; `not_found` if the database does not exist.
     pub async fn backup(&self, database: Option<&str>) -> Result<BackupMade> {
-        let request = Request::post("/api/backup", Safety::Once).maybe("db", database).patient(LONG_DEADLINE);
+        let request = Request::post("/api/backup", Safety::Once).maybe("db", database).with_deadline(LONG_DEADLINE);
         self.call_json(request).await
     }
 
@@ -349,7 +351,7 @@ impl JettraClient {
             body["skip"] = json!(wanted.skip);
         }
 
-        let request = Request::post("/api/restore", Safety::Once).json(&body).patient(LONG_DEADLINE);
+        let request = Request::post("/api/restore", Safety::Once).json(&body).with_deadline(LONG_DEADLINE);
         self.call_json(Request { identities: wanted.identities.clone(), ..request }).await
     }
 
@@ -389,7 +391,7 @@ impl JettraClient {
         tell: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<RestoreReport> {
         readable(path.as_ref())?;
-        let mut request = Request::post("/api/restore/upload", Safety::Once).patient(LONG_DEADLINE);
+        let mut request = Request::post("/api/restore/upload", Safety::Once).with_deadline(LONG_DEADLINE);
         request.identities.clone_from(&wanted.identities);
         for (name, value) in wanted.parameters().chain(wanted.without_ttl.then_some(("ttl", "false"))) {
             request = request.param(name, value);
@@ -418,7 +420,7 @@ impl JettraClient {
     pub async fn verify_backup_with(&self, file: &str, identities: Option<&Identities>) -> Result<BackupVerification> {
         let mut request = Request::post("/api/backup/verify", Safety::Idempotent).param("file", file);
         request.identities = identities.cloned();
-        self.call_json(request.patient(LONG_DEADLINE)).await
+        self.call_json(request.with_deadline(LONG_DEADLINE)).await
     }
 
     /// Removes a backup.

@@ -32,6 +32,6 @@ impl JettraClient {
         if !skip.is_empty() {
             body["skip"] = json!(skip);
         }
-        self.call_json(Request::post("/api/undo", Safety::Once).json(&body).patient(LONG_DEADLINE)).await
+        self.call_json(Request::post("/api/undo", Safety::Once).json(&body).with_deadline(LONG_DEADLINE)).await
     }
 }

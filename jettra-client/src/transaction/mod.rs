@@ -83,8 +83,10 @@ impl JettraClient {
 
     async fn begin_after(&self, failed: &Transaction, control: Control, lane: Lane) -> Result<Transaction> {
         // A second attempt of this request would lose its position in the queue.
-        let request =
-            Request::post(BEGIN, Safety::Idempotent).param("retry", failed.handle.id()).at_length().lane(lane);
+        let request = Request::post(BEGIN, Safety::Idempotent)
+            .param("retry", failed.handle.id())
+            .without_attempt_timeout()
+            .lane(lane);
         match self.send_begin(request, control).await {
             // Servers before 0.4.0 reject the parameter.
             Err(Error::Server { code: ErrorCode::BadRequest, .. }) => self.begin_first(control).await,

@@ -8,7 +8,7 @@ use super::{Auth, Principal, token};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::state::{Answer, Command, Op, State};
+use crate::state::{Command, CommandResult, Op, State};
 
 const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -41,7 +41,7 @@ impl Auth {
         }
         match self.cluster.write(&of_user(user, RECORD_TIMEOUT), &Command::new(record)).await {
             Ok(done) => {
-                if matches!(done.outcome.into_result()?, Answer::Done { changed: false }) {
+                if matches!(done.outcome.into_result()?, CommandResult::Done { changed: false }) {
                     return Err(too_many());
                 }
                 consensus.wait_applied(done.index, RECORD_TIMEOUT).await;
@@ -88,7 +88,7 @@ impl Auth {
         let token = known.ok_or_else(|| {
             Error::not_found(format!(
                 "no active login has the token id {}: GET /api/tokens lists the ids",
-                crate::document::names::shown(id)
+                crate::document::names::quote_truncated(id)
             ))
         })?;
         if token.ended {

@@ -7,7 +7,7 @@ use axum::http::header::{HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderName};
 use smol_str::StrExt as _;
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
@@ -42,8 +42,8 @@ pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
     Err(Error::forbidden(format!(
         "cross-origin requests from {} are not allowed: the Host header is {}; a reverse proxy must forward the \
          browser's Host with its port (nginx: proxy_set_header Host $http_host)",
-        shown(origin),
-        shown(host)
+        quote_truncated(origin),
+        quote_truncated(host)
     )))
 }
 
@@ -72,7 +72,7 @@ pub fn check_host(
     Err(Error::forbidden(format!(
         "Host {} is not this node's address, which is required until a password is set: set a password, or set \
          AdvertiseUrl or AllowedHosts in config.json",
-        shown(host)
+        quote_truncated(host)
     )))
 }
 

@@ -287,7 +287,7 @@ impl Verifier {
     fn note_wrong(&self, from: Network) {
         self.wrong.count();
         // The name is not logged, because users often type their password there.
-        self.told.tell(move |times| tracing::warn!(times, last_from = %from, "requests with wrong passwords"));
+        self.told.log(move |times| tracing::warn!(times, last_from = %from, "requests with wrong passwords"));
     }
 
     fn was_right(&self, keyed: &CacheKey, within: Duration) -> bool {

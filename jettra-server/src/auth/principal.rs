@@ -3,9 +3,9 @@
 use std::sync::{Arc, LazyLock};
 
 use super::{ADMIN, Role};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
-use crate::state::{ALL_DATABASES, Authorization, BuiltInRole, By, Permission, Roles, User};
+use crate::state::{ALL_DATABASES, AuthContext, Authorization, BuiltInRole, Permission, Roles, User};
 
 /// The user on whose behalf a request runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,8 +60,8 @@ impl Principal {
     }
 
     /// The credentials that a command carries, so that the leader and `apply` can check them again.
-    pub fn by(&self) -> Option<By> {
-        let by = By {
+    pub fn by(&self) -> Option<AuthContext> {
+        let by = AuthContext {
             user: self.name.as_str().into(),
             rev: self.rev,
             token: self.token.clone(),
@@ -106,7 +106,7 @@ impl Principal {
         Err(Error::forbidden(format!(
             "user {:?} {problem} the database {}: ask an administrator",
             self.name,
-            shown(db)
+            quote_truncated(db)
         )))
     }
 

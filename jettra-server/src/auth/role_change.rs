@@ -2,7 +2,7 @@
 
 use super::Role;
 use crate::document::DatabaseName;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::{ALL_DATABASES, BuiltInRole, RoleGrant, Roles};
@@ -32,14 +32,14 @@ pub struct RoleChange {
 pub fn parse_grant(name: &str, db: Option<&str>) -> Result<RoleGrant> {
     let Some(role) = BuiltInRole::parse(name) else {
         let known = BuiltInRole::ALL.map(BuiltInRole::as_str).join(", ");
-        return Err(Error::bad_request(format!("role {} is not one of {known}", shown(name))));
+        return Err(Error::bad_request(format!("role {} is not one of {known}", quote_truncated(name))));
     };
 
     match db {
         None | Some(ALL_DATABASES | "admin") if role.is_cluster_wide() => Ok(RoleGrant::new(role, ALL_DATABASES)),
         Some(db) if role.is_cluster_wide() => Err(Error::bad_request(format!(
             "role {name} applies to the whole cluster: give it the database admin instead of {}",
-            shown(db)
+            quote_truncated(db)
         ))),
         Some(db) if db != ALL_DATABASES || role.is_native() => Ok(RoleGrant::new(role, db)),
         _ => Err(Error::bad_request(format!(
@@ -162,7 +162,10 @@ fn uniform_if_possible(roles: Roles) -> Roles {
 fn parse_role(text: &str) -> Result<Role> {
     Role::parse(text).ok_or_else(|| {
         let hint = if BuiltInRole::parse(text).is_some() { ": list it in roles or grant" } else { "" };
-        Error::bad_request(format!("role: {} is not one of reader, writereader, owner, admin{hint}", shown(text)))
+        Error::bad_request(format!(
+            "role: {} is not one of reader, writereader, owner, admin{hint}",
+            quote_truncated(text)
+        ))
     })
 }
 

@@ -155,7 +155,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::state::{Answer, Command, LogEntry, Payload, Settings};
+    use crate::state::{Command, CommandResult, LogEntry, Payload, Settings};
     use crate::storage::Store;
 
     const MINUTE: u64 = 60_000;
@@ -245,7 +245,7 @@ mod tests {
             state.apply(&[entry]).unwrap().remove(0).into_result().unwrap()
         };
         let login = |index: u64, now: u64| apply(index, record(&format!("t{index}"), "ann", 2, now), now);
-        let kept = Answer::Done { changed: true };
+        let kept = CommandResult::Done { changed: true };
         // Renew the oldest logins, so that they outlive the others.
         for index in 4..24 {
             assert_eq!(login(index, NOW), kept);
@@ -257,7 +257,7 @@ mod tests {
         for index in 44..924 {
             assert_eq!(login(index, NOW), kept);
         }
-        assert_eq!(login(924, NOW), Answer::Done { changed: false }, "there are too many");
+        assert_eq!(login(924, NOW), CommandResult::Done { changed: false }, "there are too many");
         assert_eq!(state.logins(NOW).unwrap().len(), 900);
         // A rejected login still evicts expired records, so later logins succeed.
         let later = NOW + 15 * MINUTE;

@@ -2,7 +2,7 @@
 
 use super::{ADMIN, Auth, Principal, RoleChange, password};
 use crate::cluster::{Call, Consistency};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::state::{Command, NewUser, Op, Permission, RequestKey, Roles, User};
@@ -38,7 +38,7 @@ impl UserChange {
             return Err(Error::bad_request(format!(
                 "username: {} is invalid: use 1 to {MAX_NAME_CHARS} characters and at most {MAX_NAME_BYTES} bytes, without \
                  a colon or a leading _",
-                shown(name)
+                quote_truncated(name)
             )));
         }
         let secret = self.password.as_deref().ok_or_else(|| Error::bad_request("password is missing"))?;
@@ -176,7 +176,9 @@ impl Auth {
 
     fn known(&self, name: &str) -> Result<User> {
         let user = self.cluster.state()?.user(name);
-        user.ok_or_else(|| Error::not_found(format!("there is no user {}; GET /api/users lists them", shown(name))))
+        user.ok_or_else(|| {
+            Error::not_found(format!("there is no user {}; GET /api/users lists them", quote_truncated(name)))
+        })
     }
 
     pub(super) async fn run(&self, (call, request): KeyedCall<'_>, op: Op) -> Result<()> {

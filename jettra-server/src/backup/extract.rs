@@ -12,10 +12,10 @@ use tokio::sync::SemaphorePermit;
 
 use super::file::Backup;
 use super::outage::is_outage;
-use super::shelf::{Shelf, failed};
+use super::shelf::{BackupDirectory, failed};
 use super::start::Recovery;
 use crate::error::{Error, Result};
-use crate::state::{Importer, Past, Replay, State, Wanted};
+use crate::state::{Importer, Past, Replay, RestoreSelection, State};
 use crate::storage::{Options, Store};
 use crate::sys::scheduler::{Job, JobKind};
 
@@ -27,7 +27,7 @@ const STEP_BYTES: u64 = 2 * BUFFER_BYTES as u64;
 
 /// The exclusive use of the node's scratch directory, which is deleted on drop. All methods block.
 pub struct Extractor<'a> {
-    shelf: &'a Shelf,
+    shelf: &'a BackupDirectory,
     is_cancelled: &'a AtomicBool,
     job: Job,
     step_started: Instant,
@@ -38,7 +38,7 @@ pub struct Extractor<'a> {
 impl<'a> Extractor<'a> {
     /// # Errors
     /// `busy` during another extraction.
-    pub fn new(shelf: &'a Shelf, is_cancelled: &'a AtomicBool) -> Result<Self> {
+    pub fn new(shelf: &'a BackupDirectory, is_cancelled: &'a AtomicBool) -> Result<Self> {
         let Ok(turn) = shelf.scratch_turn.try_acquire() else {
             return Err(Error::busy("this node is already restoring from an archive: wait, or use another node"));
         };
@@ -51,7 +51,7 @@ impl<'a> Extractor<'a> {
         &mut self,
         backup: &mut Backup,
         recovery: &Recovery<'_>,
-        wanted: &Wanted,
+        wanted: &RestoreSelection,
         read: impl FnOnce(&State) -> Result<T>,
     ) -> Result<T> {
         let parent = self.shelf.space.scratch_dir();
@@ -76,7 +76,7 @@ impl<'a> Extractor<'a> {
         store: Arc<Store>,
         backup: &mut Backup,
         recovery: &Recovery<'_>,
-        wanted: &Wanted,
+        wanted: &RestoreSelection,
     ) -> Result<State, String> {
         self.check()?;
         self.load(store.clone(), backup, wanted)?;
@@ -91,7 +91,7 @@ impl<'a> Extractor<'a> {
         Ok(state)
     }
 
-    fn load(&mut self, store: Arc<Store>, backup: &mut Backup, wanted: &Wanted) -> Result<(), String> {
+    fn load(&mut self, store: Arc<Store>, backup: &mut Backup, wanted: &RestoreSelection) -> Result<(), String> {
         let mut importer = Importer::new(store).map_err(|e| e.to_string())?;
         let mut import = |key: bytes::Bytes, value| {
             self.count_record()?;

@@ -106,10 +106,10 @@ pub(super) fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> Strin
     }
 }
 
-/// Hashes a file except for its last [`HASH`] bytes, which store the hash. An error from `go_on` cancels the work.
+/// Hashes a file except for its last [`HASH`] bytes, which store the hash. An error from `check_canceled` cancels the work.
 pub(super) fn hash(
     file: &mut (impl Read + Seek),
-    mut go_on: impl FnMut() -> std::io::Result<()>,
+    mut check_canceled: impl FnMut() -> std::io::Result<()>,
 ) -> std::io::Result<String> {
     let length = file.seek(SeekFrom::End(0))?.saturating_sub(HASH as u64);
     file.seek(SeekFrom::Start(0))?;
@@ -117,7 +117,7 @@ pub(super) fn hash(
     let mut buffer = vec![0; 1 << 20];
     let mut rest = BufReader::new(file).take(length);
     loop {
-        go_on()?;
+        check_canceled()?;
         match rest.read(&mut buffer)? {
             0 => return Ok(hasher.finalize().to_hex().to_string()),
             read => hasher.update(&buffer[..read]),

@@ -163,7 +163,7 @@ fn read_file(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
 fn write_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let dir = path.parent().unwrap_or(Path::new("."));
     if !dir.exists() {
-        std::fs::create_dir_all(dir).and_then(|()| files::keep_name(dir))?;
+        std::fs::create_dir_all(dir).and_then(|()| files::sync_parent(dir))?;
     }
     // Nodes that share the directory may write the same file concurrently.
     let mut temporary = tempfile::NamedTempFile::new_in(dir)?;

@@ -16,7 +16,7 @@ use super::status::Observed;
 use super::write::{self, Progress};
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::state::State;
 use crate::sys::environment::Disk;
@@ -30,7 +30,7 @@ const MAX_NAME_BYTES: usize = 200;
 const NICENESS: i32 = 5;
 
 /// A node's backup directory.
-pub struct Shelf {
+pub struct BackupDirectory {
     pub space: Space,
     pub observed: Mutex<Observed>,
     dir: PathBuf,
@@ -45,9 +45,9 @@ pub struct Shelf {
     records: AtomicU64,
 }
 
-impl Shelf {
+impl BackupDirectory {
     /// The backups of `node`. What an earlier process of it left unfinished is removed.
-    pub fn new(space: Space, node: &str, scheduler: Arc<Scheduler>, disk: &dyn Disk) -> Arc<Shelf> {
+    pub fn new(space: Space, node: &str, scheduler: Arc<Scheduler>, disk: &dyn Disk) -> Arc<BackupDirectory> {
         let dir = space.backup_dir.clone();
         let unfinished = format!("~{node}.part");
         for name in disk.list(&dir).unwrap_or_default() {
@@ -57,7 +57,7 @@ impl Shelf {
         }
         disk.remove_dir_all(&space.scratch_dir()).ok();
 
-        Arc::new(Shelf {
+        Arc::new(BackupDirectory {
             space,
             observed: Mutex::default(),
             dir,
@@ -72,7 +72,7 @@ impl Shelf {
 
     /// Creates the directory if it does not exist.
     pub fn open(&self) -> Result<()> {
-        let made = std::fs::create_dir_all(&self.dir).and_then(|()| crate::sys::files::keep_name(&self.dir));
+        let made = std::fs::create_dir_all(&self.dir).and_then(|()| crate::sys::files::sync_parent(&self.dir));
         made.map_err(|e| failed(&self.dir, &e))
     }
 
@@ -88,7 +88,7 @@ impl Shelf {
             return Err(Error::bad_request(format!(
                 "file: {} is not a valid backup name: use letters, digits, _, - and dots; GET /api/backups lists \
                  the backups",
-                shown(name)
+                quote_truncated(name)
             )));
         }
         Ok(self.dir.join(name))
@@ -185,7 +185,7 @@ impl Shelf {
             let job = shelf.scheduler.start(JobKind::Backup, &file);
             let mut rested = Instant::now();
             let mut code = ErrorCode::Internal;
-            let go_on = |progress: Progress| {
+            let check_canceled = |progress: Progress| {
                 if progress.next_bytes > 0
                     && let Err(full) = shelf.space.check(progress.next_bytes as u64)
                 {
@@ -204,7 +204,7 @@ impl Shelf {
                     Ok(())
                 }
             };
-            let written = write::write(&part, &state, &cluster, db.as_ref(), go_on);
+            let written = write::write(&part, &state, &cluster, db.as_ref(), check_canceled);
             let written = written.map_err(|why| Error::new(code, why)).and_then(|(manifest, digest)| {
                 let replaced = crate::sys::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
                 let bytes = replaced.map_err(|e| failed(&path, &e))?.len();
@@ -277,7 +277,7 @@ mod tests {
         }
         std::fs::write(dir.path().join(".x.zip~other.part"), "").unwrap();
         let space = Space { backup_dir: dir.path().into(), data_dir: dir.path().into(), reserve: Box::new(|| 0) };
-        let shelf = Shelf::new(space, "n", Scheduler::new(&Environment::system()), &SystemDisk);
+        let shelf = BackupDirectory::new(space, "n", Scheduler::new(&Environment::system()), &SystemDisk);
         assert_eq!(shelf.names(), ["c_20261216000000.zip", "b_20261217000000.zip", "a_20261218000000_2.zip"]);
         assert!(!shelf.unfinished("x.zip").exists() && dir.path().join(".x.zip~other.part").exists());
         assert_eq!(stamp(1_797_543_840_000), "20261217214400");

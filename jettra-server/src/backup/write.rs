@@ -27,17 +27,17 @@ pub struct Progress {
     pub next_bytes: usize,
 }
 
-/// Writes a backup of the database `db`, or of all, to `path`, and syncs it. `go_on` is called between its steps.
+/// Writes a backup of the database `db`, or of all, to `path`, and syncs it. `check_canceled` is called between its steps.
 /// Also returns the hash that the file ends with. Blocks.
 ///
 /// # Errors
-/// Fails on an I/O error, or with the error of `go_on`, which cancels the backup.
+/// Fails on an I/O error, or with the error of `check_canceled`, which cancels the backup.
 pub fn write(
     path: &Path,
     state: &State,
     cluster: &str,
     db: Option<&DatabaseName>,
-    mut go_on: impl FnMut(Progress) -> Result<()>,
+    mut check_canceled: impl FnMut(Progress) -> Result<()>,
 ) -> Result<(Manifest, String)> {
     let failed = failed(path);
     let mut file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
@@ -59,13 +59,14 @@ pub fn write(
 
     let export = state.backup(&pin, db).map_err(|e| e.to_string())?;
     let expected_records = export.expected_records();
-    let mut go_on = |records, next_bytes| go_on(Progress { records, expected_records, next_bytes });
+    let mut check_canceled = |records, next_bytes| check_canceled(Progress { records, expected_records, next_bytes });
     for (record, count) in export.zip(1..) {
-        records
-            .push(&record.map_err(|e| e.to_string())?, |chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
+        records.push(&record.map_err(|e| e.to_string())?, |chunk| {
+            check_canceled(count, chunk.len()).and_then(|()| emit(chunk))
+        })?;
     }
     let count = records.count;
-    records.flush(|chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
+    records.flush(|chunk| check_canceled(count, chunk.len()).and_then(|()| emit(chunk)))?;
     packed.write_all(&[0; 4]).and_then(|()| packed.write_all(&records.count.to_be_bytes())).map_err(&failed)?;
     packed.finish().and_then(EncryptingWriter::finish).map_err(&failed)?;
 
@@ -97,7 +98,7 @@ pub fn write(
     zip.set_comment("0".repeat(HASH)).map_err(zip_failed(path))?;
     zip.finish().map_err(zip_failed(path))?.into_inner().map_err(|e| failed(e.into_error()))?;
 
-    let hash = hash(&mut file, || go_on(count, 0).map_err(std::io::Error::other)).map_err(&failed)?;
+    let hash = hash(&mut file, || check_canceled(count, 0).map_err(std::io::Error::other)).map_err(&failed)?;
     let sealed = file.seek(SeekFrom::End(-(HASH as i64))).and_then(|_| file.write_all(hash.as_bytes()));
     sealed.and_then(|()| file.sync_all()).map_err(&failed)?;
     Ok((manifest, hash))

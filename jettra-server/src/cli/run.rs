@@ -32,8 +32,8 @@ const INTERRUPTED: u8 = 130;
 
 /// Runs the program with the arguments of this process. It exits the process instead of returning.
 pub fn main() -> ExitCode {
-    permissions::from_now_on();
-    stdio::tell_of_panics();
+    permissions::set_private_umask();
+    stdio::install_panic_hook();
     // Huge pages add 34 MiB to the memory of an idle node, without making it faster.
     if let Err(error) = platform::disable_huge_pages() {
         stdio::complain(format_args!("jettra-server: warning: cannot disable transparent huge pages: {error}"));

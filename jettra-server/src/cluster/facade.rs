@@ -28,7 +28,7 @@ use super::tasks::sampler::{SamplesResponse, samples_for_peer};
 use super::tasks::schedule::{Logged, backup_schedule, backup_warnings};
 use crate::error::Result;
 use crate::raft::{Committed, Consensus};
-use crate::state::{By, Command, State};
+use crate::state::{AuthContext, Command, State};
 use crate::sys::environment::Environment;
 
 impl Cluster {
@@ -135,8 +135,8 @@ impl Cluster {
     ///
     /// # Errors
     /// `unauthorized` with the cause `UserChanged`.
-    pub fn check_permission(&self, by: Option<&By>) -> Result<()> {
-        check_permission(&self.local, by.cloned().map(By::without_renewal).as_ref())
+    pub fn check_permission(&self, by: Option<&AuthContext>) -> Result<()> {
+        check_permission(&self.local, by.cloned().map(AuthContext::without_renewal).as_ref())
     }
 
     /// Checks a permission that another node granted, after catching up to the revision that it rests on.
@@ -146,7 +146,7 @@ impl Cluster {
     pub async fn check_forwarded_permission(
         &self,
         consensus: &Consensus,
-        by: Option<&By>,
+        by: Option<&AuthContext>,
         limit: Duration,
     ) -> Result<()> {
         check_forwarded_permission(&self.local, consensus, by, limit).await

@@ -83,7 +83,7 @@ use self::routing::forward::not_leader;
 use self::routing::messages::{Forwarded, Work};
 use self::status::Monitoring;
 use self::tasks::context::TaskContext;
-use crate::backup::shelf::Shelf;
+use crate::backup::shelf::BackupDirectory;
 use crate::error::{Error, Result};
 use crate::peers::{Peers, Secrets, Sessions};
 use crate::raft::{Consensus, Envelope, LogStore};
@@ -121,7 +121,7 @@ pub struct Cluster {
     /// The cluster's statistics for the last 15 minutes.
     pub samples: Samples,
     /// This node's backup directory.
-    pub backups: Opaque<Arc<Shelf>>,
+    pub backups: Opaque<Arc<BackupDirectory>>,
     /// This node's certificate and trusted authorities.
     pub tls: Arc<Tls>,
 }
@@ -146,7 +146,8 @@ impl Cluster {
         let local = LocalNode::new(options, identity, peers.clone(), tls.clone())?;
         let disk = DiskGuard::new(&local);
         let clock = ClusterClock::new(&local);
-        let backups = Shelf::new(disk.backup_space(), &local.name(), local.scheduler.clone(), &*local.environment.disk);
+        let backups =
+            BackupDirectory::new(disk.backup_space(), &local.name(), local.scheduler.clone(), &*local.environment.disk);
 
         let samples = Samples::default();
         let wrong_passwords = Arc::default();

@@ -6,9 +6,9 @@
 
 use super::diagnostics::sampled_spelling;
 use super::scalar::Scalar;
-use super::text::Place;
+use super::text::SourcePosition;
 use crate::document::filter::{Condition, Filter, Operand, Test};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::error::Result;
 use crate::query::exec::Executor;
@@ -21,7 +21,7 @@ const MAX_SAMPLE: usize = 10_000;
 pub(super) struct Ambiguity {
     pub word: Path,
     pub usage: Usage,
-    pub place: Place,
+    pub place: SourcePosition,
 }
 
 /// Where an ambiguous word appears.
@@ -73,7 +73,7 @@ impl Ambiguity {
             ),
             Usage::BareOperand(_) | Usage::BareValue => {
                 let stored = sampled_spelling(word, collection, scope, executor)?;
-let hint = stored.map(|stored| format!("; did you mean the field {}?", shown(&stored))).unwrap_or_default();
+let hint = stored.map(|stored| format!("; did you mean the field {}?", quote_truncated(&stored))).unwrap_or_default();
 format!("no document in {collection} has a field {word}: write '{word}' if it is text{hint}")
             }
             Usage::Alias => format!(

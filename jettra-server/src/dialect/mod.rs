@@ -50,8 +50,8 @@ use crate::document::{DatabaseName, Value, ValueModel, json};
 use crate::error::{Error, Result};
 use diagnostics::References;
 use parameters::Dollars;
-use sql::Way;
-use text::{Place, Reader};
+use sql::Grammar;
+use text::{Reader, SourcePosition};
 
 /// The size limit of SQL and JQL statements. A mongosh call has its documents and filters in its text, so only the limit of
 /// its request applies.
@@ -89,7 +89,7 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: Value
         Environment { now_ms, model, has_exact_arithmetic: false, notations: crate::document::Notations::Common };
     match parse_in(text, parameters, environment, Catalog::default())?.value {
         Action::Operation(statement, _) => Ok(*statement),
-        _ => Err(Place::START.error("the statement needs a node")),
+        _ => Err(SourcePosition::START.error("the statement needs a node")),
     }
 }
 
@@ -156,15 +156,15 @@ fn parse_in_model(
     let parse_sql = |way| sql::parse(text, &parameters, way, environment, catalog);
     let statement = match &*first {
         "AGGREGATE" => jql::aggregate(&mut mongosh, now_ms),
-        "FIND" => return parse_sql(Way::Find),
+        "FIND" => return parse_sql(Grammar::Find),
         "INSERT" => match jql::insert(&mut mongosh, now_ms)? {
             Some(statement) => Ok(statement),
-            None => return parse_sql(Way::Sql),
+            None => return parse_sql(Grammar::Sql),
         },
-        "" if is_bracketed_query(text) => return parse_sql(Way::Sql),
-        "SELECT" | "WITH" | "VALUES" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => return parse_sql(Way::Sql),
+        "" if is_bracketed_query(text) => return parse_sql(Grammar::Sql),
+        "SELECT" | "WITH" | "VALUES" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => return parse_sql(Grammar::Sql),
         "CREATE" | "DROP" => match &*reader.word().to_ascii_uppercase() {
-            "INDEX" | "UNIQUE" => return parse_sql(Way::Sql),
+            "INDEX" | "UNIQUE" => return parse_sql(Grammar::Sql),
             what => Err(start.error(match &*first {
                 "CREATE" => format!("CREATE {what} is not supported; a collection is created by its first document"),
                 _ => format!("DROP {what} is not supported; use db.c.drop() for a collection"),
@@ -216,7 +216,7 @@ fn parameter(number: usize, json: &RawValue, model: ValueModel) -> Result<Vec<u8
     checked.map_err(|error| Error::bad_request(format!("parameter {number} is not JSON: {error}")))
 }
 
-fn not_a_command(start: Place, first: &str) -> Error {
+fn not_a_command(start: SourcePosition, first: &str) -> Error {
     match UNSUPPORTED.iter().find(|(name, _)| *name == first) {
         Some((name, instead)) => start.error(format!("{name} is not supported; {instead}")),
         None => start.error(

@@ -3,7 +3,7 @@
 use crate::document::value::{Kind, Value};
 
 /// The total bytes that substitution may copy, so that a short text cannot expand into a huge statement.
-const MOST_COPIED: usize = 16 << 20;
+const MAX_COPIED_BYTES: usize = 16 << 20;
 
 /// The parameter values of a statement, as compact JSON.
 pub(super) struct Parameters<'a> {
@@ -39,10 +39,10 @@ impl<'a> Parameters<'a> {
         Ok(value)
     }
 
-    /// Charges the bytes that replace a placeholder or a column name against [`MOST_COPIED`].
+    /// Charges the bytes that replace a placeholder or a column name against [`MAX_COPIED_BYTES`].
     pub fn copied(&mut self, bytes: usize) -> Result<(), String> {
         self.copied = self.copied.saturating_add(bytes);
-        if self.copied > MOST_COPIED {
+        if self.copied > MAX_COPIED_BYTES {
             return Err("the statement names the same parameter, or a long column, too often".to_owned());
         }
         Ok(())

@@ -9,43 +9,43 @@ use sqlparser::tokenizer::Location;
 
 use super::conversions::Conversions;
 use super::parameters::{Dollars, Parameters};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
 /// A position in a text. Lines and columns start at 1, and columns count characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct SourcePosition {
     line: u64,
     column: u64,
 }
 
-impl Place {
+impl SourcePosition {
     /// Where a text starts.
-    pub const START: Place = Place { line: 1, column: 1 };
+    pub const START: SourcePosition = SourcePosition { line: 1, column: 1 };
 
     /// The position immediately after `text`.
-    pub fn after(text: &str) -> Place {
-        Place::START.advanced_by(text)
+    pub fn after(text: &str) -> SourcePosition {
+        SourcePosition::START.advanced_by(text)
     }
 
     /// The place after `text`, if `text` starts here.
-    fn advanced_by(self, text: &str) -> Place {
-        text.chars().fold(self, |Place { line, column }, c| match c {
-            '\n' => Place { line: line + 1, column: 1 },
-            _ => Place { line, column: column + 1 },
+    fn advanced_by(self, text: &str) -> SourcePosition {
+        text.chars().fold(self, |SourcePosition { line, column }, c| match c {
+            '\n' => SourcePosition { line: line + 1, column: 1 },
+            _ => SourcePosition { line, column: column + 1 },
         })
     }
 
     /// Converts a location of the SQL parser. Returns `None` for a token that the parser synthesized, which has line 0.
-    pub fn of(location: Location) -> Option<Place> {
-        (location.line > 0).then_some(Place { line: location.line, column: location.column })
+    pub fn of(location: Location) -> Option<SourcePosition> {
+        (location.line > 0).then_some(SourcePosition { line: location.line, column: location.column })
     }
 
     /// Parses the position at the end of a message of the SQL parser, such as `3, Column: 5`.
-    pub fn parse(text: &str) -> Option<Place> {
+    pub fn parse(text: &str) -> Option<SourcePosition> {
         let (line, column) = text.split_once(", Column: ")?;
-        Some(Place { line: line.parse().ok()?, column: column.parse().ok()? })
+        Some(SourcePosition { line: line.parse().ok()?, column: column.parse().ok()? })
     }
 
     /// A `bad_request` error at this position.
@@ -66,7 +66,7 @@ impl Place {
 pub(super) fn without_comments(sql: &str) -> Result<String> {
     let mut plain = String::with_capacity(sql.len());
     for token in syntax::tokens(sql, Language::Sql) {
-        let error = |message| Err(Place::after(&plain).error(message));
+        let error = |message| Err(SourcePosition::after(&plain).error(message));
         match token.kind {
             Kind::MisplacedComment => {
                 return error("in SQL, // and # start a comment only at the start of a line: use --");
@@ -84,7 +84,7 @@ pub(super) struct Reader<'a> {
     text: &'a str,
     at: usize,
     /// The last offset whose place was computed, so that the text is counted only once.
-    counted: Cell<(usize, Place)>,
+    counted: Cell<(usize, SourcePosition)>,
     parameters: Parameters<'a>,
     /// The meaning of `$` at the current position.
     pub dollars: Dollars,
@@ -101,7 +101,7 @@ pub(super) struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     pub fn new(text: &'a str, parameters: &'a [Vec<u8>], model: ValueModel) -> Self {
-        let counted = Cell::new((0, Place::START));
+        let counted = Cell::new((0, SourcePosition::START));
         Reader {
             text,
             at: 0,
@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
             None => Ok(value),
             Some(meant) => Err(place.error(format!(
                 "a parameter is a value, but {} would be an operator or a path here: write it in the statement",
-                shown(&meant)
+                quote_truncated(&meant)
             ))),
         }
     }
@@ -141,8 +141,9 @@ impl<'a> Reader<'a> {
     }
 
     /// The current position.
-    pub fn place(&self) -> Place {
-        let (from, known) = Some(self.counted.get()).filter(|(from, _)| *from <= self.at).unwrap_or((0, Place::START));
+    pub fn place(&self) -> SourcePosition {
+        let (from, known) =
+            Some(self.counted.get()).filter(|(from, _)| *from <= self.at).unwrap_or((0, SourcePosition::START));
         let place = known.advanced_by(self.text.get(from..self.at).unwrap_or_default());
         self.counted.set((self.at, place));
         place
@@ -309,7 +310,7 @@ impl<'a> Reader<'a> {
             None => "the end".to_owned(),
             Some(c) if c.is_alphanumeric() => {
                 let rest = self.rest();
-                shown(rest.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default())
+                quote_truncated(rest.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default())
             }
             Some(c) => format!("{c:?}"),
         };

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::extended;
 use super::json::{Fields, push_string, unquote};
 use super::model::ValueModel;
-use super::names::{shown, shown_in};
+use super::names::{quote_for_model, quote_truncated};
 use super::parsing::context::quoted;
 use super::parsing::semantics::Semantics;
 use super::value::compose::ObjectWriter;
@@ -125,8 +125,8 @@ impl Document {
             Some(own) if own == id => Ok(self.identified(id)),
             Some(own) => Err(Error::bad_request(format!(
                 "the document's _id is {}, but the request specifies {}; omit one of them",
-                shown_in(own.as_str(), self.model),
-                shown_in(id.as_str(), self.model)
+                quote_for_model(own.as_str(), self.model),
+                quote_for_model(id.as_str(), self.model)
             ))),
             None if self.model.is_bson() => {
                 let missing = || Error::bad_request("an id of this type must be repeated in the document's _id");
@@ -170,7 +170,7 @@ impl Document {
                 if self.semantics.has(crate::feature::ID_TYPE_ERRORS) {
                     quoted(value)
                 } else {
-                    shown(&String::from_utf8_lossy(value))
+                    quote_truncated(&String::from_utf8_lossy(value))
                 },
                 super::value::type_loss::ID_HINT
             ))),

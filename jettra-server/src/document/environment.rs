@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use serde::{Deserialize, Serialize};
 
 use super::budget::steps::StepBudget;
-use super::parsing::context::{Place, Together};
+use super::parsing::context::{ParseContext, ParseTotals};
 use super::parsing::limits::ParseLimits;
 use super::{Collate, Collation, ValueModel};
 use crate::error::Result;
@@ -51,7 +51,7 @@ impl Environment {
         level: u64,
         model: ValueModel,
         budget: &StepBudget,
-        parse: impl FnOnce(&Place) -> Result<T>,
+        parse: impl FnOnce(&ParseContext) -> Result<T>,
     ) -> Result<T> {
         budget.charge(PARSE_STEPS * bytes as u64)?;
 
@@ -73,12 +73,12 @@ impl Environment {
     }
 
     /// The top level of a statement. An expression that is parsed below it reads no clock and no entropy.
-    pub(super) fn place(&self, level: u64, model: ValueModel) -> Place {
-        Place {
-            together: Arc::new(Together::fixed(self.now_ms.unwrap_or(0), self.seed.unwrap_or(0))),
+    pub(super) fn place(&self, level: u64, model: ValueModel) -> ParseContext {
+        ParseContext {
+            together: Arc::new(ParseTotals::fixed(self.now_ms.unwrap_or(0), self.seed.unwrap_or(0))),
             has_text_ids: model.is_json(),
             limits: &ParseLimits::STATEMENT,
-            ..Place::at_level(model, level)
+            ..ParseContext::at_level(model, level)
         }
     }
 }

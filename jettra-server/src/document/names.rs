@@ -221,7 +221,7 @@ impl DocumentId {
         if !(1..=MAX_DOCUMENT_ID).contains(&id.len()) {
             return Err(Error::bad_request(format!(
                 "the document id {} has {} bytes; give one of 1 to {MAX_DOCUMENT_ID} bytes",
-                shown(id),
+                quote_truncated(id),
                 id.len()
             )));
         }
@@ -277,7 +277,7 @@ impl DocumentId {
 }
 
 /// Quotes a value for a message, truncating it after 64 bytes.
-pub fn shown(value: &str) -> String {
+pub fn quote_truncated(value: &str) -> String {
     const MAX_QUOTED_BYTES: usize = 64;
     if value.len() <= MAX_QUOTED_BYTES {
         return unicode::quote(value);
@@ -289,11 +289,11 @@ pub fn shown(value: &str) -> String {
     unicode::quote(&value[..end]) + "…"
 }
 
-/// Like [`shown`], but shows the key of a document in a `bson` database as its `_id`.
+/// Like [`quote_truncated`], but shows the key of a document in a `bson` database as its `_id`.
 ///
 /// The parsers that `apply` runs use it for names too, because their messages are stored and must not change.
-pub fn shown_in(value: &str, model: ValueModel) -> String {
-    shown(&id::for_client(value, None, model))
+pub fn quote_for_model(value: &str, model: ValueModel) -> String {
+    quote_truncated(&id::for_client(value, None, model))
 }
 
 fn is_plain(name: &str) -> bool {
@@ -308,7 +308,7 @@ fn check_node(name: &str) -> Result<()> {
     Err(Error::invalid_name(format!(
         "{} is not a valid node name; use 1 to {MAX_NAME} of the characters A-Z a-z 0-9 _ . - and do not start with \
          a dot",
-        shown(name)
+        quote_truncated(name)
     )))
 }
 
@@ -338,7 +338,7 @@ fn check_name(what: &str, name: &str) -> Result<()> {
         Some(fault) => Err(Error::invalid_name(format!(
             "{} is no {what} name: {fault}; use 1 to {MAX_NAME} letters, digits, _ . - and blanks inside, not starting \
              with a dot",
-            shown(name)
+            quote_truncated(name)
         ))),
     }
 }
@@ -363,7 +363,7 @@ fn name_fault(name: &str) -> Option<String> {
         return Some(format!("U+{:04X} may not be in it", u32::from(other)));
     }
     if !is_nfc(name) {
-        let composed = shown(&name.nfc().collect::<String>());
+        let composed = quote_truncated(&name.nfc().collect::<String>());
         return Some(format!("it is not in Unicode's normal form C, which is {composed}"));
     }
     None
@@ -381,7 +381,7 @@ fn may_stand_in_name(c: char) -> bool {
 fn reserved(what: &str, name: &str) -> Error {
     Error::invalid_name(format!(
         "{} is reserved: names starting with _ belong to the system; choose another {what} name",
-        shown(name)
+        quote_truncated(name)
     ))
 }
 

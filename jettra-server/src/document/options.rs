@@ -3,7 +3,7 @@
 use super::budget::steps::StepBudget;
 use super::collation::Collation;
 use super::model::ValueModel;
-use super::names::{CollectionName, shown};
+use super::names::{CollectionName, quote_truncated};
 use super::parsing::context::quoted;
 use super::sort::NaturalOrder;
 use super::validation::validator::Validator;
@@ -119,7 +119,9 @@ fn check_names(options: Value<'_>, known: &[&str]) -> Result<()> {
         )));
     }
     match options.members().find(|(name, _)| !known.contains(&&**name)) {
-        Some((name, _)) => Err(invalid(format!("the option {} is not one of {}", shown(&name), known.join(", ")))),
+        Some((name, _)) => {
+            Err(invalid(format!("the option {} is not one of {}", quote_truncated(&name), known.join(", "))))
+        }
         None => Ok(()),
     }
 }

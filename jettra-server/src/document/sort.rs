@@ -6,7 +6,7 @@ use super::budget::steps::{Shape, StepBudget, VALUE_STEPS};
 use super::collation::{Collate, Collation};
 use super::json::{self, push_string};
 use super::model::ValueModel;
-use super::names::{shown, shown_in};
+use super::names::{quote_for_model, quote_truncated};
 use super::path::Path;
 use super::projection::metadata::{FIELD, Meta};
 use super::unicode;
@@ -14,7 +14,7 @@ use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The maximum number of paths in a sort.
-pub(crate) const MOST: usize = 16;
+pub(crate) const MAX_SORT_PATHS: usize = 16;
 
 /// The order of a collection where a query does not decide it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -164,14 +164,19 @@ impl Sort {
             if is_other {
                 return Err(Error::bad_request(format!(
                     "sort: {} is not a path: write age:desc,name or {{\"age\":-1,\"name\":1}}",
-                    shown(part)
+                    quote_truncated(part)
                 )));
             }
             let (path, direction) = part.split_once(':').unwrap_or((part, "asc"));
             let is_descending = match direction {
                 "asc" | "1" => false,
                 "desc" | "-1" => true,
-                other => return Err(Error::bad_request(format!("sort: {} is neither asc nor desc", shown(other)))),
+                other => {
+                    return Err(Error::bad_request(format!(
+                        "sort: {} is neither asc nor desc",
+                        quote_truncated(other)
+                    )));
+                }
             };
             Ok((Path::parse(path, model)?, is_descending))
         });
@@ -196,15 +201,15 @@ impl Sort {
             }
             _ => Err(Error::bad_request(format!(
                 "sort: {} takes 1 (ascending) or -1 (descending)",
-                shown_in(&path, json.model())
+                quote_for_model(&path, json.model())
             ))),
         });
         Sort::of_parts(parts.collect::<Result<_>>()?, json.model())
     }
 
     fn of_parts(parts: Vec<(Path, bool)>, model: ValueModel) -> Result<Sort> {
-        if parts.len() > MOST {
-            return Err(Error::bad_request(format!("sort: {} paths; the limit is {MOST}", parts.len())));
+        if parts.len() > MAX_SORT_PATHS {
+            return Err(Error::bad_request(format!("sort: {} paths; the limit is {MAX_SORT_PATHS}", parts.len())));
         }
         if let Some((_, (path, _))) =
             parts.iter().enumerate().find(|(n, part)| parts[..*n].iter().any(|one| one.0 == part.0))

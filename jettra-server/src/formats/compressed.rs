@@ -6,7 +6,7 @@ use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 /// The base-2 logarithm of the largest accepted zstd window, which limits the decoder's buffer to 8 MiB.
@@ -28,7 +28,7 @@ pub fn reader<'r>(encoding: &str, body: impl Read + 'r) -> Result<Box<dyn Read +
         other => {
             return Err(Error::bad_request(format!(
                 "Content-Encoding: {} is not supported: use gzip or zstd",
-                shown(other)
+                quote_truncated(other)
             )));
         }
     })

@@ -10,7 +10,7 @@ use super::options::{ImportOptions, Key};
 use super::wrapper::{self, Selection};
 use super::{Format, extended};
 use crate::document::json::{compact, compact_plain};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
 
@@ -98,7 +98,10 @@ impl<'r> JsonReader<'r> {
         }
 
         let path = wrapper::likely_records(json).filter(|path| !path.is_empty() && !path.contains(char::is_control))?;
-        Some(format!("to import each element of its array {} as a document, set records={path}", shown(&path)))
+        Some(format!(
+            "to import each element of its array {} as a document, set records={path}",
+            quote_truncated(&path)
+        ))
     }
 
     fn check_length(&self, line: u64, json: &[u8]) -> Result<()> {
@@ -259,7 +262,7 @@ impl<'r> JsonReader<'r> {
             self.check_length(line, &json)?;
             if end == Some(0) && json.is_empty() {
                 let wrong = self.peek()?.map_or(' ', char::from);
-                let message = format!("line {line}: unexpected {}", shown(&wrong.to_string()));
+                let message = format!("line {line}: unexpected {}", quote_truncated(&wrong.to_string()));
                 return Err(invalid_at(line, message));
             }
             if end.is_some() {

@@ -24,7 +24,7 @@ pub mod table;
 mod tests;
 mod wrapper;
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 /// The file format of an import or an export.
@@ -45,7 +45,7 @@ impl Format {
             "json" => Ok(Format::Json),
             "ndjson" | "jsonl" => Ok(Format::Lines),
             "csv" => Ok(Format::Csv),
-            _ => Err(Error::bad_request(format!("format: {} is not one of json, ndjson, csv", shown(text)))),
+            _ => Err(Error::bad_request(format!("format: {} is not one of json, ndjson, csv", quote_truncated(text)))),
         }
     }
 

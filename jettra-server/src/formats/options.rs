@@ -5,7 +5,7 @@ use encoding_rs::Encoding;
 use super::Format;
 use super::table::{Decimal, Type};
 use crate::document::ValueModel;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 /// The parameters that apply only to CSV, except for `key=none`.
@@ -136,7 +136,7 @@ impl ImportOptions {
 }
 
 fn parsed<T>(name: &str, value: Option<&str>, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>> {
-    let invalid = |value: &str| Error::bad_request(format!("{name}: {} is not {expected}", shown(value)));
+    let invalid = |value: &str| Error::bad_request(format!("{name}: {} is not {expected}", quote_truncated(value)));
     value.map(|value| parse(value).ok_or_else(|| invalid(value))).transpose()
 }
 
@@ -169,7 +169,7 @@ fn types(text: &str, model: ValueModel) -> Result<Vec<(String, Type)>> {
         let date = if model.is_bson() { "date, " } else { "" };
         Error::bad_request(format!(
             "types: {} is not one of string, number, boolean, json, {date}dmy, mdy, ymd, objectId, long, double, decimal, any",
-            shown(name)
+            quote_truncated(name)
         ))
     };
     for part in text.split(',').filter(|part| !part.trim().is_empty()) {

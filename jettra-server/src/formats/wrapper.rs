@@ -2,7 +2,7 @@
 //!
 //! The scanner takes one byte at a time and retains only the enclosing keys, so the object may have any size.
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 
 const MAX_DEPTH: usize = 200;
 /// A longer key cannot be selected.
@@ -86,7 +86,7 @@ impl Scanner {
                 State::AfterValue
             }
             _ => {
-                let found = shown(&String::from_utf8_lossy(&[byte]));
+                let found = quote_truncated(&String::from_utf8_lossy(&[byte]));
                 return Err(format!("the text around the records is not JSON: unexpected {found}"));
             }
         };
@@ -163,13 +163,13 @@ impl Selection {
     }
 
     fn missing(&self) -> String {
-        let others: Vec<_> = self.other_arrays.iter().map(|path| shown(path)).collect();
+        let others: Vec<_> = self.other_arrays.iter().map(|path| quote_truncated(path)).collect();
         let remedy = if others.is_empty() {
             "remove the parameter records".to_owned()
         } else {
             format!("set records to one of {}", others.join(", "))
         };
-        format!("the object has no array {}: {remedy}", shown(&self.path))
+        format!("the object has no array {}: {remedy}", quote_truncated(&self.path))
     }
 }
 

@@ -72,6 +72,6 @@ pub(super) async fn discard(stream: &mut axum::body::BodyDataStream) {
 }
 
 /// Strips the UTF-8 byte order mark that some editors and programs add.
-pub(super) fn without_mark(body: &Bytes) -> Bytes {
+pub(super) fn strip_bom(body: &Bytes) -> Bytes {
     if body.starts_with("\u{feff}".as_bytes()) { body.slice('\u{feff}'.len_utf8()..) } else { body.clone() }
 }

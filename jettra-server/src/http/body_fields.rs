@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use super::request::Query;
 use crate::document::json::push_string;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 /// This many unknown fields of a body are compared with the known names.
@@ -118,8 +118,8 @@ fn set_parameter(query: &mut Query, name: String, value: &RawValue) -> Result<bo
         }
         Some(known) => Err(Error::bad_request(format!(
             "{name} is both {} and {}: send it once, in the URL or in the body",
-            shown(known),
-            shown(&text)
+            quote_truncated(known),
+            quote_truncated(&text)
         ))),
     }
 }
@@ -150,7 +150,7 @@ fn check_spelling(body: &[u8], unknown: &[String], absent: &[&str]) -> Result<()
     for_each_field(body, &|name| names.contains(name), &mut excuse).ok();
 
     let Some((name, known)) = misses.first() else { return Ok(()) };
-    Err(Error::bad_request(format!("the body has the unknown field {}: did you mean {known}?", shown(name))))
+    Err(Error::bad_request(format!("the body has the unknown field {}: did you mean {known}?", quote_truncated(name))))
 }
 
 /// Whether the value means the same as omitting the parameter or field `name`.

@@ -54,7 +54,7 @@ pub struct ClusterFeed {
 
 impl Default for ClusterFeed {
     fn default() -> Self {
-        let permits = Arc::new(Semaphore::new(limits::PAGES));
+        let permits = Arc::new(Semaphore::new(limits::UI_STREAMS));
         let (arrivals, journal) = (watch::Sender::new(0), watch::Sender::new(Arc::default()));
         ClusterFeed {
             permits,

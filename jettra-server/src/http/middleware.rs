@@ -163,7 +163,7 @@ impl Exchange<'_> {
             Some(body) => Some(self.read_body(body, &headers, &origin, &principal, call.left()).await?),
             None => None,
         };
-        let mut bytes = whole.as_ref().map(|whole| body::without_mark(&whole.bytes)).unwrap_or_default();
+        let mut bytes = whole.as_ref().map(|whole| body::strip_bom(&whole.bytes)).unwrap_or_default();
         if route.body.move_parameters(route.parameter_names(), &mut bytes, &mut query)? {
             call = request::call(&query, &headers, &principal, self.id, timeout)?;
         }

@@ -19,7 +19,7 @@ use super::fingerprint::Fingerprint;
 use super::header_names::{FORWARD, IDEMPOTENCY_KEY, SESSION};
 use crate::auth::{Origin, Principal};
 use crate::cluster::{AssumedModels, Call};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -77,7 +77,10 @@ impl Query {
             match values.entry(name) {
                 Entry::Vacant(entry) => entry.insert(value),
                 Entry::Occupied(entry) => {
-                    return Err(Error::bad_request(format!("{} appears twice: send it once", shown(entry.key()))));
+                    return Err(Error::bad_request(format!(
+                        "{} appears twice: send it once",
+                        quote_truncated(entry.key())
+                    )));
                 }
             };
         }
@@ -118,7 +121,8 @@ impl Query {
     pub fn parsed<T: FromStr>(&self, name: &str, expected: &str) -> Result<Option<T>> {
         self.get(name)
             .map(|text| {
-                text.parse().map_err(|_| Error::bad_request(format!("{name}: {} is not {expected}", shown(text))))
+                text.parse()
+                    .map_err(|_| Error::bad_request(format!("{name}: {} is not {expected}", quote_truncated(text))))
             })
             .transpose()
     }
@@ -240,7 +244,7 @@ impl Request {
             let rev = rev.map_err(|_| {
                 Error::bad_request(format!(
                     "If-Match: {} is not a revision: send the ETag as you received it",
-                    shown(text)
+                    quote_truncated(text)
                 ))
             })?;
             return Ok(Some(Condition::Rev(rev)));
@@ -248,9 +252,10 @@ impl Request {
         match self.header(IF_NONE_MATCH)? {
             None => Ok(None),
             Some("*") => Ok(Some(Condition::Absent)),
-            Some(other) => {
-                Err(Error::bad_request(format!("If-None-Match: {} is not *, the only value for a write", shown(other))))
-            }
+            Some(other) => Err(Error::bad_request(format!(
+                "If-None-Match: {} is not *, the only value for a write",
+                quote_truncated(other)
+            ))),
         }
     }
 
@@ -287,7 +292,7 @@ impl Request {
                 let wrong = || {
                     Error::bad_request(format!(
                         "Jettra-Session: {} is not <id>;<sequence>;<acknowledged-up-to>",
-                        shown(text)
+                        quote_truncated(text)
                     ))
                 };
                 let mut parts = text.split(';').map(str::trim);
@@ -341,7 +346,7 @@ pub fn required<T>(value: Option<T>, name: &str) -> Result<T> {
 
 /// The error for an option with an unknown value.
 pub fn not_one_of(name: &str, value: &str, allowed: &str) -> Error {
-    Error::bad_request(format!("{name}: {} is not one of {allowed}", shown(value)))
+    Error::bad_request(format!("{name}: {} is not one of {allowed}", quote_truncated(value)))
 }
 
 /// Builds the [`Call`] of a request, whose parameters and headers set its deadline and whether it may be forwarded.
@@ -352,7 +357,10 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
     let limit = match query.get("timeout") {
         None => default,
         Some(text) => seconds(text).ok_or_else(|| {
-            Error::bad_request(format!("timeout: {} is not a duration such as 500ms, 2s or 10 (seconds)", shown(text)))
+            Error::bad_request(format!(
+                "timeout: {} is not a duration such as 500ms, 2s or 10 (seconds)",
+                quote_truncated(text)
+            ))
         })?,
     };
     let never = headers.get(FORWARD).is_some_and(|v| v.as_bytes().eq_ignore_ascii_case(b"never"));
@@ -382,7 +390,7 @@ fn may_forward(query: &Query) -> Result<bool> {
     match query.get("forward") {
         None => Ok(true),
         Some(text) if BOOLEANS.iter().any(|known| text.eq_ignore_ascii_case(known)) => Ok(text != "false"),
-        Some(text) => Err(Error::bad_request(format!("forward: {} is not true or false", shown(text)))),
+        Some(text) => Err(Error::bad_request(format!("forward: {} is not true or false", quote_truncated(text)))),
     }
 }
 

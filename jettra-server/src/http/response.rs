@@ -189,7 +189,7 @@ impl Response {
             Content::Whole(bytes) => response_body::whole(bytes, self.permit.take(), service, by),
             // Without `Content-Length`, an HTTP/1.0 client would take a truncated body for a complete one.
             Content::Stream(_)
-                if !by.shows_breaks() && !self.headers.iter().any(|(name, _)| *name == "content-length") =>
+                if !by.detects_truncation() && !self.headers.iter().any(|(name, _)| *name == "content-length") =>
             {
                 return Err(Error::bad_request(
                     "this response is streamed, which requires HTTP/1.1 (nginx: proxy_http_version 1.1)",

@@ -13,7 +13,7 @@ use super::body_fields::BodyKind;
 use super::request::{Query, Request};
 use super::response::Response;
 use crate::auth::Permission;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 /// The authorization that a route requires.
@@ -126,7 +126,7 @@ impl Route {
         if let Some(encoding) = encoding {
             return Err(Error::bad_request(format!(
                 "Content-Encoding: {} is not supported on this route: send the body uncompressed",
-                shown(&String::from_utf8_lossy(encoding.as_bytes()))
+                quote_truncated(&String::from_utf8_lossy(encoding.as_bytes()))
             )));
         }
         Ok(())
@@ -167,7 +167,7 @@ impl Route {
             "{} {} takes no parameter {}{}; it takes {}",
             self.method,
             self.path,
-            shown(unknown),
+            quote_truncated(unknown),
             nearest(unknown, known()).map_or_else(String::new, |name| format!(" (did you mean {name}?)")),
             takes.join(", ")
         )))

@@ -67,7 +67,7 @@ async fn converse(
             _ => break,
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
-        let asking = connection.asks(None);
+        let asking = connection.begin_request(None);
         *client.received.lock() = Instant::now();
 
         let (body, memory) = if head.len() + header.body_bytes <= SMALL_MESSAGE_BYTES {

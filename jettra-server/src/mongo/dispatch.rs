@@ -284,7 +284,7 @@ fn context(
     // For `getMore`, the limit is the time to wait for changes.
     let limit = time_limit(fields)?.filter(|_| command.name != "getMore");
     let config = &server.service.config;
-    let max_work = if is_transaction { transaction::LONGEST } else { limits::UNLIMITED };
+    let max_work = if is_transaction { transaction::MAX_LIFETIME } else { limits::UNLIMITED };
     let default_limit = Some(config.mongo_max_time).filter(|limit| !limit.is_zero());
     let work_time = limit.or(default_limit).unwrap_or(max_work).min(max_work);
     let timeout = limit.map_or(config.request_timeout, |limit| limit.min(limits::TIMEOUT));

@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::service::contention::Hints;
 use crate::service::sessions::{SessionId, SessionSet};
 use crate::service::{Context, Service, transactions};
-use crate::state::{By, RequestKey};
+use crate::state::{AuthContext, RequestKey};
 use crate::transaction;
 
 /// The sessions whose last transaction a node remembers.
@@ -82,7 +82,7 @@ pub struct Started {
     pub number: u64,
     id: String,
     pub at: Instant,
-    by: Option<By>,
+    by: Option<AuthContext>,
 }
 
 fn no_such_transaction(session: &Session) -> Error {
@@ -188,6 +188,8 @@ impl Transactions {
 
     /// Forgets the transactions whose outcome the service no longer remembers.
     pub fn expire(&self) {
-        self.0.lock().retain(|_, started| started.at.elapsed() < transaction::LONGEST + transaction::REMEMBERED);
+        self.0
+            .lock()
+            .retain(|_, started| started.at.elapsed() < transaction::MAX_LIFETIME + transaction::ENDED_RETENTION);
     }
 }

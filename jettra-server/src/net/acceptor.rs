@@ -70,7 +70,7 @@ impl Acceptor {
                     ) => {}
                 Err(e) => {
                     // Most likely the system has no file descriptor left.
-                    self.failures.tell(move |times| tracing::warn!(times, error = %e, "failed to accept a connection"));
+                    self.failures.log(move |times| tracing::warn!(times, error = %e, "failed to accept a connection"));
                     self.slots.cut_one();
                     tokio::time::sleep(PAUSE_AFTER_ERROR).await;
                 }
@@ -83,7 +83,7 @@ impl Acceptor {
         if let Some(open) = stream.descriptor()
             && open >= self.max_descriptor
         {
-            self.failures.tell(move |times| {
+            self.failures.log(move |times| {
                 tracing::warn!(
                     times,
                     open,
@@ -94,7 +94,7 @@ impl Acceptor {
             return None;
         }
         let Some(slot) = self.slots.take(peer) else {
-            self.rejections.tell(move |times| {
+            self.rejections.log(move |times| {
                 tracing::warn!(times, from = %peer.ip(), "rejected connections from an address that has reached MaxConnectionsPerAddress");
             });
             return None;

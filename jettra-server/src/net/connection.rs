@@ -86,8 +86,8 @@ impl Connection {
         }
     }
 
-    /// Raises the authentication level to at least `shown`.
-    pub fn shows(&self, shown: AuthLevel) {
+    /// Raises the authentication level to at least `auth_level`.
+    pub fn raise_auth_level(&self, shown: AuthLevel) {
         self.shown.fetch_max(shown as u8, Ordering::Relaxed);
     }
 
@@ -113,7 +113,7 @@ impl Connection {
         if self.is_extra() && !is_admin {
             return Err(error::Error::busy("too many connections: try again in a moment, or raise MaxConnections"));
         }
-        self.shows(if is_admin && has_credentials { AuthLevel::Admin } else { AuthLevel::User });
+        self.raise_auth_level(if is_admin && has_credentials { AuthLevel::Admin } else { AuthLevel::User });
         Ok(())
     }
 
@@ -123,7 +123,7 @@ impl Connection {
     }
 
     /// The highest authentication level that the client has reached.
-    pub fn shown(&self) -> AuthLevel {
+    pub fn auth_level(&self) -> AuthLevel {
         match self.shown.load(Ordering::Relaxed) {
             0 => AuthLevel::Nothing,
             1 => AuthLevel::User,
@@ -143,12 +143,12 @@ impl Connection {
     }
 
     /// Counts a request as in progress until the guard is dropped. `length` is the size of its body, if known.
-    pub fn asks(self: &Arc<Self>, length: Option<u64>) -> Asking {
+    pub fn begin_request(self: &Arc<Self>, length: Option<u64>) -> RequestGuard {
         self.has_asked.store(true, Ordering::Relaxed);
         self.length.store(length.unwrap_or(u64::MAX), Ordering::Relaxed);
         self.asked.fetch_add(1, Ordering::Relaxed);
         self.asking.fetch_add(1, Ordering::Relaxed);
-        Asking(self.clone())
+        RequestGuard(self.clone())
     }
 
     /// Whether a request is in progress. A response may still be in transit after this becomes false.
@@ -195,12 +195,12 @@ impl Connection {
     }
 
     /// Records whether the client uses HTTP/1.0.
-    pub fn is_of_old(&self, is_old: bool) {
+    pub fn set_http_10(&self, is_old: bool) {
         self.is_old.store(is_old, Ordering::Relaxed);
     }
 
     /// Whether the client can detect that a streamed response was truncated. HTTP/1.0 clients cannot.
-    pub fn shows_breaks(&self) -> bool {
+    pub fn detects_truncation(&self) -> bool {
         !self.is_old.load(Ordering::Relaxed)
     }
 
@@ -233,9 +233,9 @@ impl Connection {
 }
 
 /// A guard that counts a request as in progress.
-pub struct Asking(Arc<Connection>);
+pub struct RequestGuard(Arc<Connection>);
 
-impl Drop for Asking {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
         self.0.asking.fetch_sub(1, Ordering::Relaxed);
     }
@@ -357,7 +357,7 @@ mod tests {
         let long = Duration::from_secs(60);
         let connection = connection();
         assert_eq!(connection.is_overdue(Duration::ZERO, long), Some("no request arrived"));
-        drop(connection.asks(None));
+        drop(connection.begin_request(None));
         assert_eq!(connection.is_overdue(Duration::ZERO, long), None);
         let number = connection.waits_for_client(None);
         let since = Instant::now();

@@ -59,7 +59,7 @@ impl ConnectionSlots {
 
     /// The number of connections, without those of other nodes.
     pub fn clients(&self) -> usize {
-        self.inner.lock().all.values().filter(|connection| connection.shown() != AuthLevel::Node).count()
+        self.inner.lock().all.values().filter(|connection| connection.auth_level() != AuthLevel::Node).count()
     }
 
     /// Waits until a slot is free or a connection can be evicted.
@@ -187,7 +187,7 @@ impl Drop for Slot {
 
 /// Returns the eviction order of a connection, lowest first, or `None` if it must not be evicted.
 fn eviction_order(connection: &Connection) -> Option<(u8, Instant)> {
-    let rank = match (connection.shown(), connection.is_asking()) {
+    let rank = match (connection.auth_level(), connection.is_asking()) {
         (AuthLevel::Nothing, false) => 0,
         (AuthLevel::Nothing, true) => 1,
         (AuthLevel::User, false) if connection.idle() >= EVICTABLE_AFTER => 2,
@@ -232,14 +232,14 @@ mod tests {
     fn who_has_shown_nothing_for_the_longest_makes_room() {
         let places = ConnectionSlots::new(4, 4);
         let taken: Vec<Slot> = (0..4).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
-        taken[0].connection().shows(AuthLevel::Node);
-        taken[1].connection().shows(AuthLevel::User);
+        taken[0].connection().raise_auth_level(AuthLevel::Node);
+        taken[1].connection().raise_auth_level(AuthLevel::User);
         std::thread::sleep(Duration::from_millis(5));
         taken[2].connection().touch();
         let fifth = places.take(from("127.0.0.1", 5)).unwrap();
         assert_eq!(taken.iter().map(is_cut).collect::<Vec<_>>(), [false, false, false, true]);
         assert!(!fifth.connection().is_extra());
-        fifth.connection().shows(AuthLevel::User);
+        fifth.connection().raise_auth_level(AuthLevel::User);
         drop(places.take(from("127.0.0.1", 6)).unwrap());
         assert_eq!(taken.iter().map(is_cut).collect::<Vec<_>>(), [false, false, true, true]);
     }
@@ -248,12 +248,12 @@ mod tests {
     async fn where_nobody_can_go_a_few_more_come_in_and_then_wait() {
         let places = ConnectionSlots::new(2, 2);
         let known: Vec<Slot> = (0..2).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
-        known.iter().for_each(|place| place.connection().shows(AuthLevel::User));
+        known.iter().for_each(|place| place.connection().raise_auth_level(AuthLevel::User));
         let extra: Vec<Slot> =
             (0..RESERVED_SLOTS as u16).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
         assert!(extra.iter().all(|place| place.connection().is_extra()));
         places.room().await;
-        extra.iter().for_each(|place| place.connection().shows(AuthLevel::Node));
+        extra.iter().for_each(|place| place.connection().raise_auth_level(AuthLevel::Node));
         assert!(tokio::time::timeout(3 * POLL_INTERVAL, places.room()).await.is_err(), "all are known");
         drop(known);
         places.room().await;
@@ -270,10 +270,10 @@ mod tests {
         let own: Vec<_> = (0..5).map(|port| places.take(from("::1", port)).unwrap()).collect();
         let theirs: Vec<_> = (0..2).map(|port| places.take(from("192.0.2.1", port)).unwrap()).collect();
         let another = places.take(from("192.0.2.2", 1)).unwrap();
-        theirs[0].connection().shows(AuthLevel::User);
+        theirs[0].connection().raise_auth_level(AuthLevel::User);
         let third = places.take(from("192.0.2.1", 9)).unwrap();
         assert_eq!((is_cut(&theirs[0]), is_cut(&theirs[1]), is_cut(&another)), (false, true, false));
-        third.connection().shows(AuthLevel::User);
+        third.connection().raise_auth_level(AuthLevel::User);
         assert!(places.take(from("192.0.2.1", 10)).is_none(), "nobody there can go");
         drop(third);
         assert!(places.take(from("192.0.2.1", 10)).is_some());

@@ -73,8 +73,8 @@ pub(super) async fn cluster(
 /// The message for a small file in `dir` that is unreadable or corrupt.
 fn unreadable(e: &std::io::Error, dir: &Path) -> String {
     match Kind::of(e) {
-        Kind::Damage => FatalError::new(Kind::Damage, e.to_string()).told(dir),
+        Kind::Damage => FatalError::new(Kind::Damage, e.to_string()).with_hint(dir),
         Kind::Other => format!("{}: {e}", dir.display()),
-        kind => FatalError::new(kind, format!("{}: {e}", dir.display())).told(dir),
+        kind => FatalError::new(kind, format!("{}: {e}", dir.display())).with_hint(dir),
     }
 }

@@ -245,7 +245,7 @@ impl KnownMembers {
         format!(
             "this node's identity, vote or acknowledged log entries cannot be read, so it must rejoin as a new \
              member: {}",
-            fatal::register_anew(dir, self.url.as_deref(), self.other.as_deref(), self.members == 2)
+            fatal::rejoin_steps(dir, self.url.as_deref(), self.other.as_deref(), self.members == 2)
         )
     }
 }
@@ -352,7 +352,9 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &KnownMember
             small_file(report, &storage::mark_path(&state.join(generation.to_string())), &is_line, &SystemDisk);
         }
         // Opening reads only a part of the store. `verify` reads every record, which is slow but the only complete check.
-        let Some(store) = StateStore::look(state, &Options { cache_bytes: CACHE_BYTES, ..Options::default() })? else {
+        let Some(store) =
+            StateStore::open_for_inspection(state, &Options { cache_bytes: CACHE_BYTES, ..Options::default() })?
+        else {
             return Ok(None);
         };
         let store = Arc::new(store);
@@ -448,7 +450,7 @@ fn set_aside(report: &mut Report, dir: &DataDir, first: u64, who: &KnownMembers)
 /// Creates a state directory that holds only the format marker of `engine`.
 fn record_engine(dir: &DataDir, engine: EngineKind) -> std::io::Result<()> {
     storage::record_engine(&dir.join("state/1"), engine).map_err(std::io::Error::other)?;
-    crate::sys::files::keep_name(&dir.join("state"))
+    crate::sys::files::sync_parent(&dir.join("state"))
 }
 
 /// Gives the files that root has created below `dir` to the owner of `dir`, so that the node can open them.

@@ -11,7 +11,7 @@ use rustls::ClientConfig;
 
 use super::PeerError;
 use super::clocks::Clocks;
-use super::hearing::Hearing;
+use super::hearing::ContactTracker;
 use super::introduction::{Gatekeeper, Lineage};
 use super::pool::{Pool, SharedTls, Wait};
 use super::round_trips::RoundTrips;
@@ -56,7 +56,7 @@ pub struct Peers {
     /// The members' URLs, by Raft id.
     addresses: RwLock<BTreeMap<u64, Address>>,
     /// The last contact with each member.
-    pub hearing: Hearing,
+    pub hearing: ContactTracker,
     /// Each member's wall clock.
     pub clocks: Clocks,
     /// The round-trip time to each.
@@ -140,7 +140,7 @@ impl Peers {
             removed: Mutex::default(),
             table: Opaque::new(Mutex::default()),
             addresses: RwLock::default(),
-            hearing: Hearing::default(),
+            hearing: ContactTracker::default(),
             clocks: Clocks::default(),
             round_trips: RoundTrips::default(),
         }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// The last contact with each known member, by Raft id. Other ids are ignored.
 #[derive(Debug, Default)]
-pub struct Hearing(Mutex<HashMap<u64, MemberContact>>);
+pub struct ContactTracker(Mutex<HashMap<u64, MemberContact>>);
 
 #[derive(Debug, Clone, Copy)]
 struct MemberContact {
@@ -46,7 +46,7 @@ impl Other {
     }
 }
 
-impl Hearing {
+impl ContactTracker {
     /// Sets the known members, and forgets all others.
     pub fn know(&self, members: &[u64]) {
         let mut contacts = self.0.lock();
@@ -102,7 +102,7 @@ impl Hearing {
         self.0.lock().get(&raft_id)?.heard.map(|at| at.elapsed())
     }
 
-    /// Like [`Hearing::silence`]; without any contact, the time since the member became known.
+    /// Like [`ContactTracker::silence`]; without any contact, the time since the member became known.
     pub fn silence_or_known(&self, raft_id: u64) -> Duration {
         let contacts = self.0.lock();
         contacts.get(&raft_id).map_or(Duration::ZERO, |contact| contact.heard.unwrap_or(contact.known).elapsed())
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn only_members_are_heard() {
-        let hearing = Hearing::default();
+        let hearing = ContactTracker::default();
         hearing.note(7);
         hearing.know(&[1, 2]);
         hearing.note(1);

@@ -29,7 +29,7 @@
 //! - [`Handshake`], [`Key`]: proofs and encryption; [`Line`]: a message stream on a dedicated connection
 //! - `introduction`: the fields of a handshake that expose a copied data directory
 //! - `unauthenticated`, `own_process`: calls without a session
-//! - [`Hearing`], `round_trips`, `clocks`: each member's last contact, distance and wall clock
+//! - [`ContactTracker`], `round_trips`, `clocks`: each member's last contact, distance and wall clock
 
 mod body;
 mod client;
@@ -57,7 +57,9 @@ pub use crate::sys::platform::socket_owner::{far_end_is_ours, far_end_is_trusted
 pub use client::OwnLine;
 pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;
-pub use hearing::{Hearing, Other};
+/// The former name of [`ContactTracker`].
+pub use hearing::ContactTracker as Hearing;
+pub use hearing::{ContactTracker, Other};
 pub(crate) use introduction::{
     CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello, Tip,
 };

@@ -10,7 +10,7 @@ use jettra_client::wire::ErrorCode;
 use super::source::{Found, Source};
 use crate::document::DocumentId;
 use crate::document::filter::Filter;
-use crate::document::names::{shown, shown_in};
+use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::sort::{NaturalOrder, Sort};
 use crate::error::{Error, Result};
 use crate::state::InsertPosition;
@@ -149,7 +149,7 @@ impl Cursor {
         }
         Err(Error::bad_request(format!(
             "after: {} does not belong to this filter and sort: use X-Jettra-Next from a response to the same query",
-            shown(text)
+            quote_truncated(text)
         )))
     }
 
@@ -171,7 +171,7 @@ impl Cursor {
             _ if !sort.uses_insertion => None,
             Some(known) => Some(known),
             None => Some(source.last_position(&id)?.ok_or_else(|| {
-                let id = shown_in(&id, sort.model());
+                let id = quote_for_model(&id, sort.model());
                 Error::bad_request(format!(
                     "after: the collection is in insertion order and has no document {id}: use X-Jettra-Next"
                 ))
@@ -194,7 +194,7 @@ impl Cursor {
         };
         let values = document(&self.id)?.map(|document| sort.values(&document));
         values.filter(|values| hash(&[values]) == *known).ok_or_else(|| {
-            let id = shown_in(&self.id, sort.model());
+            let id = quote_for_model(&self.id, sort.model());
             let message =
                 format!("document {id}, which ended the previous page, has changed: restart from the first page");
             Error::new(ErrorCode::Compacted, message)

@@ -35,5 +35,5 @@ pub use exec::scan::{count, count_vectors, find};
 pub use explain::{Preparation, explain, explain_plan, explain_select};
 pub use memory::Budget;
 pub use optimize::Search;
-pub use source::Held;
+pub use source::MemoryCollection;
 pub use view::{Database, Pinned};

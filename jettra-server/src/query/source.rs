@@ -135,7 +135,7 @@ pub trait Source: Send + Sync {
     fn count(&self) -> u64;
 
     /// An estimate of the number of documents, for cost decisions.
-    fn about(&self) -> u64 {
+    fn estimated_count(&self) -> u64 {
         self.count()
     }
 
@@ -260,19 +260,19 @@ pub enum Candidates<'a> {
 }
 
 /// A small in-memory collection without indexes.
-pub struct Held {
+pub struct MemoryCollection {
     documents: BTreeMap<String, Bytes>,
     model: ValueModel,
 }
 
-impl Held {
+impl MemoryCollection {
     /// These documents, by id.
     pub fn new(documents: impl IntoIterator<Item = (String, Bytes)>, model: ValueModel) -> Self {
-        Held { documents: documents.into_iter().collect(), model }
+        MemoryCollection { documents: documents.into_iter().collect(), model }
     }
 }
 
-impl Source for Held {
+impl Source for MemoryCollection {
     fn model(&self) -> ValueModel {
         self.model
     }

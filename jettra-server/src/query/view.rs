@@ -12,7 +12,7 @@ use super::cursor::Cursor;
 use super::exec::{Collections, Executor, Sources};
 use super::logical::Scan;
 use super::memory::Budget;
-use super::source::{Entry, Found, Held, Index, Items, Positioned, Source};
+use super::source::{Entry, Found, Index, Items, MemoryCollection, Positioned, Source};
 use super::views::{Reporter, WithViews};
 use crate::document::index::contents::Contents;
 use crate::document::options::CollectionOptions;
@@ -252,7 +252,11 @@ impl Database {
 
     /// Adds a collection that is computed when a query reads it, unless one of that name is stored.
     #[must_use]
-    pub fn with_computed(self, name: &'static str, compute: impl Fn() -> Held + Send + Sync + 'static) -> Self {
+    pub fn with_computed(
+        self,
+        name: &'static str,
+        compute: impl Fn() -> MemoryCollection + Send + Sync + 'static,
+    ) -> Self {
         let stored = self.open;
         let open = move |wanted: &str| -> Arc<dyn Source> {
             let source = stored(wanted);

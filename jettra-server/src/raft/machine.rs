@@ -146,7 +146,7 @@ impl Machine {
 
         // A small batch runs on this thread, because applying it takes less time than waking another thread.
         let is_inline = bytes <= MAX_INLINE_BYTES && !is_cold && !state.may_delay_writes();
-        let work = Work {
+        let work = ApplyBatch {
             state: state.clone(),
             is_limited: is_inline || (bytes <= MAX_INLINE_BYTES && batch.len() > 1),
             batch,
@@ -172,13 +172,13 @@ impl Machine {
 
         self.was_cold = cold_reads.count() > cold_before;
         metrics::histogram!("jettra_apply_seconds").record(started.elapsed().as_secs_f64());
-        self.store.look_at(&state);
+        self.store.request_checkpoint_if_full(&state);
         Ok(())
     }
 }
 
 /// Some entries to apply.
-struct Work {
+struct ApplyBatch {
     state: State,
     batch: Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>,
     applied: watch::Sender<u64>,
@@ -191,10 +191,10 @@ struct Work {
     dies: bool,
 }
 
-impl Work {
+impl ApplyBatch {
     /// Applies entries, sends their results, and reclaims superseded keys if that is due. Returns the remaining entries, for
     /// a thread that may block.
-    fn run(mut self) -> Result<Option<Work>, Halt> {
+    fn run(mut self) -> Result<Option<ApplyBatch>, Halt> {
         #[cfg(test)]
         assert!(!self.dies, "a bug");
         while !self.batch.is_empty() {
@@ -206,7 +206,7 @@ impl Work {
 
         let must_reclaim = self.state.owes();
         if !self.batch.is_empty() || (must_reclaim && self.is_inline) {
-            return Ok(Some(Work { is_inline: false, ..self }));
+            return Ok(Some(ApplyBatch { is_inline: false, ..self }));
         }
         if must_reclaim {
             self.state.reclaim_owed()?;

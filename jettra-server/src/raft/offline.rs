@@ -84,12 +84,15 @@ pub struct Beginning {
     pub member: Member,
 }
 
+/// The former name of [`bootstrap_recovered`].
+pub use bootstrap_recovered as begin_anew;
+
 /// Turns `state` into the state of a new single-member cluster, and creates that cluster's log in `dir`, which must
 /// be empty.
 ///
 /// # Errors
 /// I/O errors.
-pub async fn begin_anew(state: &State, dir: &Path, beginning: &Beginning) -> Result<(), String> {
+pub async fn bootstrap_recovered(state: &State, dir: &Path, beginning: &Beginning) -> Result<(), String> {
     let at = LogId::new_term_index(beginning.at.term, beginning.at.index);
     let nodes = BTreeMap::from([(beginning.raft_id, beginning.member.clone())]);
     let voters = vec![BTreeSet::from([beginning.raft_id])];

@@ -99,11 +99,16 @@ impl StateStore {
         Ok(store)
     }
 
+    /// The former name of [`Self::open_for_inspection`].
+    pub fn look(dir: &Path, options: &Options) -> Result<Option<Self>, Halt> {
+        Self::open_for_inspection(dir, options)
+    }
+
     /// Opens the state in `dir` for inspection, even if it is marked as corrupt. It creates and removes no store. Blocks.
     ///
     /// # Errors
     /// As [`StateStore::open`].
-    pub fn look(dir: &Path, options: &Options) -> Result<Option<Self>, Halt> {
+    pub fn open_for_inspection(dir: &Path, options: &Options) -> Result<Option<Self>, Halt> {
         let disk = &SystemDisk;
         let Some(generation) = existing(dir, disk)? else { return Ok(None) };
         sync_pointers(dir, generation, disk)?;
@@ -222,7 +227,7 @@ impl StateStore {
     }
 
     /// Requests a checkpoint if the write buffer is nearly full.
-    pub(super) fn look_at(&self, state: &State) {
+    pub(super) fn request_checkpoint_if_full(&self, state: &State) {
         if !state.is_filling() {
             // `apply` may have emptied the buffer itself, and then no checkpoint follows the last signal.
             self.is_notified.store(false, Ordering::Relaxed);
@@ -438,7 +443,7 @@ mod tests {
             let mut batch = Batch::default();
             batch.put(keys::change(bytes as u64, 0), vec![0_u8; bytes].into());
             state.store().apply(batch).unwrap();
-            store.look_at(&state);
+            store.request_checkpoint_if_full(&state);
             store.filling().now_or_never().is_some()
         };
 
@@ -493,15 +498,15 @@ mod tests {
     fn a_look_makes_and_removes_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let (state, options) = (dir.path().join("state"), Options::default());
-        assert!(StateStore::look(&state, &options).unwrap().is_none());
+        assert!(StateStore::open_for_inspection(&state, &options).unwrap().is_none());
         assert!(!state.exists());
         std::fs::create_dir_all(state.join("1")).unwrap();
-        assert!(StateStore::look(&state, &options).unwrap().is_none());
+        assert!(StateStore::open_for_inspection(&state, &options).unwrap().is_none());
         assert_eq!(std::fs::read_dir(state.join("1")).unwrap().count(), 0);
 
         drop(StateStore::open(&state, &options).unwrap());
         std::fs::create_dir(state.join("7")).unwrap();
-        assert!(StateStore::look(&state, &options).unwrap().is_some());
+        assert!(StateStore::open_for_inspection(&state, &options).unwrap().is_some());
         assert!(state.join("7").exists());
         drop(StateStore::open(&state, &options).unwrap());
         assert!(!state.join("7").exists(), "a start removes what is not in use");

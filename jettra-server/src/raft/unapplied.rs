@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, watch};
 
 use super::log::{Entry, LogStore, content_bytes};
 use crate::planted::inject;
-use crate::state::{Footprint, Op, ReadSet};
+use crate::state::{Footprint, Op, ReadFootprint};
 use crate::sys::environment::Blocking;
 use crate::sys::task;
 
@@ -100,7 +100,7 @@ impl Unapplied {
     }
 
     /// Compares a read of the state at index `after` with the entries up to `upto`. The caller must limit the wait.
-    pub async fn examine(self: &Arc<Self>, mut reads: ReadSet, after: u64, upto: u64) -> Verdict {
+    pub async fn examine(self: &Arc<Self>, mut reads: ReadFootprint, after: u64, upto: u64) -> Verdict {
         if upto.saturating_sub(after) > MAX_SKIPPED_ENTRIES {
             return Verdict::WaitFor(upto - MAX_SKIPPED_ENTRIES);
         }

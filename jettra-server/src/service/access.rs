@@ -15,7 +15,7 @@ use crate::cluster::BEFORE_DOCUMENT_IDS;
 use crate::cluster::remaining_roles::USERS_PATH;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{By, State};
+use crate::state::{AuthContext, State};
 
 pub const INSPECT: Permission = Permission::Inspect;
 pub const READ: Permission = Permission::Read;
@@ -112,7 +112,7 @@ fn is_path_visible(principal: &Principal, permission: Permission, path: &str) ->
 
 /// The credentials that a long response was granted under. They can be revoked while it is sent.
 #[derive(Debug, Clone)]
-pub struct Grant(Option<By>);
+pub struct Grant(Option<AuthContext>);
 
 impl Grant {
     pub fn of(principal: &Principal) -> Self {
@@ -121,7 +121,7 @@ impl Grant {
 
     /// For a stream, whose client resumes it under the new roles after any change of the user.
     pub fn of_stream(principal: &Principal) -> Self {
-        Grant(principal.by().map(By::without_renewal))
+        Grant(principal.by().map(AuthContext::without_renewal))
     }
 
     /// The user's name; empty for an unauthenticated client.

@@ -20,7 +20,7 @@ use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
-use crate::state::{Action, Answer, Doc, Halt, Op, Pin, ReadSet, State, Version, Write, WriteResult};
+use crate::state::{Action, CommandResult, Doc, Halt, Op, Pin, ReadFootprint, State, Version, Write, WriteResult};
 use crate::sys::memory::Class;
 
 /// The result of a write or a batch.
@@ -156,8 +156,12 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
     let committed = service.propose(context, op).await?;
     let (rev, is_replayed) = (committed.outcome.rev, committed.outcome.replayed);
     match committed.outcome.into_result()? {
-        Answer::Written(results) if is_replayed && has_writes && results.is_empty() => Err(unexpected_result(true)),
-        Answer::Written(results) => Ok(Written { results, rev, index: committed.index, created_indexes, is_replayed }),
+        CommandResult::Written(results) if is_replayed && has_writes && results.is_empty() => {
+            Err(unexpected_result(true))
+        }
+        CommandResult::Written(results) => {
+            Ok(Written { results, rev, index: committed.index, created_indexes, is_replayed })
+        }
         _ => Err(unexpected_result(is_replayed)),
     }
 }
@@ -219,7 +223,7 @@ pub(super) async fn get_stored(
         return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
     }
 
-    let reach = |at: &Pin| ReadSet::of_document(at, &db, &col, &id);
+    let reach = |at: &Pin| ReadFootprint::of_document(at, &db, &col, &id);
     let mut index = service.wait_for_documents(context, Some(&reach)).await?;
     service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
     let overlay = service.cluster.status.renderer.overlay(&db, &col)?.remove(id.as_str());

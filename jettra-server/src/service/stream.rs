@@ -414,9 +414,9 @@ mod tests {
         let endless = |limit: Duration| {
             move |out: &mut Sink<()>| {
                 out.start(());
-                let go_on = out.cancellation_check(Instant::now() + limit);
+                let check_canceled = out.cancellation_check(Instant::now() + limit);
                 loop {
-                    go_on()?;
+                    check_canceled()?;
                 }
             }
         };

@@ -13,10 +13,10 @@ use super::context::{Context, ReadLevel};
 use super::relay::{Operation, Owner};
 use super::shared::Service;
 use crate::cluster::{Call, Consistency};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error, KeyRejection, Result};
 use crate::planted::inject;
-use crate::state::{Answer, By, Command, Models, Op, RequestKey};
+use crate::state::{AuthContext, Command, CommandResult, Models, Op, RequestKey};
 use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
 /// The interval between two checks for expired transactions.
@@ -110,7 +110,7 @@ pub async fn begin(service: &Arc<Service>, context: &Context, options: Options, 
     begun.configure(options);
     service.attempts.register(&begun.id, attempt);
 
-    let expires_ms = service.cluster.time_ms() + transaction::LONGEST.as_millis() as u64;
+    let expires_ms = service.cluster.time_ms() + transaction::MAX_LIFETIME.as_millis() as u64;
     Ok(Started { id: begun.id.clone(), rev: begun.rev(), expires_ms })
 }
 
@@ -155,7 +155,7 @@ pub async fn commit_by_key(
     let outcome = service.cluster.write(&context.call, &fence).await?.outcome;
     // Only the fence's empty batch yields `Written`. Any other result is the replayed outcome of the commit.
     match outcome.result? {
-        Answer::Written(_) => {
+        CommandResult::Written(_) => {
             Err(transaction::not_found(id.unwrap_or_default(), "it was aborted, or began on another node"))
         }
         _ => Ok(CommitResult::at(outcome.rev)),
@@ -163,9 +163,9 @@ pub async fn commit_by_key(
 }
 
 /// Whether the result of a commit shows that a fence has taken its key.
-fn is_fenced(result: &Result<Answer>) -> bool {
+fn is_fenced(result: &Result<CommandResult>) -> bool {
     match result {
-        Ok(answer) => matches!(answer, Answer::Written(_)),
+        Ok(answer) => matches!(answer, CommandResult::Written(_)),
         Err(error) => error.key_rejection() == Some(KeyRejection::Reused),
     }
 }
@@ -275,7 +275,7 @@ pub async fn rollback(service: &Service, context: &Context, id: &str) -> Result<
     if !tokio::time::timeout(context.call.left(), transaction.roll_back()).await.map_err(|_| in_use())? {
         return Err(Error::conflict(format!(
             "transaction {} is being committed and may already be: repeat the commit to learn its outcome",
-            shown(id)
+            quote_truncated(id)
         )));
     }
     service.transactions.end_undone(id, "it was rolled back");
@@ -289,7 +289,7 @@ pub async fn abandon(service: &Service, context: &Context, id: &str) {
 }
 
 /// Like [`abandon`], with the credentials under which the transaction began.
-pub async fn abandon_as(service: &Service, by: Option<&By>, id: &str) {
+pub async fn abandon_as(service: &Service, by: Option<&AuthContext>, id: &str) {
     if let Ok(transaction) = service.transactions.find(id, by)
         && tokio::time::timeout(service.config.request_timeout, transaction.roll_back()).await == Ok(true)
     {
@@ -321,7 +321,8 @@ async fn check_not_committed(service: &Service, context: &Context, id: &str) -> 
         return Ok(());
     }
     let Some(Ok(rev)) = outcome(service, context, id, true).await? else { return Ok(()) };
-    let message = format!("transaction {} was committed at revision {rev} and cannot be rolled back", shown(id));
+    let message =
+        format!("transaction {} was committed at revision {rev} and cannot be rolled back", quote_truncated(id));
     Err(Error::conflict(message).with("rev", rev))
 }
 
@@ -358,7 +359,7 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
     if outcome.is_none() && may_be_forgotten(service, id).await? {
         let message = format!(
             "transaction {} may or may not have been committed: its outcome is no longer recorded; read the documents that it wrote",
-            shown(id)
+            quote_truncated(id)
         );
         return Err(Error::timeout(message));
     }
@@ -374,7 +375,7 @@ async fn may_be_forgotten(service: &Service, id: &str) -> Result<bool> {
         return Ok(true);
     }
     // For an id of an earlier release, assume the oldest commit that may still be retried.
-    let since_ms = begun_ms.unwrap_or(now_ms.saturating_sub(transaction::REMEMBERED.as_millis() as u64));
+    let since_ms = begun_ms.unwrap_or(now_ms.saturating_sub(transaction::ENDED_RETENTION.as_millis() as u64));
     service.read_state(move |state| state.may_have_evicted_requests(since_ms, begun_ms.is_some())).await
 }
 

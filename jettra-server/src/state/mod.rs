@@ -71,21 +71,21 @@ mod view;
 
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
-    Access, Action, Allowance, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy,
-    IndexChange, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Walk, Write,
-    stamp,
+    Access, Action, Allowance, AuthContext, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image,
+    IndexBy, IndexChange, Models, Modify, NewUser, NodeChange, Op, Range, ReadSet, Reads, RequestKey, Search, Version,
+    Walk, Write, stamp,
 };
 pub use command::{DeferredUpdate, Definition, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};
-pub use footprint::{Footprint, ReadSet};
+pub use footprint::{Footprint, ReadFootprint};
 pub use machine::State;
 pub use model::system::{CATALOG, CLUSTERNODES_NAME as CLUSTERNODES};
 pub use model::{ALL_DATABASES, Authorization, BuiltInRole, Permission, RoleGrant, Roles};
 pub use model::{
-    Answer, Audit, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed,
-    CheckedCollection, DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome,
-    Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User,
-    UserRole, When, WriteResult, made_at, staging_name,
+    Audit, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed,
+    CheckedCollection, CommandResult, DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent,
+    Outcome, Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents,
+    Stats, User, UserRole, When, WriteResult, created_revision, staging_name,
 };
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
 pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
@@ -93,7 +93,8 @@ pub use model::{Leadership, Placement, PlacementUpdate};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{
-    AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, Saved, Tally, Wanted,
+    AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, RestoreSelection, Saved,
+    Tally,
 };
 pub use read::{AuditScan, CachedVectors, ChangeAccess, VectorReader};
 pub use salvage::{Loss, SalvagedLog, salvage};

@@ -5,7 +5,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::sys::fd_limit::patiently;
+use crate::sys::fd_limit::retry_open;
 use crate::sys::platform::open_direct;
 
 /// `O_DIRECT` needs the buffer, the offset and the length to be multiples of the sector size.
@@ -21,8 +21,8 @@ pub(super) struct DirectFile {
 
 impl DirectFile {
     pub fn open(path: &Path) -> io::Result<DirectFile> {
-        let file = match patiently(|| open_direct(path)) {
-            Err(e) if is_rejected(&e) => patiently(|| File::open(path))?,
+        let file = match retry_open(|| open_direct(path)) {
+            Err(e) if is_rejected(&e) => retry_open(|| File::open(path))?,
             opened => opened?,
         };
         Ok(DirectFile { path: path.to_owned(), file, position: 0 })
@@ -58,7 +58,7 @@ impl Read for DirectFile {
         let aligned = &mut memory[start..start + length];
         let read = match self.file.read_at(aligned, offset) {
             Err(e) if is_rejected(&e) => {
-                self.file = patiently(|| File::open(&self.path))?;
+                self.file = retry_open(|| File::open(&self.path))?;
                 self.file.read_at(aligned, offset)?
             }
             read => read?,

@@ -95,7 +95,7 @@ pub fn detect_engine(path: &Path) -> Option<EngineKind> {
 /// Makes `engine` the engine of the store that will be created at `path`, whatever the configuration says then.
 pub fn record_engine(path: &Path, engine: EngineKind) -> Result<()> {
     check(path, engine)?;
-    crate::sys::files::keep_name(path).map_err(|e| StorageError::io(path, &e))
+    crate::sys::files::sync_parent(path).map_err(|e| StorageError::io(path, &e))
 }
 
 /// Whether an unknown marker comes from another version rather than from corruption: it differs from a known marker

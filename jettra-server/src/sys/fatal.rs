@@ -64,7 +64,7 @@ impl Kind {
     }
 }
 
-/// Why a node cannot start or continue. `Display` prints the problem, and [`FatalError::told`] adds the recovery hint.
+/// Why a node cannot start or continue. `Display` prints the problem, and [`FatalError::with_hint`] adds the recovery hint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FatalError {
     /// The description of the problem and its location.
@@ -93,7 +93,7 @@ impl FatalError {
     }
 
     /// The message and its recovery hint, for the node that uses `data_dir`.
-    pub fn told(&self, data_dir: &Path) -> String {
+    pub fn with_hint(&self, data_dir: &Path) -> String {
         let (what, dir) = (&self.what, shell_word(&data_dir.display().to_string()));
         match self.kind {
             Kind::Damage => format!("{what}: stop the node and run: {}", repair_command(data_dir)),
@@ -177,7 +177,7 @@ pub fn shell_word(text: &str) -> String {
 /// The recovery steps for a member that has lost its vote or acknowledged log entries: deregister it through another
 /// member, then register it as a new one. If the cluster has only `two` voters, the other may first have to be recovered
 /// as a single node.
-pub fn register_anew(data_dir: &Path, url: Option<&str>, other: Option<&str>, two: bool) -> String {
+pub fn rejoin_steps(data_dir: &Path, url: Option<&str>, other: Option<&str>, two: bool) -> String {
     let (url, other) = (url.unwrap_or("http://<this node>"), other.unwrap_or("http://<another member>"));
     // With -f, curl fails if the request is rejected, so the command after `&&` does not run.
     let post = |call: &str| format!("curl -fu admin -X POST {other}/api/cluster/{call} -d '{{\"url\":\"{url}\"}}'");
@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn each_kind_of_fault_has_its_own_remedy() {
         let dir = Path::new("/srv/my jettra-server data");
-        let told = |e: io::Error| FatalError::io("the raft log in /srv/log cannot be written", &e).told(dir);
+        let told = |e: io::Error| FatalError::io("the raft log in /srv/log cannot be written", &e).with_hint(dir);
         let full = told(io::Error::from_raw_os_error(28));
         assert!(
             full.contains("free disk space") && full.contains("df -h '/srv/my") && !full.contains("repair"),
@@ -228,7 +228,7 @@ mod tests {
         }
         let damaged = told(io::Error::new(io::ErrorKind::InvalidData, "a checksum is wrong"));
         assert!(damaged.ends_with("run: jettra-server repair --data-dir '/srv/my jettra-server data'"), "{damaged}");
-        assert_eq!(FatalError::new(Kind::OtherVersion, "start the version 9").told(dir), "start the version 9");
+        assert_eq!(FatalError::new(Kind::OtherVersion, "start the version 9").with_hint(dir), "start the version 9");
     }
 
     #[test]

@@ -87,13 +87,13 @@ pub fn shortage(e: &io::Error) -> Option<Shortage> {
 }
 
 /// How long to wait for a free descriptor.
-pub const PATIENCE: Duration = Duration::from_secs(10);
+pub const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between attempts to open a file.
 pub const PAUSE: Duration = Duration::from_millis(20);
 
-/// Calls `open`, and retries for up to [`PATIENCE`] while descriptors are exhausted. `open` must be safe to retry. Blocks.
-pub fn patiently<T>(open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    patiently_for(PATIENCE, open)
+/// Calls `open`, and retries for up to [`OPEN_TIMEOUT`] while descriptors are exhausted. `open` must be safe to retry. Blocks.
+pub fn retry_open<T>(open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    patiently_for(OPEN_TIMEOUT, open)
 }
 
 fn patiently_for<T>(limit: Duration, mut open: impl FnMut() -> io::Result<T>) -> io::Result<T> {
@@ -111,15 +111,15 @@ pub fn are_short() -> bool {
     !has_room(1)
 }
 
-/// Blocks until a descriptor is free, or for [`PATIENCE`]. Call it before a library that would not retry opens a file.
+/// Blocks until a descriptor is free, or for [`OPEN_TIMEOUT`]. Call it before a library that would not retry opens a file.
 pub fn wait_for_one() {
     // If the shortage persists, the library reports its own error.
     wait_for(1).ok();
 }
 
-/// Blocks until `files` more files can be open at the same time. Fails if that takes longer than [`PATIENCE`].
+/// Blocks until `files` more files can be open at the same time. Fails if that takes longer than [`OPEN_TIMEOUT`].
 pub fn wait_for(files: usize) -> io::Result<()> {
-    patiently(|| open_at_once(files))
+    retry_open(|| open_at_once(files))
 }
 
 /// Whether at least `files` descriptors are currently free.
@@ -161,9 +161,9 @@ mod tests {
     fn what_cannot_be_opened_for_now_is_waited_for_and_nothing_else_is() {
         let code = io::Error::from_raw_os_error;
         let mut left = vec![code(24), code(23)];
-        assert_eq!(patiently(|| left.pop().map_or(Ok(7), Err)).unwrap(), 7);
+        assert_eq!(retry_open(|| left.pop().map_or(Ok(7), Err)).unwrap(), 7);
         let mut tries = 0;
-        let refused = patiently(|| -> io::Result<()> {
+        let refused = retry_open(|| -> io::Result<()> {
             tries += 1;
             Err(code(13))
         });

@@ -7,39 +7,39 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use crate::planted::inject;
-use crate::sys::fd_limit::patiently;
+use crate::sys::fd_limit::retry_open;
 
 /// Syncs the parent directory of `path`, so that its entry survives a crash. Does nothing if this user may not read that
 /// directory, or if the file system cannot sync directories.
-pub fn keep_name(path: &Path) -> io::Result<()> {
-    match patiently(|| File::open(directory_of(path))).and_then(|dir| dir.sync_all()) {
+pub fn sync_parent(path: &Path) -> io::Result<()> {
+    match retry_open(|| File::open(directory_of(path))).and_then(|dir| dir.sync_all()) {
         Err(e) if !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => Err(e),
         _ => Ok(()),
     }
 }
 
 /// Syncs `dir` and all files and directories below it. The entry of `dir` in its parent is not synced.
-pub fn keep_all(dir: &Path) -> io::Result<()> {
+pub fn sync_tree(dir: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
-            keep_all(&entry.path())?;
+            sync_tree(&entry.path())?;
         } else if entry.metadata()?.len() > 0 {
-            patiently(|| File::open(entry.path()))?.sync_all()?;
+            retry_open(|| File::open(entry.path()))?.sync_all()?;
         }
     }
-    patiently(|| File::open(dir))?.sync_all()
+    retry_open(|| File::open(dir))?.sync_all()
 }
 
 /// Syncs `dir` and the directories below it, but no files.
 pub fn sync_directories(dir: &Path) -> io::Result<()> {
-    for entry in patiently(|| std::fs::read_dir(dir))? {
+    for entry in retry_open(|| std::fs::read_dir(dir))? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             sync_directories(&entry.path())?;
         }
     }
-    patiently(|| File::open(dir))?.sync_all()
+    retry_open(|| File::open(dir))?.sync_all()
 }
 
 fn directory_of(path: &Path) -> &Path {
@@ -50,13 +50,13 @@ fn directory_of(path: &Path) -> &Path {
 pub fn replace(temporary: &Path, path: &Path) -> io::Result<()> {
     std::fs::rename(temporary, path)?;
     inject!(UnsyncedEntry => return Ok(()));
-    patiently(|| File::open(directory_of(path)))?.sync_all()
+    retry_open(|| File::open(directory_of(path)))?.sync_all()
 }
 
 /// Replaces the file at `path` atomically: after a crash, it has either its old content or `bytes`.
 pub fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("new");
-    let mut file = patiently(|| File::create(&temporary))?;
+    let mut file = retry_open(|| File::create(&temporary))?;
     file.write_all(bytes)?;
     // Sync before the rename. Otherwise a crash could leave `path` pointing to incomplete content.
     file.sync_all()?;

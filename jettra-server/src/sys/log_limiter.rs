@@ -44,7 +44,7 @@ impl LogLimiter {
 
     /// Counts one occurrence. `line` is called with the count, either immediately or when the interval ends. It is dropped
     /// if an earlier call's `line` is already scheduled.
-    pub fn tell(&self, line: impl FnOnce(u64) + Send + 'static) {
+    pub fn log(&self, line: impl FnOnce(u64) + Send + 'static) {
         let mut counted = self.counted.lock();
         counted.times += 1;
         let since = counted.told.map(|told| told.elapsed());
@@ -85,7 +85,7 @@ mod tests {
         let seldom = LogLimiter::every(Duration::from_millis(300));
         for _ in 0..1000 {
             let told = told.clone();
-            seldom.tell(move |times| told.send(times).unwrap());
+            seldom.log(move |times| told.send(times).unwrap());
         }
         drop(told);
         let first = lines.recv().await.unwrap();

@@ -1,6 +1,6 @@
 //! Keeps a node's files private. They contain documents, password hashes, the token key and the cluster secret.
 //!
-//! The process creates no file that another user could open ([`from_now_on`]), and it restricts an accessible data
+//! The process creates no file that another user could open ([`set_private_umask`]), and it restricts an accessible data
 //! directory to its owner before using it ([`directory`]). This also prevents other users from taking the directory's lock.
 
 #![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
@@ -21,7 +21,7 @@ const GROUP_AND_OTHER_BITS: u32 = 0o077;
 const STICKY_BIT: u32 = 0o1000;
 
 /// Sets the umask so that only this process's user can open new files and directories. Call it before creating any.
-pub fn from_now_on() {
+pub fn set_private_umask() {
     umask(Mode::S_IRWXG | Mode::S_IRWXO);
 }
 
@@ -39,7 +39,7 @@ pub fn directory(dir: &Path) -> Result<(), String> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(|e| unusable(&e))?;
     // Sync `dir` even if it existed: an earlier start may have created it and crashed before this point.
     for path in missing.into_iter().rev().chain([dir]) {
-        crate::sys::files::keep_name(path).map_err(|e| unusable(&e))?;
+        crate::sys::files::sync_parent(path).map_err(|e| unusable(&e))?;
     }
     let found = std::fs::metadata(dir).map_err(|e| unusable(&e))?;
     if !found.is_dir() {

@@ -123,7 +123,7 @@ pub fn flush(limit: Duration) {
 
 /// Installs a panic hook that reports through the queue. The default hook writes to standard error directly, so a stalled
 /// pipe would block the panicking thread.
-pub fn tell_of_panics() {
+pub fn install_panic_hook() {
     std::panic::set_hook(Box::new(|panic| {
         let payload = panic.payload();
         let text = payload.downcast_ref::<&str>().copied();

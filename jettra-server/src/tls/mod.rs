@@ -84,8 +84,8 @@ pub struct Tls {
 
 /// The status of a node's certificate, as the node reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Standing {
+#[serde(rename = "Standing", expecting = "struct Standing", rename_all = "camelCase")]
+pub struct CertificateStatus {
     /// When the certificate, or its issuer `authority`, expires, in milliseconds since 1970.
     pub good_until: u64,
     /// From when that expiry is reported. Version 0.2 does not send this.
@@ -102,7 +102,7 @@ pub struct Standing {
     pub problem: Option<String>,
 }
 
-impl Standing {
+impl CertificateStatus {
     /// Whether the expiry is close enough to be reported, or has passed.
     pub fn needs_renewal(&self, now_ms: u64) -> bool {
         now_ms >= self.warn_from.unwrap_or(self.good_until.saturating_sub(MAX_NOTICE_MS))
@@ -143,10 +143,10 @@ impl Tls {
     }
 
     /// Returns the status of the node's certificate, or `None` if it has none.
-    pub fn standing(&self) -> Option<Standing> {
+    pub fn standing(&self) -> Option<CertificateStatus> {
         let now = self.now.read();
         let expiry = now.path.most_urgent(crate::sys::clock::now_ms())?;
-        Some(Standing {
+        Some(CertificateStatus {
             good_until: expiry.at,
             warn_from: Some(expiry.warn_from),
             authority: expiry.authority.clone(),

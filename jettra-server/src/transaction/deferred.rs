@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::session::{Operators, Session, failed};
-use super::writes::Place;
+use super::writes::Namespace;
 use crate::document::MergePatch;
 use crate::document::budget::steps::{MAX_STEPS, StepBudget};
 use crate::document::path::set::PathSet;
@@ -18,13 +18,13 @@ const RETAINED_BYTE_STEPS: u64 = 8;
 
 impl Session {
     /// Whether updates of this collection may be committed as operators.
-    pub fn defers_updates(&self, place: &Place) -> bool {
+    pub fn defers_updates(&self, place: &Namespace) -> bool {
         // Rules are checked and audited by their bodies.
         self.state.feature_level() >= feature::OBSERVED_READS && place.1.as_str() != RULES
     }
 
     /// Records that the result of a statement depends on `paths` of an existing document.
-    pub fn depend_on(&self, place: &Place, id: &str, paths: &PathSet) -> Result<()> {
+    pub fn depend_on(&self, place: &Namespace, id: &str, paths: &PathSet) -> Result<()> {
         let Some(body) = self.peek(place, id)? else { return self.document(place, id).map(drop) };
         let model = self.model(&place.0);
 
@@ -42,7 +42,7 @@ impl Session {
     }
 
     /// A document as the transaction sees it. The caller records the read.
-    pub(super) fn peek(&self, place: &Place, id: &str) -> Result<Option<Bytes>> {
+    pub(super) fn peek(&self, place: &Namespace, id: &str) -> Result<Option<Bytes>> {
         if let Some(own) = self.work.lock().writes.document(place, id) {
             return Ok(own);
         }
@@ -53,7 +53,7 @@ impl Session {
     /// commit, or `None` if the commit must carry `new`, which depends on the whole document.
     pub(super) fn defer(
         &self,
-        place: &Place,
+        place: &Namespace,
         write: &Write,
         operators: Option<Operators<'_>>,
         old: &[u8],
@@ -98,7 +98,7 @@ impl Session {
         Ok(Some(update))
     }
 
-    fn mark(&self, (db, col): &Place) -> String {
+    fn mark(&self, (db, col): &Namespace) -> String {
         self.state.collection_at(db, col.as_str(), &self.pin).mark()
     }
 }

@@ -46,35 +46,35 @@ pub use self::reads::READS;
 pub use self::session::{Operators, Session};
 #[cfg(test)]
 pub use self::work::BSON_WRITE_BYTES;
-use self::work::Work;
+use self::work::TransactionState;
 pub use self::work::{Options, WRITE_BYTES, WRITES, end_key, key};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
-use crate::state::{By, Command, Models, Pin, State};
+use crate::state::{AuthContext, Command, Models, Pin, State};
 use crate::sys::environment::Environment;
 use crate::sys::memory::Memory;
 
 /// A transaction is rolled back after this long without a request.
 pub const IDLE: Duration = Duration::from_secs(5 * 60);
 /// The maximum lifetime of a transaction.
-pub const LONGEST: Duration = Duration::from_secs(15 * 60);
+pub const MAX_LIFETIME: Duration = Duration::from_secs(15 * 60);
 /// The maximum lifetime while the node's disk is full, because a snapshot keeps dropped data from being freed.
 const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
 /// The maximum number of open transactions on a node.
-pub const MOST: usize = 1_000;
+pub const MAX_TRANSACTIONS: usize = 1_000;
 /// The quota of open transactions per user, which leaves some capacity for other users.
-const MAX_PER_USER: usize = MOST / 4 * 3;
+const MAX_PER_USER: usize = MAX_TRANSACTIONS / 4 * 3;
 /// How long a node remembers why a transaction has ended.
-pub const REMEMBERED: Duration = Duration::from_secs(10 * 60);
+pub const ENDED_RETENTION: Duration = Duration::from_secs(10 * 60);
 /// The maximum number of ended transactions that a node remembers.
-const MOST_REMEMBERED: usize = 50_000;
+const MAX_ENDED: usize = 50_000;
 /// How far the leader's clock may be behind this node's, in milliseconds.
 const MAX_CLOCK_SKEW_MS: u64 = 10_000;
 
 /// The open and the recently ended transactions of this node.
 pub struct Transactions {
-    held: Mutex<Held>,
+    held: Mutex<TransactionTable>,
     environment: Arc<Environment>,
 }
 
@@ -86,7 +86,7 @@ impl Default for Transactions {
 }
 
 #[derive(Default)]
-struct Held {
+struct TransactionTable {
     open: BTreeMap<String, Arc<Transaction>>,
     ended: HashMap<String, Ended>,
     /// The keys of `ended`, oldest first.
@@ -94,11 +94,11 @@ struct Held {
     memory: Charge,
 }
 
-impl Held {
-    /// Evicts the ended transactions that are older than [`REMEMBERED`], and the oldest ones beyond a count of `most`.
+impl TransactionTable {
+    /// Evicts the ended transactions that are older than [`ENDED_RETENTION`], and the oldest ones beyond a count of `most`.
     fn forget(&mut self, most: usize) {
         while let Some(oldest) = self.order.front() {
-            let is_old = self.ended.get(oldest).is_none_or(|ended| ended.at.elapsed() >= REMEMBERED);
+            let is_old = self.ended.get(oldest).is_none_or(|ended| ended.at.elapsed() >= ENDED_RETENTION);
             if self.order.len() <= most && !is_old {
                 return;
             }
@@ -130,7 +130,7 @@ enum Effect {
 /// An open transaction.
 pub struct Transaction {
     pub id: String,
-    by: Option<By>,
+    by: Option<AuthContext>,
     begun: Instant,
     used: Mutex<Instant>,
     state: State,
@@ -139,7 +139,7 @@ pub struct Transaction {
     /// Serializes the requests of the transaction.
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Shared with its open cursors, which record their reads.
-    work: Arc<Mutex<Work>>,
+    work: Arc<Mutex<TransactionState>>,
 }
 
 /// The action that commits a transaction.
@@ -154,7 +154,7 @@ pub enum Commit {
 
 impl Transactions {
     pub fn new(environment: &Environment, memory: &Arc<Memory>) -> Self {
-        let held = Held { memory: Charge::within(memory), ..Held::default() };
+        let held = TransactionTable { memory: Charge::within(memory), ..TransactionTable::default() };
         Transactions { held: Mutex::new(held), environment: Arc::new(environment.clone()) }
     }
 
@@ -162,11 +162,11 @@ impl Transactions {
     ///
     /// # Errors
     /// `busy` if the node or the user has too many open transactions.
-    pub fn begin(&self, state: State, by: Option<By>, raft_id: u64, now_ms: u64) -> Result<Arc<Transaction>> {
+    pub fn begin(&self, state: State, by: Option<AuthContext>, raft_id: u64, now_ms: u64) -> Result<Arc<Transaction>> {
         let mut held = self.held.lock();
-        if held.open.len() >= MOST {
+        if held.open.len() >= MAX_TRANSACTIONS {
             return Err(Error::busy(format!(
-                "this node has reached its limit of {MOST} open transactions: try again in a moment, or use another \
+                "this node has reached its limit of {MAX_TRANSACTIONS} open transactions: try again in a moment, or use another \
                  node"
             )));
         }
@@ -179,7 +179,7 @@ impl Transactions {
             )));
         }
         let now = Instant::now();
-        let work = Work::new(held.memory.sibling());
+        let work = TransactionState::new(held.memory.sibling());
         let begun_ms = state.time_ms().max(now_ms.saturating_sub(MAX_CLOCK_SKEW_MS));
         let transaction = Arc::new(Transaction {
             id: id::new(raft_id, begun_ms, &self.environment.random),
@@ -200,7 +200,7 @@ impl Transactions {
     ///
     /// # Errors
     /// `not_found`, with the reason if it is known.
-    pub fn find(&self, id: &str, by: Option<&By>) -> Result<Arc<Transaction>> {
+    pub fn find(&self, id: &str, by: Option<&AuthContext>) -> Result<Arc<Transaction>> {
         let held = self.held.lock();
         // Another user's open transaction gets the same error as an unknown id, so its existence is not revealed.
         if let Some(transaction) = held.open.get(id).filter(|transaction| transaction.is_of(by)) {
@@ -245,7 +245,7 @@ impl Transactions {
             let user = transaction.by.as_ref().map(|by| by.user.to_string());
             held.ended.insert(id.to_owned(), Ended { at: Instant::now(), why, left, user });
             held.order.push_back(id.to_owned());
-            held.forget(MOST_REMEMBERED);
+            held.forget(MAX_ENDED);
         }
     }
 
@@ -255,7 +255,7 @@ impl Transactions {
     }
 
     /// The revision at which the writes of this user's transaction were applied, if this node remembers it.
-    pub fn written_at(&self, id: &str, by: Option<&By>) -> Option<u64> {
+    pub fn written_at(&self, id: &str, by: Option<&AuthContext>) -> Option<u64> {
         let held = self.held.lock();
         let ended = held.ended.get(id).filter(|ended| ended.user.as_deref() == by.map(|by| by.user.as_str()))?;
         if let Effect::Written(rev) = ended.left { Some(rev) } else { None }
@@ -267,7 +267,7 @@ impl Transactions {
     }
 
     /// Ends the transactions that have timed out or whose credentials `may` rejects, and evicts old records of ended ones.
-    pub fn tidy(&self, is_disk_full: bool, may: impl Fn(&By) -> bool) {
+    pub fn tidy(&self, is_disk_full: bool, may: impl Fn(&AuthContext) -> bool) {
         let open: Vec<_> = self.held.lock().open.values().cloned().collect();
         for transaction in open {
             // A statement is still running.
@@ -280,8 +280,8 @@ impl Transactions {
                 format!("it was open for more than {} s while its node's disk was full", MAX_AGE_ON_FULL_DISK.as_secs())
             } else if transaction.used.lock().elapsed() > IDLE {
                 format!("it was idle for {} min", IDLE.as_secs() / 60)
-            } else if transaction.begun.elapsed() > LONGEST {
-                format!("it was open for more than {} min", LONGEST.as_secs() / 60)
+            } else if transaction.begun.elapsed() > MAX_LIFETIME {
+                format!("it was open for more than {} min", MAX_LIFETIME.as_secs() / 60)
             } else if transaction.by.as_ref().is_some_and(|by| !may(by)) {
                 "its user was changed".to_owned()
             } else {
@@ -291,11 +291,11 @@ impl Transactions {
             // with a running statement, is ended only if it blocks disk space or is long overdue, with an unknown outcome.
             if transaction.turn.try_lock().is_ok_and(|_turn| transaction.work.lock().roll_back()) {
                 self.end_undone(&transaction.id, why);
-            } else if blocks_space || transaction.begun.elapsed() > 2 * LONGEST {
+            } else if blocks_space || transaction.begun.elapsed() > 2 * MAX_LIFETIME {
                 self.end(&transaction.id, why);
             }
         }
-        self.held.lock().forget(MOST_REMEMBERED);
+        self.held.lock().forget(MAX_ENDED);
     }
 
     /// Whether a transaction is open on this node.
@@ -351,8 +351,8 @@ impl Transaction {
         self.work.lock().writes.bytes()
     }
 
-    fn is_of(&self, by: Option<&By>) -> bool {
-        let who = |by: Option<&By>| by.map(|by| (by.user.clone(), by.rev));
+    fn is_of(&self, by: Option<&AuthContext>) -> bool {
+        let who = |by: Option<&AuthContext>| by.map(|by| (by.user.clone(), by.rev));
         who(self.by.as_ref()) == who(by)
     }
 
@@ -405,7 +405,7 @@ pub struct Entered {
     /// Whether validators do not apply to the writes of this request.
     pub bypasses_validation: bool,
     turn: OwnedMutexGuard<()>,
-    work: Arc<Mutex<Work>>,
+    work: Arc<Mutex<TransactionState>>,
     state: State,
     environment: Arc<Environment>,
     /// The transaction's snapshot.
@@ -424,7 +424,8 @@ impl Entered {
 
 /// The error for an unknown or ended transaction.
 pub fn not_found(id: &str, why: &str) -> Error {
-    let message = format!("there is no transaction {}: {why}; nothing was done: begin a new transaction", shown(id));
+    let message =
+        format!("there is no transaction {}: {why}; nothing was done: begin a new transaction", quote_truncated(id));
     // The cause distinguishes this error from that for a missing document.
     Error::not_found(message).because(Cause::UnknownTransaction, id)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::reads::Read;
 use super::recorded_scan::RecordedScan;
-use super::source::{Noting, Within};
+use super::source::{ReadRecorder, TransactionSource};
 use super::writes::Documents;
 use crate::document::Sort;
 use crate::document::path::set::PathSet;
@@ -16,7 +16,7 @@ use crate::state::{ObservedQuery, ScanPosition};
 /// A scan of a whole collection that returns more documents depends on the collection, which keeps its commit small.
 const MAX_UNINDEXED_MATCHES: usize = 10_000;
 
-impl Observable for Within {
+impl Observable for TransactionSource {
     fn observe(&self, scan: &Scan, is_narrowed: &dyn Fn() -> bool) -> Option<Box<dyn Observer>> {
         let (filter, is_exact) = scan.filter.logged(self.feature_level);
         // A condition that `apply` cannot evaluate may still narrow a range.
@@ -53,7 +53,7 @@ impl Observable for Within {
 
 struct ScanObserver {
     source: Arc<dyn Source>,
-    noting: Arc<Noting>,
+    noting: Arc<ReadRecorder>,
     own: Arc<Documents>,
     query: ObservedQuery,
     /// The text of the equalities by which `apply` finds the query.

@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::writes::{Documents, Place};
+use super::writes::{Documents, Namespace};
 use crate::document::path::set::PathSet;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{CollectionView, Definition, ObservedQuery, ObservedValues, Range, Reads, Seen};
+use crate::state::{CollectionView, Definition, ObservedQuery, ObservedValues, Range, ReadSet, Reads};
 
 /// The revisions and ranges that a transaction may read.
 pub const READS: usize = 100_000;
@@ -58,8 +58,8 @@ impl Read {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct ReadSet {
-    collections: BTreeMap<Place, CollectionReads>,
+pub(super) struct TransactionReads {
+    collections: BTreeMap<Namespace, CollectionReads>,
     usage: Usage,
 }
 
@@ -77,7 +77,7 @@ struct Usage {
 
 #[derive(Debug, Default)]
 struct CollectionReads {
-    /// See [`Seen::mark`].
+    /// See [`ReadSet::mark`].
     mark: String,
     reads: BTreeSet<Read>,
     /// Whether [`Read::COLLECTION`] has replaced all other reads, because they were too many.
@@ -107,15 +107,15 @@ struct Observation {
     base: Option<(Bytes, ValueModel)>,
 }
 
-impl ReadSet {
-    /// The recorder for a collection. `mark` returns its [`Seen::mark`].
-    pub fn of(&mut self, place: &Place, mark: impl FnOnce() -> String) -> Recorder<'_> {
+impl TransactionReads {
+    /// The recorder for a collection. `mark` returns its [`ReadSet::mark`].
+    pub fn of(&mut self, place: &Namespace, mark: impl FnOnce() -> String) -> Recorder<'_> {
         let new = || CollectionReads { mark: mark(), ..CollectionReads::default() };
         Recorder { collection: self.collections.entry(place.clone()).or_insert_with(new), usage: &mut self.usage }
     }
 
     /// The recorder for a collection in which something has been read.
-    pub fn existing(&mut self, place: &Place) -> Option<Recorder<'_>> {
+    pub fn existing(&mut self, place: &Namespace) -> Option<Recorder<'_>> {
         Some(Recorder { collection: self.collections.get_mut(place)?, usage: &mut self.usage })
     }
 
@@ -132,7 +132,7 @@ impl ReadSet {
     }
 
     /// Whether the commit tolerates a concurrent write to a document that has deferred updates.
-    pub fn allows_merge(&self, place: &Place, id: &str) -> bool {
+    pub fn allows_merge(&self, place: &Namespace, id: &str) -> bool {
         self.collections.get(place).is_some_and(|collection| collection.allows_merge(id))
     }
 
@@ -343,10 +343,10 @@ impl Recorder<'_> {
     }
 }
 
-impl From<CollectionReads> for Seen {
-    fn from(collection: CollectionReads) -> Seen {
+impl From<CollectionReads> for ReadSet {
+    fn from(collection: CollectionReads) -> ReadSet {
         let queries = collection.queries.into_iter().collect();
-        let mut seen = Seen { mark: collection.mark, queries, model: collection.model, ..Seen::default() };
+        let mut seen = ReadSet { mark: collection.mark, queries, model: collection.model, ..ReadSet::default() };
         seen.definitions = collection.definitions.into_iter().collect();
         for read in collection.reads {
             match read {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::work::{RecordRange, Work};
+use super::work::{RecordRange, TransactionState};
 use crate::error::{Cause, Result};
 use crate::query::source::Items;
 
@@ -24,7 +24,11 @@ enum Progress<T> {
 
 impl<T: Send + 'static> RecordedScan<T> {
     /// `note` records the scan up to an item, or all of it.
-    pub fn new(items: Items<T>, work: &Mutex<Work>, note: impl Fn(Option<&T>) + Send + Sync + 'static) -> Self {
+    pub fn new(
+        items: Items<T>,
+        work: &Mutex<TransactionState>,
+        note: impl Fn(Option<&T>) + Send + Sync + 'static,
+    ) -> Self {
         let progress = Arc::new(Mutex::new(Progress::Recorded));
         let shared = progress.clone();
         let record: Arc<RecordRange> =

@@ -9,11 +9,11 @@ use tokio::sync::OwnedMutexGuard;
 use super::Entered;
 use super::own_document::OwnDocument;
 use super::reads::Read;
-use super::work::Work;
-use super::writes::{Place, WriteKind};
+use super::work::TransactionState;
+use super::writes::{Namespace, WriteKind};
 use crate::document::budget::steps::StepBudget;
 use crate::document::extended::id::for_client;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::options::CollectionOptions;
 use crate::document::path::set::PathSet;
 use crate::document::sort::NaturalOrder;
@@ -33,7 +33,7 @@ pub struct Session {
     pub pin: Pin,
     pub environment: Arc<Environment>,
     bypasses_validation: bool,
-    pub(super) work: Arc<Mutex<Work>>,
+    pub(super) work: Arc<Mutex<TransactionState>>,
     _turn: OwnedMutexGuard<()>,
 }
 
@@ -44,7 +44,7 @@ pub struct Operators<'a> {
 }
 
 /// The revision and body of a document as a transaction sees it. The revision is 0 for the transaction's own writes.
-pub type Seen = Option<(u64, Bytes)>;
+pub type VisibleDocument = Option<(u64, Bytes)>;
 
 impl Entered {
     /// Starts the request's session, which keeps the exclusive access until it is dropped.
@@ -93,7 +93,7 @@ impl Session {
     ///
     /// # Errors
     /// `too_large` if the read set exceeds its limit.
-    pub fn document(&self, place: &Place, id: &str) -> Result<Seen> {
+    pub fn document(&self, place: &Namespace, id: &str) -> Result<VisibleDocument> {
         let own = self.work.lock().writes.document(place, id);
         if let Some(own) = own {
             if let Some(mut reads) = self.work.lock().reads.existing(place) {
@@ -113,7 +113,7 @@ impl Session {
     }
 
     /// Makes a change of this part of a collection's definition a conflict.
-    pub(super) fn use_definition(&self, place: &Place, snapshot: &CollectionView, part: Definition) {
+    pub(super) fn use_definition(&self, place: &Namespace, snapshot: &CollectionView, part: Definition) {
         if self.state.feature_level() >= feature::DEFINITION_READS {
             self.work.lock().record(place, || snapshot.mark(), |reads| reads.use_definition(part, snapshot));
         }
@@ -211,7 +211,7 @@ impl Session {
     }
 
     /// Rejects a write that the options of its collection do not allow. `new` is `None` for a delete.
-    fn check_options(&self, place: &Place, id: &str, new: Option<&[u8]>) -> Result<()> {
+    fn check_options(&self, place: &Namespace, id: &str, new: Option<&[u8]>) -> Result<()> {
         let (db, col) = place;
         let snapshot = || self.state.collection_at(db, col.as_str(), &self.pin);
 
@@ -235,7 +235,7 @@ impl Session {
         result
     }
 
-    fn enforce(&self, options: &CollectionOptions, place: &Place, id: &str, new: Option<&[u8]>) -> Result<()> {
+    fn enforce(&self, options: &CollectionOptions, place: &Namespace, id: &str, new: Option<&[u8]>) -> Result<()> {
         let col = &place.1;
         options.check_stored(col.as_str())?;
         if options.cap.is_some() {
@@ -257,7 +257,7 @@ impl Session {
     }
 
     /// The position of a document that is about to be saved, if its collection keeps insertion order.
-    fn position_of_save(&self, place: &Place, id: &str) -> Result<Option<InsertPosition>> {
+    fn position_of_save(&self, place: &Namespace, id: &str) -> Result<Option<InsertPosition>> {
         let stored = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
         if stored.natural_order() != NaturalOrder::ByInsertion {
             return Ok(None);
@@ -297,7 +297,10 @@ impl Session {
             Action::Delete { .. } => None,
             Action::Update { patch, .. } => {
                 let absent = || {
-                    Error::not_found(format!("there is no document {}; save it first", shown_in(id.as_str(), model)))
+                    Error::not_found(format!(
+                        "there is no document {}; save it first",
+                        quote_for_model(id.as_str(), model)
+                    ))
                 };
                 let (_, old) = old.as_ref().ok_or_else(absent)?;
                 Some(patch.merged_into(model.value(old)).map_err(|e| Error::internal(e.to_string()))?.into())

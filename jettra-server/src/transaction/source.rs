@@ -13,8 +13,8 @@ use super::entries::{Entries, EntryOrder};
 use super::reads::{Read, Recorder};
 use super::recorded_scan::RecordedScan;
 use super::session::{Session, failed};
-use super::work::Work;
-use super::writes::{Documents, Place};
+use super::work::TransactionState;
+use super::writes::{Documents, Namespace};
 use crate::document::index::contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::path::set::PathSet;
@@ -24,7 +24,7 @@ use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
 use crate::query::source::{Entry, Found, Index, Items, Observable, Source};
-use crate::query::{Database, Held, Pinned};
+use crate::query::{Database, MemoryCollection, Pinned};
 use crate::state::{Definition, InsertPosition, VectorReader};
 use crate::storage::Order;
 use crate::sys::random::to_hex;
@@ -41,7 +41,9 @@ impl Session {
         let written = work.lock().writes.documents();
         let write_count = work.lock().writes.count();
         Database::new(model, move |name| {
-            let Ok(col) = CollectionName::parse_in(name, model) else { return Arc::new(Held::new([], model)) };
+            let Ok(col) = CollectionName::parse_in(name, model) else {
+                return Arc::new(MemoryCollection::new([], model));
+            };
             let (view, place) = (state.collection_at(&db, col.as_str(), &pin), (db.clone(), col));
             let (mark, stored) = (view.mark(), Arc::new(Pinned::new(view, model)));
             let index = |index: &Index| Index {
@@ -50,10 +52,10 @@ impl Session {
                 contents: Contents::UNKNOWN,
                 ..index.clone()
             };
-            let source = Within {
+            let source = TransactionSource {
                 indexes: stored.indexes().iter().map(index).collect(),
                 own: written.get(&place).cloned().unwrap_or_default(),
-                noting: Arc::new(Noting { work: work.clone(), place, mark }),
+                noting: Arc::new(ReadRecorder { work: work.clone(), place, mark }),
                 stored,
                 write_count,
                 earlier_entries: Arc::default(),
@@ -68,8 +70,8 @@ impl Session {
 
 /// The query source for one collection in a transaction.
 #[derive(Clone)]
-pub(super) struct Within {
-    pub noting: Arc<Noting>,
+pub(super) struct TransactionSource {
+    pub noting: Arc<ReadRecorder>,
     stored: Arc<Pinned>,
     pub own: Arc<Documents>,
     /// The number of the transaction's writes that `own` reflects.
@@ -83,13 +85,13 @@ pub(super) struct Within {
 }
 
 /// Records the reads of one collection.
-pub(super) struct Noting {
-    pub work: Arc<Mutex<Work>>,
-    place: Place,
+pub(super) struct ReadRecorder {
+    pub work: Arc<Mutex<TransactionState>>,
+    place: Namespace,
     mark: String,
 }
 
-impl Noting {
+impl ReadRecorder {
     pub fn record<T>(&self, record: impl FnOnce(&mut Recorder<'_>) -> T) -> T {
         self.work.lock().record(&self.place, || self.mark.clone(), record)
     }
@@ -103,9 +105,9 @@ impl Noting {
     }
 }
 
-impl Within {
-    pub fn without_records(&self) -> Within {
-        Within { is_recorded: false, ..self.clone() }
+impl TransactionSource {
+    pub fn without_records(&self) -> TransactionSource {
+        TransactionSource { is_recorded: false, ..self.clone() }
     }
 
     fn use_definition(&self, part: Definition) {
@@ -150,7 +152,7 @@ impl Within {
     }
 }
 
-impl Source for Within {
+impl Source for TransactionSource {
     fn model(&self) -> ValueModel {
         self.stored.model()
     }
@@ -246,7 +248,7 @@ impl Source for Within {
     }
 
     /// The estimate is not added to the read set, because it affects only the plan and not the result.
-    fn about(&self) -> u64 {
+    fn estimated_count(&self) -> u64 {
         self.stored.count()
     }
 

@@ -3,7 +3,7 @@
 
 use super::entries::EntryOrder;
 use super::session::Session;
-use super::writes::Place;
+use super::writes::Namespace;
 use crate::document::index::duplicate_key::unique_violation;
 use crate::error::Result;
 use crate::query::Pinned;
@@ -25,7 +25,7 @@ impl Session {
         Ok(())
     }
 
-    fn check_keys(&self, collection: (&Place, &Pinned), index: &Index, id: &str) -> Result<()> {
+    fn check_keys(&self, collection: (&Namespace, &Pinned), index: &Index, id: &str) -> Result<()> {
         let Some(body) = self.work.lock().writes.document(collection.0, id).flatten() else { return Ok(()) };
         let mut keys = index.definition.keys_of(&body)?;
         if !index.definition.rejects_duplicates() {
@@ -50,7 +50,7 @@ impl Session {
 
     fn other_holder(
         &self,
-        (place, stored): (&Place, &Pinned),
+        (place, stored): (&Namespace, &Pinned),
         index: &Index,
         key: &[u8],
         id: &str,

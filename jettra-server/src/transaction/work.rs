@@ -8,12 +8,12 @@ use bytes::Bytes;
 use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
 use super::own_document::OwnDocument;
-use super::reads::{ReadSet, Recorder};
-use super::writes::{Place, WriteKind, Writes};
+use super::reads::{Recorder, TransactionReads};
+use super::writes::{Namespace, WriteKind, Writes};
 use crate::document::ValueModel;
 use crate::document::path::set::PathSet;
 use crate::error::{Error, Result};
-use crate::state::{By, Command, Op, RequestKey, WriteResult};
+use crate::state::{AuthContext, Command, Op, RequestKey, WriteResult};
 use crate::{feature, limits};
 
 /// The maximum number of writes in a transaction.
@@ -42,7 +42,7 @@ pub struct Options {
 
 /// The mutable state of a transaction.
 #[derive(Debug, Default)]
-pub(super) struct Work {
+pub(super) struct TransactionState {
     pub options: Options,
     pub writes: Writes,
     pub has_bypassed_validation: bool,
@@ -52,7 +52,7 @@ pub(super) struct Work {
     pub assumed_models: BTreeMap<String, ValueModel>,
     /// The steps that `apply` needs for the deferred updates.
     pub deferred_steps: u64,
-    pub reads: ReadSet,
+    pub reads: TransactionReads,
     /// The unique indexes whose inputs a write has changed, with the id of its document while it is the only such write.
     pub key_changes: HashMap<u64, Option<String>>,
     /// Its estimated memory, without index entries.
@@ -71,9 +71,9 @@ pub(super) struct Work {
 
 pub(super) type RecordRange = dyn Fn() + Send + Sync;
 
-impl Work {
+impl TransactionState {
     pub fn new(memory: Charge) -> Self {
-        Work { memory, ..Work::default() }
+        TransactionState { memory, ..TransactionState::default() }
     }
 
     fn measure(&mut self) {
@@ -124,14 +124,14 @@ impl Work {
     }
 
     /// The entries of its own documents.
-    pub fn own_entries(&mut self, place: &Place, order: EntryOrder<'_>) -> Result<Arc<Entries>> {
+    pub fn own_entries(&mut self, place: &Namespace, order: EntryOrder<'_>) -> Result<Arc<Entries>> {
         self.writes.entries(place, order, &self.memory)
     }
 
     /// Buffers a write of the document `id`. `None` deletes it.
     pub fn write(
         &mut self,
-        place: &Place,
+        place: &Namespace,
         id: &str,
         document: Option<OwnDocument>,
         kind: WriteKind,
@@ -170,7 +170,7 @@ impl Work {
     /// Records reads of a collection. `mark` returns its fingerprint in the snapshot.
     pub fn record<T>(
         &mut self,
-        place: &Place,
+        place: &Namespace,
         mark: impl FnOnce() -> String,
         record: impl FnOnce(&mut Recorder<'_>) -> T,
     ) -> T {
@@ -183,7 +183,7 @@ impl Work {
     ///
     /// # Errors
     /// `too_large` if the read set exceeds its limit; `not_found` after a rollback.
-    pub fn commit(&mut self, id: &str, by: Option<&By>, since: u64, level: u64) -> Result<Option<Command>> {
+    pub fn commit(&mut self, id: &str, by: Option<&AuthContext>, since: u64, level: u64) -> Result<Option<Command>> {
         if self.command.is_none() {
             self.check_open()?;
         }
@@ -226,14 +226,14 @@ impl Work {
 }
 
 /// The idempotency key of a transaction's commit, which ensures that retries are applied at most once.
-pub fn key(id: &str, by: Option<&By>) -> RequestKey {
+pub fn key(id: &str, by: Option<&AuthContext>) -> RequestKey {
     let principal = by.map_or_else(String::new, |by| by.user.to_string());
     // A client's `Idempotency-Key` cannot contain a control character, so it never collides with this key.
     RequestKey::Key { principal, key: format!("tx\u{1f}{id}"), hash: String::new() }
 }
 
 /// The commit's key with a different request hash. Of a commit and a request with this key, `apply` rejects the later one.
-pub fn end_key(id: &str, by: Option<&By>) -> RequestKey {
+pub fn end_key(id: &str, by: Option<&AuthContext>) -> RequestKey {
     match key(id, by) {
         RequestKey::Key { principal, key, .. } => RequestKey::Key { principal, key, hash: "end".to_owned() },
         other => other,

@@ -19,7 +19,7 @@ use crate::query::source::Index;
 use crate::state::{Action, DeferredUpdate, InsertPosition, Write};
 
 /// A collection.
-pub(super) type Place = (DatabaseName, CollectionName);
+pub(super) type Namespace = (DatabaseName, CollectionName);
 
 /// The documents that a transaction wrote to one collection, by id; `None` is a deletion.
 pub(super) type Documents = BTreeMap<String, Option<OwnDocument>>;
@@ -30,23 +30,23 @@ const DOCUMENT_BYTES: usize = 160;
 /// The writes of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
-    documents: BTreeMap<Place, Arc<Documents>>,
+    documents: BTreeMap<Namespace, Arc<Documents>>,
     log: Vec<Logged>,
     /// The size of all ids and bodies in the log.
     bytes: usize,
     /// Per index: the log position up to which writes were examined, and the arrays so far.
     multikey: HashMap<u64, (usize, Multikey)>,
     /// By collection and [`EntryOrder::index_id`].
-    entries: HashMap<(Place, Option<u64>), IndexEntries>,
+    entries: HashMap<(Namespace, Option<u64>), IndexEntries>,
     /// Earlier versions of `documents` that cursors still read.
     copies: Vec<(Weak<Documents>, Charge)>,
     /// Per collection: the log position up to which writes were counted, and the change in the number of documents.
-    counts: BTreeMap<Place, (usize, i64)>,
+    counts: BTreeMap<Namespace, (usize, i64)>,
 }
 
 #[derive(Debug)]
 struct Logged {
-    place: Place,
+    place: Namespace,
     id: String,
     document: Option<OwnDocument>,
     /// The transaction's previous write of this document, if any.
@@ -56,7 +56,7 @@ struct Logged {
 
 /// The effect of one write. A body of `None` is a deletion.
 pub(super) struct Transition {
-    pub place: Place,
+    pub place: Namespace,
     pub id: String,
     /// The result of the transaction's previous write of this document, if any.
     pub previous: Option<Option<Bytes>>,
@@ -86,7 +86,11 @@ impl Logged {
 }
 
 /// The writes to `place` from `position` on, which is advanced past them.
-fn since<'a>(log: &'a [Logged], place: &'a Place, position: &mut usize) -> impl Iterator<Item = &'a Logged> + use<'a> {
+fn since<'a>(
+    log: &'a [Logged],
+    place: &'a Namespace,
+    position: &mut usize,
+) -> impl Iterator<Item = &'a Logged> + use<'a> {
     let from = std::mem::replace(position, log.len());
     log[from..].iter().filter(move |write| write.place == *place)
 }
@@ -108,7 +112,14 @@ impl Writes {
     }
 
     /// Saves a document, or deletes it if `document` is `None`.
-    pub fn push(&mut self, place: &Place, id: &str, document: Option<OwnDocument>, kind: WriteKind, memory: &Charge) {
+    pub fn push(
+        &mut self,
+        place: &Namespace,
+        id: &str,
+        document: Option<OwnDocument>,
+        kind: WriteKind,
+        memory: &Charge,
+    ) {
         let documents = self.documents.entry(place.clone()).or_default();
         if Arc::strong_count(documents) > 1 {
             let mut charge = memory.sibling();
@@ -139,22 +150,22 @@ impl Writes {
     }
 
     /// The last write of a document, if any; the inner `None` is a deletion.
-    pub fn document(&self, place: &Place, id: &str) -> Option<Option<Bytes>> {
+    pub fn document(&self, place: &Namespace, id: &str) -> Option<Option<Bytes>> {
         Some(self.documents.get(place)?.get(id)?.as_ref().map(|document| document.body.clone()))
     }
 
     /// The position that the last write of a document gave it, unless that was a deletion.
-    pub fn position(&self, place: &Place, id: &str) -> Option<InsertPosition> {
+    pub fn position(&self, place: &Namespace, id: &str) -> Option<InsertPosition> {
         self.documents.get(place)?.get(id)?.as_ref()?.position
     }
 
     /// The documents written so far. Later writes do not change the result.
-    pub fn documents(&self) -> BTreeMap<Place, Arc<Documents>> {
+    pub fn documents(&self) -> BTreeMap<Namespace, Arc<Documents>> {
         self.documents.clone()
     }
 
     /// The arrays in `index`, including those of the written documents.
-    pub fn multikey(&mut self, place: &Place, index: &Index) -> Multikey {
+    pub fn multikey(&mut self, place: &Namespace, index: &Index) -> Multikey {
         let (position, multikey) = self.multikey.entry(index.id).or_insert_with(|| (0, index.multikey.clone()));
         for document in since(&self.log, place, position).filter_map(|write| write.document.as_ref()) {
             // Assuming several keys is safe, and saves computing them.
@@ -165,7 +176,7 @@ impl Writes {
     }
 
     /// The entries of the written documents.
-    pub fn entries(&mut self, place: &Place, order: EntryOrder<'_>, memory: &Charge) -> Result<Arc<Entries>> {
+    pub fn entries(&mut self, place: &Namespace, order: EntryOrder<'_>, memory: &Charge) -> Result<Arc<Entries>> {
         let key = (place.clone(), order.index_id());
         // They are taken out of the map, so that an error frees them.
         let empty = || IndexEntries { position: 0, entries: Arc::new(Entries::new(memory.sibling())) };
@@ -191,7 +202,7 @@ impl Writes {
     }
 
     /// The change in the number of documents of a collection. `is_stored` says whether an id is in the snapshot.
-    pub fn count_change(&mut self, place: &Place, is_stored: impl Fn(&str) -> bool) -> i64 {
+    pub fn count_change(&mut self, place: &Namespace, is_stored: impl Fn(&str) -> bool) -> i64 {
         let (position, change) = self.counts.entry(place.clone()).or_default();
         for write in since(&self.log, place, position) {
             let existed = write.previous.as_ref().map_or_else(|| is_stored(&write.id), Option::is_some);
@@ -213,18 +224,18 @@ impl Writes {
     }
 
     /// The number of documents that were written to a collection.
-    pub fn count_in(&self, place: &Place) -> usize {
+    pub fn count_in(&self, place: &Namespace) -> usize {
         self.documents.get(place).map_or(0, |documents| documents.len())
     }
 
     /// The collection and the id of each write, and whether it has a deferred update.
-    pub fn iter(&self) -> impl Iterator<Item = (&Place, &str, bool)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Namespace, &str, bool)> {
         self.log.iter().map(|write| (&write.place, write.id.as_str(), write.kind.deferred.is_some()))
     }
 
     /// The writes to commit, in order. Those of one document are combined, unless the change feed reports each.
     /// `allows_merge` selects the documents that are committed as deferred updates.
-    pub fn to_commit(&self, feature_level: u64, allows_merge: impl Fn(&Place, &str) -> bool) -> Vec<Write> {
+    pub fn to_commit(&self, feature_level: u64, allows_merge: impl Fn(&Namespace, &str) -> bool) -> Vec<Write> {
         let mut groups: HashMap<_, Vec<usize>> = HashMap::new();
         for (n, write) in self.log.iter().enumerate() {
             let is_reported = !write.kind.model.is_json() && feature_level >= feature::BSON_EVENTS;

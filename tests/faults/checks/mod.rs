@@ -13,7 +13,7 @@ use jettra_client::wire::Position;
 use crate::workload::checks::{Report, Verdict, check};
 use crate::workload::ending::Final;
 use crate::workload::history::{
-    Call, Change, Content, Event, Feed, History, Name, Op, Outcome, ReadLevel, SendMode, Told,
+    Call, Change, ChangeKind, Content, Event, Feed, History, Name, Op, Outcome, ReadLevel, SendMode,
 };
 
 /// The key of the single document that most tests use.
@@ -113,18 +113,18 @@ const READ: Op = Op::Read { fresh: ReadLevel::Linearizable, min_index: None };
 const LEASE: Op = Op::Read { fresh: ReadLevel::Lease, min_index: None };
 const LOCAL: Op = Op::Read { fresh: ReadLevel::Local, min_index: None };
 
-fn change(rev: u64, what: Told) -> Event {
+fn change(rev: u64, what: ChangeKind) -> Event {
     Event::Change(Change { position: Position { rev, n: 0 }, key: DOCUMENT, member: 0, what })
 }
 
 fn of_group(rev: u64, member: u8, tag: u64) -> Event {
     let position = Position { rev, n: u32::from(member) };
-    let what = Told::Saved(Content { saved: tag, patched: 0 });
+    let what = ChangeKind::Saved(Content { saved: tag, patched: 0 });
     Event::Change(Change { position, key: GROUP, member, what })
 }
 
 fn told_save(rev: u64, tag: u64) -> Event {
-    change(rev, Told::Saved(Content { saved: tag, patched: 0 }))
+    change(rev, ChangeKind::Saved(Content { saved: tag, patched: 0 }))
 }
 
 fn progress(rev: u64) -> Event {

@@ -77,8 +77,8 @@ fn watchers_are_told_each_change_once_and_in_order() {
     story(&[told_save(10, 1), told_save(11, 3), progress(12)]).refuted(ALIKE, &["11.0"]);
     story(&[told_save(10, 1), told_save(11, 2), progress(11)]).refuted(ALIKE, &["up to 11 and not up to 12"]);
     // A save may omit content that is no longer retained, but it must not turn into a delete.
-    story(&[told_save(10, 1), change(11, Told::SavedUnseen), progress(12)]).holds(ALIKE);
-    story(&[told_save(10, 1), change(11, Told::Deleted), progress(12)]).refuted(ALIKE, &["11.0"]);
+    story(&[told_save(10, 1), change(11, ChangeKind::SavedUnseen), progress(12)]).holds(ALIKE);
+    story(&[told_save(10, 1), change(11, ChangeKind::Deleted), progress(12)]).refuted(ALIKE, &["11.0"]);
     let compacted = story(&[Event::Compacted, told_save(11, 2), progress(12)]);
     assert!(matches!(compacted.verdict(ALIKE), Verdict::Unknown(_)));
 }
@@ -94,7 +94,7 @@ fn a_node_that_is_gone_was_told_what_it_was_told() {
 
 #[test]
 fn the_feed_has_each_acknowledged_write_and_no_other() {
-    let feed = [told_save(10, 1), change(11, Told::Deleted), progress(12)];
+    let feed = [told_save(10, 1), change(11, ChangeKind::Deleted), progress(12)];
     let begun = || Story::new().call((0, 1), Op::Save { tag: 1 }, written(10)).told("node1", &feed);
     begun().call((2, 3), Op::Delete, written(11)).holds(EQUALS);
     begun().call((2, 3), Op::Delete, unknown()).holds(EQUALS);
@@ -131,9 +131,9 @@ fn a_write_is_applied_once_and_its_repeat_gets_its_answer() {
         unknown(),
     );
     restored.holds(ONCE);
-    let deleted = [told_save(10, 1), change(11, Told::Deleted), change(12, Told::Deleted), progress(12)];
+    let deleted = [told_save(10, 1), change(11, ChangeKind::Deleted), change(12, ChangeKind::Deleted), progress(12)];
     feed(&deleted).call((2, 3), Op::Delete, unknown()).refuted(ONCE, &["deleted 2 times"]);
-    let patched = |rev, saved| change(rev, Told::Saved(Content { saved, patched: 7 }));
+    let patched = |rev, saved| change(rev, ChangeKind::Saved(Content { saved, patched: 7 }));
     let twice = feed(&[told_save(10, 1), patched(11, 1), patched(12, 1), progress(12)]);
     twice.call((2, 3), Op::Patch { tag: 7 }, unknown()).refuted(ONCE, &["patch p7"]);
 
@@ -145,7 +145,7 @@ fn a_write_is_applied_once_and_its_repeat_gets_its_answer() {
 
 #[test]
 fn each_read_is_a_state_that_there_was_and_as_new_as_it_says() {
-    let feed = [told_save(10, 1), told_save(11, 2), change(13, Told::Deleted), progress(20)];
+    let feed = [told_save(10, 1), told_save(11, 2), change(13, ChangeKind::Deleted), progress(20)];
     let read = |outcome| Story::new().told("node1", &feed).call((0, 1), LOCAL, outcome);
     let at = |content: Option<Content>, rev: Option<u64>, index| Outcome::Seen { content, rev, index: Some(index) };
     read(at(saved(1), Some(10), 10)).holds(VIEWS);

@@ -42,7 +42,7 @@ impl Cluster {
 
     fn put(&mut self, key: u32, content: Option<Content>) {
         self.states.push((self.rev, content));
-        let what = content.map_or(Told::Deleted, Told::Saved);
+        let what = content.map_or(ChangeKind::Deleted, ChangeKind::Saved);
         let position = Position { rev: self.rev, n: 0 };
         self.events.push(Event::Change(Change { position, key, member: 0, what }));
     }

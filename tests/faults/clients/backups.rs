@@ -54,7 +54,7 @@ impl Backups {
                     file.clone_into(&mut self.verified);
                     None
                 }
-                400 | 404 => Some(answer.shown()),
+                400 | 404 => Some(answer.summary()),
                 _ => return None,
             }
         };

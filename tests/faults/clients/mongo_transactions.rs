@@ -9,7 +9,7 @@ use crate::mongo::{Reply, in_transaction};
 use crate::workload::clients::transactions::{COLLECTION, Pattern, Transport, rows, run};
 use crate::workload::clients::{Client, ClientContext};
 use crate::workload::directory::Target;
-use crate::workload::history::{End, Protocol, Row, Rows, Transacted};
+use crate::workload::history::{End, Protocol, Row, Rows, TransactionRecord};
 use crate::workload::updates;
 
 const MAX_ATTEMPTS: usize = 3;
@@ -30,14 +30,14 @@ impl Client for MongoTransactions {
     async fn step(&mut self, desk: &mut ClientContext) {
         let Some(target) = desk.node() else { return };
         let database = self.database;
-        let done = Transacted {
+        let done = TransactionRecord {
             tag: desk.work.tag(),
             start: desk.work.now(),
             protocol: Protocol::Mongo,
             database,
             // The snapshot must include every write that was acknowledged before the transaction starts.
             since: desk.work.newest(),
-            ..Transacted::default()
+            ..TransactionRecord::default()
         };
         let mut transaction = Transaction::begin(&mut self.session, database, target);
         if !run(desk, &mut transaction, Pattern::Mixed, done).await {

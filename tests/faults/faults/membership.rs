@@ -35,7 +35,7 @@ pub async fn told(
         let machine = seed.pick(&world.machines.all);
         let seen = match machine.post(&format!("/api/cluster/{call}"), body.clone(), seconds(35)).await {
             Ok(answer) if done(answer.status) => return Ok(()),
-            Ok(answer) => format!("{}: {}", machine.name, answer.shown()),
+            Ok(answer) => format!("{}: {}", machine.name, answer.summary()),
             Err(error) => error,
         };
         if Instant::now() > end {

@@ -48,7 +48,7 @@ pub async fn write_document(machine: &Machine, collection: &str, number: u64) ->
 pub async fn drop_collection(machine: &Machine, collection: &str) -> Result<(), String> {
     let path = format!("/api/cols?database=harness&collection={collection}");
     let answer = machine.ask(Method::DELETE, &path, String::new(), REQUEST_TIMEOUT).await?;
-    if matches!(answer.status, 200 | 404) { Ok(()) } else { Err(answer.shown()) }
+    if matches!(answer.status, 200 | 404) { Ok(()) } else { Err(answer.summary()) }
 }
 
 /// Writes large documents through the leader at a steady rate, and retries what fails.
@@ -100,7 +100,7 @@ impl Loader {
                     tokio::time::sleep(millis(500)).await;
                     return Ok(false);
                 }
-                Ok(answer) => answer.shown(),
+                Ok(answer) => answer.summary(),
                 Err(error) => error,
             };
             self.retry(began, error).await?;
@@ -112,7 +112,7 @@ impl Loader {
         loop {
             match self.target.ask(Method::DELETE, &path, String::new(), REQUEST_TIMEOUT).await {
                 Ok(answer) if answer.status == 200 => return Ok(()),
-                Ok(answer) => self.retry(began, answer.shown()).await?,
+                Ok(answer) => self.retry(began, answer.summary()).await?,
                 Err(error) => self.retry(began, error).await?,
             }
         }

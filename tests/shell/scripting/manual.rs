@@ -62,7 +62,7 @@ async fn a_cluster_is_formed_and_restarted_under_load() {
         restarting.send("done\n").await;
 
         // Progress shows that the script has kept a majority.
-        writers.go_on(64).await;
+        writers.wait_for_writes(64).await;
         cluster.named(&id).start().await;
         restarted.push(id);
     }

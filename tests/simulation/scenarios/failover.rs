@@ -33,7 +33,7 @@ fn writes_stop_without_a_majority_and_resume_with_one() {
         }
         let node = &cluster.nodes[survivor];
         let refused = node.post("/api/doc?db=proof&col=writes&timeout=3", r#"{"_id":"alone"}"#).await;
-        assert!(matches!(refused.status, 503 | 504), "{}", refused.shown());
+        assert!(matches!(refused.status, 503 | 504), "{}", refused.summary());
 
         cluster.nodes[others[0]].restart().await;
         cluster.leader().await;

@@ -30,7 +30,7 @@ async fn in_time(checks: impl Future<Output = ()>) {
 async fn readiness(node: &Node, status: u16, text: &str) {
     eventually(LIMIT, text, async || {
         let response = node.try_get("/readyz").await?;
-        if response.status == status && response.body.contains(text) { Ok(()) } else { Err(response.shown()) }
+        if response.status == status && response.body.contains(text) { Ok(()) } else { Err(response.summary()) }
     })
     .await;
 }

@@ -11,7 +11,7 @@ fn schema_rule(col: &str, schema: Value) -> Value {
 
 #[track_caller]
 fn assert_over_limit(answer: &Answer) {
-    assert!(answer.error("too_large")["message"].as_str().unwrap().contains("work limit"), "{}", answer.shown());
+    assert!(answer.error("too_large")["message"].as_str().unwrap().contains("work limit"), "{}", answer.summary());
 }
 
 /// A partial index whose filter may scan the array `l` 900 times, unless its first element is 0.
@@ -56,7 +56,7 @@ async fn writes_beyond_the_work_limit_are_rejected_and_others_continue() {
     // An index cannot be built over a document that could not be written under it.
     node.post("/api/doc?db=d&col=later", long_array()).await.ok();
     let failed = node.post("/api/index", costly_index("later")).await;
-    assert!(failed.status != 200 && failed.body.contains("work limit"), "{}", failed.shown());
+    assert!(failed.status != 200 && failed.body.contains("work limit"), "{}", failed.summary());
 
     // Compiling rules counts too.
     let long = schema_rule("c", json!({ "description": "x".repeat(60_000) }));
@@ -119,7 +119,7 @@ async fn a_schema_that_would_check_nothing_is_rejected() {
         let rule = schema_rule("c", schema);
         for path in ["/api/doc?db=d&col=_rules", "/api/rules/check?db=d", "/api/import?db=d&col=_rules&format=ndjson"] {
             let answer = node.post(path, &rule).await;
-            assert!(answer.status >= 400 && answer.body.contains(advice), "{path} {rule}: {}", answer.shown());
+            assert!(answer.status >= 400 && answer.body.contains(advice), "{path} {rule}: {}", answer.summary());
         }
     }
     // Annotations, and keywords used as data or as the names of properties, are fine.

@@ -36,7 +36,7 @@ fn without_rev(answer: &Answer) -> String {
     }
     let mut body: Value = serde_json::from_str(&answer.body).unwrap();
     if let Some(rev) = body.as_object_mut().unwrap().shift_remove("rev") {
-        assert!(rev.as_u64() > Some(0), "{}", answer.shown());
+        assert!(rev.as_u64() > Some(0), "{}", answer.summary());
     }
     body.to_string()
 }
@@ -106,7 +106,7 @@ async fn what_is_typed_is_answered_as_written_here() {
         "#,
     ) {
         let answer = run(&node, command).await;
-        assert_eq!(answer.status, 200, "{command}: {}", answer.shown());
+        assert_eq!(answer.status, 200, "{command}: {}", answer.summary());
         if want == "2 documents" {
             let body = answer.ok();
             assert_eq!((&body["message"], &body["count"]), (&json!("2 documents"), &json!(2)), "{command}");

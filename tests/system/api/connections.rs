@@ -87,7 +87,7 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
     let mut idle: Vec<TcpStream> = (0..40).map(|_| connect_with_small_buffer(&node)).collect();
     idle.iter_mut().for_each(|connection| ask(connection, "/api/doc?db=t&col=c&id=large"));
     let served = node.get("/api/doc?db=t&col=c&id=large&timeout=30s").await;
-    assert!(served.status == 200 && served.body.len() > 15_000_000, "{}", served.shown());
+    assert!(served.status == 200 && served.body.len() > 15_000_000, "{}", served.summary());
     let most = resident_bytes(&node).await.saturating_sub(before);
     assert!(most < 300 << 20, "{} MiB more while 40 clients take nothing of 15 MB each", most >> 20);
     assert_eq!(node.get("/api/count?db=t&col=c").await.ok()["count"], 2, "short answers go on");
@@ -105,7 +105,7 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
 
 async fn resident_bytes(node: &Node) -> u64 {
     let metrics = node.get("/metrics").await;
-    assert_eq!(metrics.status, 200, "{}", metrics.shown());
+    assert_eq!(metrics.status, 200, "{}", metrics.summary());
     let line = metrics.body.lines().find(|line| line.starts_with("process_resident_memory_bytes "));
     line.unwrap().rsplit(' ').next().unwrap().parse::<f64>().unwrap() as u64
 }
@@ -276,7 +276,7 @@ async fn too_low_a_limit_of_open_files_is_refused_with_what_to_do() {
     let mut node = Node::new(dir.path(), "node", json!({}));
     node.run_program(Some(limited(dir.path(), "-n 256")));
     node.launch();
-    assert_eq!(node.ended(20 * SECOND).await.code(), Some(2));
+    assert_eq!(node.wait_for_exit(20 * SECOND).await.code(), Some(2));
     assert!(node.log().contains("may open only 256 files") && node.log().contains("ulimit -n"), "{}", node.log());
 }
 

@@ -50,7 +50,7 @@ async fn a_changed_definition_conflicts_only_if_it_decided_a_response() {
                         response.success().is_err(),
                         statement.starts_with('!'),
                         "{statement}: {}",
-                        response.shown()
+                        response.summary()
                     );
                 }
             };

@@ -36,7 +36,7 @@ async fn documents_come_back_byte_for_byte_from_every_node() {
         let rev = saved.ok()["rev"].as_u64().expect("a revision");
         for node in &cluster.nodes {
             let read = node.get(&format!("{USERS}&id={id}")).await;
-            assert!(read.body == *text, "{id} came back changed from {}: {}", node.id, read.shown());
+            assert!(read.body == *text, "{id} came back changed from {}: {}", node.id, read.summary());
             assert_eq!(read.header("etag"), Some(format!("\"{rev}\"")), "{id} on {}", node.id);
         }
     }

@@ -32,7 +32,7 @@ async fn assert_same_results(cluster: &Cluster, col: &str, queries: &str) {
                 let path = with(&format!("/api/query?db=proof&col={col}&consistency=local"), &asked);
                 let answer = eventually(LIMIT, "a node answers", async || {
                     let answer = node.try_get(&path).await?;
-                    if answer.status == 200 { Ok(answer) } else { Err(answer.shown()) }
+                    if answer.status == 200 { Ok(answer) } else { Err(answer.summary()) }
                 })
                 .await;
                 let want = first.get_or_insert_with(|| answer.body.clone());
@@ -181,7 +181,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
     // While the killed node is down, create more indexes and let the log be purged past its position.
     let leader = cluster.leader_other_than(killed).await;
     let node = &cluster.nodes[leader];
-    let known: u64 = node.figure("jettra_raft_last_index").await.unwrap();
+    let known: u64 = node.metric("jettra_raft_last_index").await.unwrap();
     for definition in [
         json!({ "keys": [["n", 1], ["email", -1]], "name": "n" }),
         json!({ "field": "tags", "sparse": true }),
@@ -210,7 +210,7 @@ async fn a_unique_index_is_enforced_across_node_failures() {
         )
         .await;
         small += 1;
-        let first: u64 = node.figure("jettra_log_first_index").await?;
+        let first: u64 = node.metric("jettra_log_first_index").await?;
         if first > known + 1 { Ok(()) } else { Err(format!("it begins at {first}, wanted {known}")) }
     })
     .await;
@@ -291,7 +291,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
         cluster.nodes[0].post("/api/docs?db=proof&col=writes", Value::from(documents)).await.ok();
     }
     let writers = Writers::start(&cluster, 4, "w");
-    writers.go_on(20).await;
+    writers.wait_for_writes(20).await;
 
     // Kill the leader during an index build.
     let leader = cluster.leader().await;
@@ -320,7 +320,7 @@ async fn an_index_is_built_beside_writers_and_changes_of_the_leader() {
     println!("built after {:?}", began.elapsed());
     cluster.nodes[leader].start().await;
     cluster.settled().await;
-    writers.go_on(20).await;
+    writers.wait_for_writes(20).await;
 
     // Drop an index during its build.
     let node = &cluster.nodes[asked];
@@ -408,7 +408,7 @@ async fn check_ttl_expiry(cluster: &Cluster) {
         eventually(LIMIT, "what is over is gone", async || {
             let left = node.try_get("/api/query?db=proof&col=sessions&fields=_id&consistency=local").await?;
             let want = r#"[{"_id":"later"},{"_id":"never"},{"_id":"nothing"}]"#;
-            if left.body == want { Ok(()) } else { Err(left.shown()) }
+            if left.body == want { Ok(()) } else { Err(left.summary()) }
         })
         .await;
         let path = format!("/api/watch?db=proof&col=sessions&from={begin}");

@@ -139,7 +139,7 @@ async fn helpers_check_access_and_keep_passwords_private() {
     };
     eventually(LIMIT, "the password is set", async || {
         let response = node.send(node.anonymous("GET", "/api/dbs")).await;
-        if response.status == 401 { Ok(()) } else { Err(response.shown()) }
+        if response.status == 401 { Ok(()) } else { Err(response.summary()) }
     })
     .await;
 

@@ -64,7 +64,7 @@ async fn one_search_finds_a_request_on_every_node_that_it_reached() {
         (answer.status, answer.header("x-request-id").as_deref()),
         (200, Some("maintenance-7")),
         "{}",
-        answer.shown()
+        answer.summary()
     );
     let log = cluster.nodes[leader].log_tail(1000);
     let line = log.lines().find(|line| line.contains("maintenance-7")).unwrap_or_else(|| panic!("{log}"));
@@ -98,7 +98,7 @@ async fn a_numbered_request_of_a_session_is_applied_once() {
     let (node, reused) = (&cluster.nodes[0], ("Jettra-Session", "other;1;0"));
     node.send(node.request("POST", "/api/dbs").header(reused.0, reused.1).body(r#"{"name":"db2"}"#)).await.ok();
     let response = save(node, reused, "{}").await;
-    assert_eq!(response.status, 409, "{}", response.shown());
+    assert_eq!(response.status, 409, "{}", response.summary());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -224,7 +224,7 @@ async fn a_partitioned_node_never_serves_a_linearizable_read_locally() {
     let read = node.get(&format!("{THINGS}&id=one&timeout=3")).await;
     let local = node.get(&format!("{THINGS}&id=one&consistency=local")).await;
     frozen.iter().for_each(|place| cluster.nodes[*place].resume());
-    assert!(matches!(read.status, 503 | 504), "{}", read.shown());
+    assert!(matches!(read.status, 503 | 504), "{}", read.summary());
     assert_eq!(local.ok()["_id"], "one");
     cluster.settled().await;
 }
@@ -248,7 +248,7 @@ fn a_message_for_people_is_told_from_one_of_the_program() {
         headers: reqwest::header::HeaderMap::new(),
         body: serde_json::json!({"error": {"code": "unavailable", "message": message}}).to_string(),
     };
-    let fails = |message: &str| std::panic::catch_unwind(|| of(message).is_for_people()).is_err();
+    let fails = |message: &str| std::panic::catch_unwind(|| of(message).assert_readable_error()).is_err();
     for good in ["this node's name is \"a{b\": run curl -d '{\"url\":\"x\"}'", "http://[::1]:80 cannot be reached"] {
         assert!(!fails(good), "{good}");
     }
@@ -273,7 +273,7 @@ async fn without_a_majority_the_reason_is_said_once() {
     let settings = node.send(settings).await;
     // `send` has already checked the wording of each error message.
     for answer in [read, write, settings] {
-        assert!(matches!(answer.error_code().as_str(), "no_leader" | "timeout"), "{}", answer.shown());
+        assert!(matches!(answer.error_code().as_str(), "no_leader" | "timeout"), "{}", answer.summary());
     }
 }
 

@@ -56,7 +56,7 @@ async fn rules_apply_to_every_kind_of_write() {
         node.post(&format!("{PERSONS}&tx={tx}"), &bad).await.ok();
         answers.push(node.post(&format!("/api/tx/commit?txID={tx}"), "").await);
         for answer in answers {
-            assert_eq!(message(&answer.error("validation_failed")), wanted, "{}", answer.shown());
+            assert_eq!(message(&answer.error("validation_failed")), wanted, "{}", answer.summary());
         }
     }
     for node in &cluster.nodes {
@@ -244,7 +244,7 @@ async fn what_is_extreme_is_answered_and_applied_again_after_a_kill() {
     // `$ne` and `$not` are stored under the same key, so the error suggests `$and`.
     let index = |filter: Value| json!({ "database": "db1", "collection": "c", "field": "a", "filter": filter });
     let refused = node.post("/api/index", index(json!({ "a": { "$ne": 1, "$not": { "$eq": 2 } } }))).await;
-    assert!(refused.status == 400 && refused.body.contains("$and"), "{}", refused.shown());
+    assert!(refused.status == 400 && refused.body.contains("$and"), "{}", refused.summary());
     let apart = json!({ "$and": [{ "a": { "$ne": 1 } }, { "a": { "$not": { "$eq": 2 } } }] });
     node.post("/api/index", index(apart)).await.ok();
 
@@ -290,6 +290,6 @@ async fn what_would_take_all_memory_or_all_stack_is_refused() {
         ("doc?db=db1&col=refers", zeros, 413),
     ] {
         let answer = node.post(&format!("/api/{path}"), body).await;
-        assert!(answer.status == status && answer.body.len() < 3_000, "{path}: {}", answer.shown());
+        assert!(answer.status == status && answer.body.len() < 3_000, "{path}: {}", answer.summary());
     }
 }

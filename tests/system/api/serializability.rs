@@ -55,7 +55,7 @@ async fn assert_no_write_skew(node: &Node) {
     for (n, (index, query, hours)) in cases.into_iter().enumerate() {
         let (changed, commit) = commit_after(node, &format!("c{n}"), index, query, json!({ "h": hours, "r": 1 })).await;
         assert!(changed, "case {n} does not change the result of {query}");
-        assert_eq!(commit.status, 409, "case {n}, {query}: {}", commit.shown());
+        assert_eq!(commit.status, 409, "case {n}, {query}: {}", commit.summary());
     }
     // An equality needs no assumption about arrays.
     commit_after(node, "equal", json!({ "field": "h" }), r#"filter={"h":10}"#, json!({ "h": [8, 13] })).await.1.ok();
@@ -202,7 +202,7 @@ async fn a_retry_gets_its_first_response_although_the_disk_has_filled_since() {
     node.restart().await;
     eventually(LIMIT, "writes are rejected", async || {
         let answer = node.try_post("/api/doc?db=d&col=other", "{}").await?;
-        if answer.status == 507 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 507 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     for (header, first) in headers.into_iter().zip(first) {

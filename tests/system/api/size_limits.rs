@@ -11,7 +11,7 @@ async fn post(node: &Node, path: &str, body: &Value) -> Answer {
 
 #[track_caller]
 fn assert_rejected(answer: &Answer, reason: &str) {
-    assert!(answer.error("too_large")["message"].as_str().unwrap().contains(reason), "{}", answer.shown());
+    assert!(answer.error("too_large")["message"].as_str().unwrap().contains(reason), "{}", answer.summary());
 }
 
 #[tokio::test(flavor = "multi_thread")]

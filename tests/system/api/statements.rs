@@ -34,7 +34,7 @@ pub async fn check(node: &Node, rows: &str) {
             _ => message == want,
         };
         if !is_right {
-            failures.push(format!("{command}\n  expected {want}\n  received {}", answer.shown()));
+            failures.push(format!("{command}\n  expected {want}\n  received {}", answer.summary()));
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));

@@ -24,7 +24,7 @@ async fn patches_queries_and_sql_keep_a_concurrent_change_of_another_field() {
 
             other.patch(&document, json!({ "views": views })).await.ok();
             let commit = relay.post(&format!("/api/tx/commit?txID={tx}"), "").await;
-            assert_eq!(commit.status, if fields == "price" { 200 } else { 409 }, "{}", commit.shown());
+            assert_eq!(commit.status, if fields == "price" { 200 } else { 409 }, "{}", commit.summary());
             for node in &cluster.nodes {
                 assert_eq!(
                     node.get(&document).await.ok(),

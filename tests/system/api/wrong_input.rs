@@ -239,7 +239,7 @@ async fn the_members_are_not_written_as_documents() {
     })
     .await;
     let answer = node.post("/api/doc?db=_system&col=_clusternodes", r#"{"_id":"node9","url":"http://evil:1"}"#).await;
-    assert!((400..500).contains(&answer.status), "{}", answer.shown());
+    assert!((400..500).contains(&answer.status), "{}", answer.summary());
     assert_eq!(node.get("/api/query?db=_system&col=_clusternodes").await.ok().as_array().unwrap().len(), 1);
 }
 
@@ -256,7 +256,7 @@ async fn nesting_without_end() {
     node.patch(&format!("{THINGS}&id=deep"), &objects).await.error("bad_request");
     let filter = format!("/api/query?db=db1&col=things&filter={}", "%5B".repeat(5_000));
     let answer = node.get(&filter).await;
-    assert!((400..500).contains(&answer.status), "{}", answer.shown());
+    assert!((400..500).contains(&answer.status), "{}", answer.summary());
     assert_still_serving(&node).await;
 }
 
@@ -286,12 +286,12 @@ async fn unknown_routes_and_methods() {
     let node = node().await;
     for path in ["/api", "/api/", "/api/nothing", "/api/doc/x", "/api/../etc", "/raft/rpc/nothing"] {
         let answer = node.get(path).await;
-        assert_eq!(answer.status, 404, "{path}: {}", answer.shown());
+        assert_eq!(answer.status, 404, "{path}: {}", answer.summary());
         answer.error("unsupported");
     }
     for (method, path) in [("DELETE", "/api/cluster"), ("PUT", "/api/dbs"), ("GET", "/api/login"), ("BREW", THINGS)] {
         let answer = node.send(node.request(method, path)).await;
-        assert_eq!(answer.status, 405, "{method} {path}: {}", answer.shown());
+        assert_eq!(answer.status, 405, "{method} {path}: {}", answer.summary());
         answer.error("unsupported");
     }
     assert_still_serving(&node).await;
@@ -338,7 +338,7 @@ async fn headers_that_make_no_sense() {
     }
     let put = node.request("PUT", &format!("{THINGS}&id=x")).header("If-Match", "not a revision").body("{}");
     let answer = node.send(put).await;
-    assert!(matches!(answer.status, 400 | 409), "{}", answer.shown());
+    assert!(matches!(answer.status, 400 | 409), "{}", answer.summary());
     assert_eq!(node.get("/api/count?db=db1&col=things").await.ok()["count"], 0);
     assert_still_serving(&node).await;
 }
@@ -372,10 +372,10 @@ async fn registering_what_is_no_node() {
         String::new(),
     ] {
         let answer = node.post("/api/cluster/register", json!({ "url": url })).await;
-        assert!((400..=504).contains(&answer.status) && answer.status != 500, "{url}: {}", answer.shown());
-        assert!(!answer.shown().contains("secret"), "{}", answer.shown());
+        assert!((400..=504).contains(&answer.status) && answer.status != 500, "{url}: {}", answer.summary());
+        assert!(!answer.summary().contains("secret"), "{}", answer.summary());
         let body: Value = serde_json::from_str(&answer.body).unwrap();
-        assert!(body["error"]["code"].is_string(), "{url}: {}", answer.shown());
+        assert!(body["error"]["code"].is_string(), "{url}: {}", answer.summary());
     }
     node.post("/api/cluster/register", "{}").await.error("bad_request");
     node.post("/api/cluster/deregister", r#"{"node":"nobody"}"#).await.error("not_found");

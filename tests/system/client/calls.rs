@@ -246,7 +246,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
 
     // `stop` terminates the member's process, and the member becomes INACTIVE.
     assert_eq!(client.stop("node3").await.unwrap().status, "stop_sent");
-    assert_eq!(cluster.nodes[2].ended(20 * SECOND).await.code(), Some(0));
+    assert_eq!(cluster.nodes[2].wait_for_exit(20 * SECOND).await.code(), Some(0));
     eventually(20 * SECOND, "node3 is INACTIVE", async || {
         let nodes = client.get_federated_nodes().await.map_err(|error| error.to_string())?;
         if nodes[2].status == Status::Inactive { Ok(()) } else { Err(format!("{nodes:?}")) }

@@ -26,7 +26,7 @@ async fn open(client: &JettraClient, db: &str, statement: &str) -> RowStream {
 
 async fn wait_for_cursors(node: &Node, wanted: u64) {
     eventually(LIMIT, "the number of cursors", async || {
-        let open: u64 = node.figure("jettra_cursors").await?;
+        let open: u64 = node.metric("jettra_cursors").await?;
         if open == wanted { Ok(()) } else { Err(open.to_string()) }
     })
     .await;

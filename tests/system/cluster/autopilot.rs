@@ -39,14 +39,14 @@ async fn two_spares_replace_two_destroyed_voters_and_no_write_is_lost() {
 
     let writers = Writers::start(&cluster, CLIENTS, "autopilot");
     for _ in 0..2 {
-        writers.go_on(WRITES).await;
+        writers.wait_for_writes(WRITES).await;
         let leader = cluster.leader().await;
         let mut destroyed = cluster.nodes.remove(leader);
         destroyed.kill();
         destroyed.wipe();
         wait_until_healed(&cluster).await;
     }
-    writers.go_on(WRITES).await;
+    writers.wait_for_writes(WRITES).await;
 
     let acknowledged = writers.stop().await;
     println!("{} acknowledged writes", acknowledged.len());

@@ -40,7 +40,7 @@ async fn a_draining_node_is_not_ready_but_still_serves() {
         assert_eq!((&read.ok()["n"], read.header("connection")), (&json!(1), Some("close".to_owned())));
     }
     cluster.nodes[first].signal(Signal::SIGTERM);
-    assert_eq!(cluster.nodes[first].ended(LIMIT).await.code(), Some(130));
+    assert_eq!(cluster.nodes[first].wait_for_exit(LIMIT).await.code(), Some(130));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -158,7 +158,7 @@ async fn a_second_signal_ends_a_node_at_once() {
     node.signal(nix::sys::signal::Signal::SIGTERM);
     node.signal(nix::sys::signal::Signal::SIGINT);
     let asked = Instant::now();
-    let status = node.ended(5 * SECOND).await;
+    let status = node.wait_for_exit(5 * SECOND).await;
     assert!(matches!(status.code(), Some(0 | 130)), "ended with {status}");
     assert!(asked.elapsed() < 3 * SECOND, "took {:?}", asked.elapsed());
     waiting.abort();

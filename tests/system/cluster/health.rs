@@ -21,8 +21,8 @@ async fn digests_are_compared_after_a_start_and_are_the_same() {
     cluster.nodes[restarted].restart().await;
     eventually(LIMIT, "all three were compared behind the writes", async || {
         let node = &cluster.nodes[cluster.leader().await];
-        let index: f64 = node.figure("jettra_digest_check_index").await?;
-        let nodes: f64 = node.figure("jettra_digest_compared_nodes").await?;
+        let index: f64 = node.metric("jettra_digest_check_index").await?;
+        let nodes: f64 = node.metric("jettra_digest_compared_nodes").await?;
         if index > written as f64 && nodes == 3.0 { Ok(()) } else { Err(format!("{nodes} nodes at {index}")) }
     })
     .await;
@@ -34,10 +34,10 @@ async fn digests_are_compared_after_a_start_and_are_the_same() {
 
     // The check also runs periodically, every `digestCheckMs`.
     cluster.nodes[0].put("/api/cluster/settings", json!({ "digestCheckMs": 1000 })).await.ok();
-    let then: f64 = cluster.nodes[leader].figure("jettra_digest_check_index").await.unwrap();
+    let then: f64 = cluster.nodes[leader].metric("jettra_digest_check_index").await.unwrap();
     for beyond in 1..=2 {
         eventually(LIMIT, "the next check comes by itself", async || {
-            let index: f64 = cluster.nodes[cluster.leader().await].figure("jettra_digest_check_index").await?;
+            let index: f64 = cluster.nodes[cluster.leader().await].metric("jettra_digest_check_index").await?;
             if index >= then + f64::from(beyond) { Ok(()) } else { Err(format!("still {index}")) }
         })
         .await;

@@ -59,7 +59,7 @@ async fn write_megabytes(node: &Node, count: usize) {
 async fn wait_for_text(node: &Node, path: &str, text: &str) {
     eventually(LIMIT, &format!("{path} on {} contains {text}", node.id), async || {
         let response = node.try_get(path).await?;
-        if response.body.contains(text) { Ok(()) } else { Err(response.shown()) }
+        if response.body.contains(text) { Ok(()) } else { Err(response.summary()) }
     })
     .await;
 }

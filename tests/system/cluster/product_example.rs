@@ -185,7 +185,7 @@ async fn a_node_is_stopped_by_id_and_by_url_and_comes_back() {
         let body = json!({ "node": name }).to_string();
         let url = format!("{}/api/cluster/stop", cluster.nodes[0].url());
         assert_eq!(curl(&["-X", "POST", &url, "-d", &body]).await, r#"{"status":"stop_sent"}"#);
-        assert_eq!(cluster.nodes[2].ended(10 * SECOND).await.code(), Some(0));
+        assert_eq!(cluster.nodes[2].wait_for_exit(10 * SECOND).await.code(), Some(0));
         let left: Vec<&Node> = cluster.nodes[..2].iter().collect();
         members_become(&left, &[("node1", "ACTIVE"), ("node2", "ACTIVE"), ("node3", "INACTIVE")]).await;
         assert_eq!(curl(&["-X", "POST", &url, "-d", &body]).await, r#"{"status":"stopped_already"}"#);
@@ -206,7 +206,7 @@ async fn the_leader_is_stopped_and_hands_over() {
     let old = cluster.leader().await;
     let answer = cluster.nodes[old].post("/api/cluster/stop", json!({ "node": cluster.nodes[old].id })).await.ok();
     assert_eq!(answer["status"], "stop_sent");
-    assert_eq!(cluster.nodes[old].ended(10 * SECOND).await.code(), Some(0));
+    assert_eq!(cluster.nodes[old].wait_for_exit(10 * SECOND).await.code(), Some(0));
     let new = cluster.leader_other_than(old).await;
     cluster.nodes[new].post("/api/doc?db=shop&col=orders", "{}").await.ok();
 }
@@ -222,7 +222,7 @@ async fn nodes_are_removed_by_url_and_by_id() {
     members_become(&[one, two], &[("node1", "ACTIVE"), ("node2", "ACTIVE")]).await;
     eventually(15 * SECOND, "the removed node knows and says so", async || {
         let answer = three.try_get("/api/doc?db=shop&col=orders&id=kept").await?;
-        if answer.status == 503 { Ok(answer.error("unavailable")) } else { Err(answer.shown()) }
+        if answer.status == 503 { Ok(answer.error("unavailable")) } else { Err(answer.summary()) }
     })
     .await;
 
@@ -262,5 +262,5 @@ async fn the_root_is_a_page_with_the_nodes_name() {
     let page = node.get("/").await;
     assert_eq!(page.status, 200);
     assert!(page.header("content-type").unwrap().starts_with("text/html"));
-    assert!(page.body.contains("node-one"), "{}", page.shown());
+    assert!(page.body.contains("node-one"), "{}", page.summary());
 }

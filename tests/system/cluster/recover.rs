@@ -208,7 +208,7 @@ async fn a_recovery_that_was_cut_off_is_finished_by_the_same_command() {
         }
         std::fs::write(dir.join("recovery.json"), note("before-recovery-9")).unwrap();
         node.launch();
-        assert_eq!(node.ended(LIMIT).await.code(), Some(2));
+        assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2));
         assert!(node.log_tail(1).contains("recover --apply"), "{}", node.log_tail(3));
         let (code, printed) = recover(&node, &["--apply", "data"]).await;
         assert_eq!(code, 0, "{printed}");

@@ -72,7 +72,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
         let answer = node.get(path).await;
         for dead in dead {
             let text = format!(r#""url":"{}","status":"INACTIVE""#, dead.url());
-            assert!(answer.body.contains(&text), "{}", answer.shown());
+            assert!(answer.body.contains(&text), "{}", answer.summary());
         }
         let told = answer.ok();
         assert!(told["leaderId"].is_null() && told["raftLeaderId"].is_null(), "{told}");
@@ -109,7 +109,7 @@ async fn shows_no_leader(node: &Node, dead: &[&Node], has_heard: bool) {
 
     // The node does not redirect clients to a dead leader.
     let refused = node.post("/api/doc?db=shop&col=users&forward=false&timeout=1", "{}").await;
-    assert!(["no_leader", "timeout"].contains(&refused.error_code().as_str()), "{}", refused.shown());
+    assert!(["no_leader", "timeout"].contains(&refused.error_code().as_str()), "{}", refused.summary());
 
     // Probe, doctor and metrics.
     let ready = node.get("/readyz").await;
@@ -138,7 +138,7 @@ async fn shows_all_well(cluster: &Cluster) {
                 && member_ids(&docs, "role", "LEADER") == [leader["id"].as_str().unwrap()]
                 && told["isFederatedLeader"] == (told["raftSelfId"] == leader["id"])
                 && told["raftActivePeers"] == all;
-            if well { Ok(()) } else { Err(format!("{} {told} {docs}", ready.shown())) }
+            if well { Ok(()) } else { Err(format!("{} {told} {docs}", ready.summary())) }
         })
         .await;
     }
@@ -220,7 +220,7 @@ async fn one_of_two_is_killed_and_an_old_script_finds_it_inactive() {
         let expected = format!(r#""url":"{url}","status":"INACTIVE""#);
         eventually(INACTIVE_TIMEOUT, "the script finds the node INACTIVE", async || {
             let told = cluster.nodes[1 - victim].try_get("/api/federated").await?;
-            if told.body.contains(&expected) { Ok(()) } else { Err(told.shown()) }
+            if told.body.contains(&expected) { Ok(()) } else { Err(told.summary()) }
         })
         .await;
         shows_no_leader(&cluster.nodes[1 - victim], &[&cluster.nodes[victim]], true).await;
@@ -284,7 +284,7 @@ async fn the_paths_and_figures_of_old_are_there() {
     }
     let answer = at.post("/federated/stop", json!({ "node": port, "force": true })).await.ok();
     assert_eq!(answer, json!({ "status": "stop_sent" }));
-    assert_eq!(cluster.nodes[follower].ended(10 * SECOND).await.code(), Some(0));
+    assert_eq!(cluster.nodes[follower].wait_for_exit(10 * SECOND).await.code(), Some(0));
 
     // Once a password is set, the legacy routes require credentials.
     let mut alone = Node::standalone(json!({ "AdminPassword": "an-old-secret" })).await;
@@ -308,5 +308,5 @@ async fn the_paths_and_figures_of_old_are_there() {
     assert_eq!(plan["allowed"], true, "{plan}");
     assert!(!alone.has_ended());
     assert_eq!(alone.post("/api/cluster/stop", json!({ "node": named })).await.ok()["status"], "stop_sent");
-    assert_eq!(alone.ended(10 * SECOND).await.code(), Some(0));
+    assert_eq!(alone.wait_for_exit(10 * SECOND).await.code(), Some(0));
 }

@@ -33,7 +33,7 @@ async fn peers_are_added_shown_stopped_and_removed_as_the_original_shell_does_it
     shows(&cluster.nodes[asked], "/api/federated", "jettra-client/0.1.0", ["ACTIVE", "ACTIVE"]).await;
 
     assert_eq!(cluster.nodes[other].post("/federated/stop", "").await.ok()["status"], "stop_sent");
-    assert!(cluster.nodes[other].ended(LIMIT).await.success());
+    assert!(cluster.nodes[other].wait_for_exit(LIMIT).await.success());
     shows(&cluster.nodes[asked], "/federated/status", "curl/8", ["LEADER", "INACTIVE"]).await;
     // The guard against losing the majority applies too.
     cluster.nodes[asked].post("/federated/stop", "").await.error("quorum_at_risk");

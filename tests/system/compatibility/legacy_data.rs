@@ -296,7 +296,7 @@ async fn the_name_of_a_file_format_may_be_in_capitals() {
         let place = format!("db=shop&col={format}&format={format}");
         assert_eq!(node.post(&format!("/api/import?{place}"), file).await.ok()["count"], 1);
         let export = node.get(&format!("/api/export?{place}")).await;
-        assert_eq!(export.status, 200, "{}", export.shown());
+        assert_eq!(export.status, 200, "{}", export.summary());
         assert_eq!(
             export.body,
             node.get(&format!("/api/export?db=shop&col={format}&format={}", format.to_lowercase())).await.body

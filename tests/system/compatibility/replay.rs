@@ -47,7 +47,7 @@ async fn replay(release: &str) {
             None => recorded::compare(&exchange.response, &body),
         };
         differences
-            .extend(difference.err().map(|why| format!("{}: {why}; now {}", exchange.request, response.shown())));
+            .extend(difference.err().map(|why| format!("{}: {why}; now {}", exchange.request, response.summary())));
     }
     assert!(differences.is_empty(), "programs written against {release} break:\n{}", differences.join("\n"));
 }

@@ -29,7 +29,7 @@ async fn a_short_admin_password_stops_only_the_start_that_would_create_a_cluster
     let root = tempfile::tempdir().unwrap();
     let mut node = Node::new(root.path(), "alone", json!({ "AdminPassword": "s3cr3t" }));
     node.launch();
-    assert_eq!(node.ended(LIMIT).await.code(), Some(2));
+    assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2));
     assert!(node.log().contains("must be 8 to 1024 bytes"), "{}", node.log());
 
     node.configure("AdminPassword", "long enough");

@@ -124,7 +124,7 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
     let before = files(&dir);
     node.run_program(None);
     node.launch();
-    assert_eq!(node.ended(10 * SECOND).await.code(), Some(2));
+    assert_eq!(node.wait_for_exit(10 * SECOND).await.code(), Some(2));
     assert!(node.log_tail(3).contains(&format!("feature level {}", level + 1)), "{}", node.log_tail(3));
     assert_eq!(files(&dir), before);
     node.run_program(Some(next_version()));
@@ -170,10 +170,10 @@ async fn a_member_of_the_first_release_calls_for_a_full_stop_and_not_for_a_recov
     let node = &cluster.nodes[0];
     let ready = eventually(LIMIT, "/readyz names the cause", async || {
         let ready = node.try_get("/readyz").await?;
-        if ready.body.contains("[-] version: incompatible version on node2") { Ok(ready) } else { Err(ready.shown()) }
+        if ready.body.contains("[-] version: incompatible version on node2") { Ok(ready) } else { Err(ready.summary()) }
     })
     .await;
-    assert!(ready.status == 503 && ready.body.contains("stop all nodes"), "{}", ready.shown());
+    assert!(ready.status == 503 && ready.body.contains("stop all nodes"), "{}", ready.summary());
     let doctor = node.get("/api/cluster/doctor").await;
     assert!(doctor.ok()["findings"][0]["next"].as_str().unwrap().contains("stop all nodes"), "{}", doctor.body);
     assert!(!doctor.body.contains("recover") && !doctor.body.contains("deregister"), "{}", doctor.body);

@@ -11,7 +11,7 @@ async fn wait_for_status(node: &Node, status: u16) {
     for port in [node.port.to_string(), probe_port] {
         eventually(LIMIT, &format!("/leaderz of {} returns {status}", node.id), async || {
             let response = send(http.request(Method::GET, &format!("http://127.0.0.1:{port}/leaderz"))).await?;
-            if response.status == status { Ok(()) } else { Err(response.shown()) }
+            if response.status == status { Ok(()) } else { Err(response.summary()) }
         })
         .await;
     }

@@ -67,5 +67,5 @@ async fn sighup_stops_a_node_by_default() {
     node.run_at("localhost", vec!["env".to_owned(), "--default-signal=HUP".to_owned()]);
     node.start().await;
     node.signal(Signal::SIGHUP);
-    assert!(node.ended(LIMIT).await.success());
+    assert!(node.wait_for_exit(LIMIT).await.success());
 }

@@ -117,7 +117,7 @@ async fn the_web_ui_works_below_a_prefix() {
     let requested: Vec<String> = serde_json::from_value(requested).unwrap();
     let base = format!("{}/jettra/", proxy.origin);
     assert!(requested.len() > 13 && requested.iter().all(|url| url.starts_with(&base)), "{requested:?}");
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 
     // The proxy now responds in the node's place.
     cluster.nodes[0].kill();

@@ -42,10 +42,10 @@ async fn unacknowledged_writes_wait_their_turn_after_their_connections_close() {
     eventually(LIMIT, "a burst has waited for admission", async || {
         send_burst().await;
         eventually(LIMIT, "all writes are applied", &are_applied).await;
-        node.figure::<u64>("jettra_admission_wait_seconds_count").await
+        node.metric::<u64>("jettra_admission_wait_seconds_count").await
     })
     .await;
-    assert_eq!(node.figure::<u64>("jettra_admission_waiting").await, Ok(0));
+    assert_eq!(node.metric::<u64>("jettra_admission_waiting").await, Ok(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]

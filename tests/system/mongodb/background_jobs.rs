@@ -51,7 +51,7 @@ async fn run_beside(node: &Node, command: Document, other: impl Fn(i32) -> Docum
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_delete_takes_small_commands_beside_a_reader() {
     let node = start().await;
-    let applied = async || node.figure::<u64>("jettra_raft_applied_index").await.unwrap();
+    let applied = async || node.metric::<u64>("jettra_raft_applied_index").await.unwrap();
     let before = applied().await;
 
     let delete = doc! { "delete": "c", "deletes": [{ "q": { "_id": { "$lt": "1190" } }, "limit": 0 }] };
@@ -91,5 +91,5 @@ async fn a_job_is_listed_with_its_progress() {
     let job = entry(&node, "/api/jobs", "jobs", |job| job["kind"] == "scrub" && job["done"] != 0).await;
     assert_eq!(job["unit"], "keys");
     assert!(job["total"].as_u64() >= Some(1_200), "{job}");
-    assert!(node.figure::<f64>("jettra_job_budget_cores").await.unwrap() > 0.0);
+    assert!(node.metric::<f64>("jettra_job_budget_cores").await.unwrap() > 0.0);
 }

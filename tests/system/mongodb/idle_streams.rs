@@ -41,7 +41,7 @@ async fn idle_streams_advance_without_reading_the_change_log() {
         token = next;
     }
     // A stream may read the log while it subscribes.
-    let reads: u64 = node.figure("jettra_change_log_reads_total").await.unwrap_or(0);
+    let reads: u64 = node.metric("jettra_change_log_reads_total").await.unwrap_or(0);
     assert!(reads < WRITES / 4, "{reads}");
 
     let mut readers = Vec::new();
@@ -58,5 +58,5 @@ async fn idle_streams_advance_without_reading_the_change_log() {
     while !events.contains("awaited") {
         events += &String::from_utf8_lossy(&http.chunk().await.unwrap().unwrap());
     }
-    assert!(node.figure::<u64>("jettra_change_log_reads_total").await.unwrap() > reads);
+    assert!(node.metric::<u64>("jettra_change_log_reads_total").await.unwrap() > reads);
 }

@@ -24,7 +24,7 @@ async fn wrong_passwords_are_rejected_and_throttled() {
     assert_eq!(messages[0], messages[1], "the error must not reveal which users exist");
 
     let mut guesses = 1;
-    while node.figure::<u64>(r#"jettra_logins_total{result="slowed"}"#).await.unwrap_or(0) == 0 {
+    while node.metric::<u64>(r#"jettra_logins_total{result="slowed"}"#).await.unwrap_or(0) == 0 {
         let reply = connect(&node).await.login("admin", "guess").await.unwrap();
         assert!(!reply.is_ok(), "{reply}");
         guesses += 1;

@@ -165,7 +165,7 @@ async fn no_write_stores_a_field_name_with_a_zero_byte_in_a_bson_database() {
         command(r#"db.items.updateOne({_id: 'b', "x\u0000": 1}, {$set: {n: 1}}, {upsert: true})"#).await,
         command("UPDATE items SET \"x\0\" = 1 WHERE _id = 'a'").await,
     ] {
-        assert!(matches!(answer.status, 400 | 422) && answer.body.contains("zero byte"), "{}", answer.shown());
+        assert!(matches!(answer.status, 400 | 422) && answer.body.contains("zero byte"), "{}", answer.summary());
     }
     node.patch("/api/doc?db=shop&col=items&id=a", json!({ "x\0": null })).await.ok();
     assert_eq!(contents(&mut connection, "shop", "items").await, [stored]);
@@ -225,7 +225,7 @@ async fn replicate_and_restore(mut document: Document, max_body_bytes: usize) {
             .try_post("/api/doc?db=filler&col=c", json!({ "_id": "f", "text": "x".repeat(100_000) }))
             .await?
             .success()?;
-        let first: u64 = leader.figure("jettra_log_first_index").await?;
+        let first: u64 = leader.metric("jettra_log_first_index").await?;
         if first > index { Ok(()) } else { Err(format!("the log begins at {first}")) }
     })
     .await;

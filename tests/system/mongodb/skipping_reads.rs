@@ -40,7 +40,7 @@ async fn a_drivers_reads_pass_a_bulk_insert_and_their_times_never_go_back() {
         tokio::join!(write, read);
 
         for node in &cluster.nodes {
-            let skips = node.figure::<u64>("jettra_reads_ahead_of_apply_total").await?;
+            let skips = node.metric::<u64>("jettra_reads_ahead_of_apply_total").await?;
             if skips == 0 {
                 return Err("a node has skipped nothing".to_owned());
             }

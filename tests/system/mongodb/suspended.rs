@@ -56,7 +56,7 @@ async fn read_all(
 }
 
 async fn wait_for(node: &Node, gauge: &str, value: u64) {
-    eventually(LIMIT, &format!("{gauge} is {value}"), async || match node.figure::<u64>(gauge).await? {
+    eventually(LIMIT, &format!("{gauge} is {value}"), async || match node.metric::<u64>(gauge).await? {
         actual if actual == value => Ok(()),
         actual => Err(actual.to_string()),
     })
@@ -75,10 +75,10 @@ async fn a_cursor_sorts_once_and_frees_its_memory_and_disk_space() {
     ];
     for (query, size) in [(by_price(), 7), (doc! { "aggregate": "items", "pipeline": pipeline, "cursor": {} }, 300)] {
         let opened = connection.run("shop", query).await.batch();
-        let spilled: u64 = node.figure(SPILLED).await.unwrap();
+        let spilled: u64 = node.metric(SPILLED).await.unwrap();
         assert!(read_all(&mut connection, opened, size).await == documents);
         // At most the rest of the result is written once more.
-        assert!(node.figure::<u64>(SPILLED).await.unwrap() < spilled + 600_000);
+        assert!(node.metric::<u64>(SPILLED).await.unwrap() < spilled + 600_000);
     }
     for gauge in [CURSOR_MEMORY, QUERY_MEMORY, "jettra_query_spill_bytes", "jettra_cursors"] {
         wait_for(&node, gauge, 0).await;
@@ -95,8 +95,8 @@ async fn cursors_with_large_filters_stay_within_the_pool() {
     for _ in 0..40 {
         opened.push(connection.run("shop", query.clone()).await.batch());
     }
-    assert!((1..POOL_BYTES).contains(&node.figure(CURSOR_MEMORY).await.unwrap()));
-    assert!(node.figure::<u64>("jettra_query_spill_bytes").await.unwrap() > 0);
+    assert!((1..POOL_BYTES).contains(&node.metric(CURSOR_MEMORY).await.unwrap()));
+    assert!(node.metric::<u64>("jettra_query_spill_bytes").await.unwrap() > 0);
     for cursor in opened {
         assert!(read_all(&mut connection, cursor, 15).await == documents);
     }
@@ -237,7 +237,7 @@ async fn an_installed_snapshot_never_shortens_a_result() {
     eventually(4 * LIMIT, "the log is purged", async || {
         other.post("/api/doc?db=filler&col=c", &filler).await.success()?;
         for node in cluster.nodes.iter().filter(|node| node.id != follower.id) {
-            let first: u64 = node.figure("jettra_log_first_index").await?;
+            let first: u64 = node.metric("jettra_log_first_index").await?;
             (first > rev + 30).then_some(()).ok_or(first.to_string())?;
         }
         Ok(())

@@ -40,7 +40,7 @@ async fn ids(connection: &mut Connection, command: Document) -> Vec<i32> {
 }
 
 async fn wait_for_figure(node: &Node, name: &str, expected: u64) {
-    eventually(LIMIT, name, async || match node.figure::<u64>(name).await? {
+    eventually(LIMIT, name, async || match node.metric::<u64>(name).await? {
         figure if figure == expected => Ok(()),
         figure => Err(figure.to_string()),
     })
@@ -62,8 +62,8 @@ async fn concurrent_searches_load_the_vector_cache_once_and_see_their_writes() {
         assert_eq!(ids(&mut connection, search(at)).await, [at + 50, at - 2, at + 2]);
     };
     join_all((1..=32).map(|n| client(150 * n))).await;
-    assert_eq!(node.figure(LOADED).await, Ok(5_000));
-    assert_eq!(node.figure(CACHED_SEARCHES).await, Ok(96));
+    assert_eq!(node.metric(LOADED).await, Ok(5_000));
+    assert_eq!(node.metric(CACHED_SEARCHES).await, Ok(96));
 
     let report = connection.run("shop", doc! { "explain": search(0), "verbosity": "executionStats" }).await.ok();
     assert!(report.to_string().contains(r#""cachedVectorsExamined": 4968"#), "{report}");
@@ -71,7 +71,7 @@ async fn concurrent_searches_load_the_vector_cache_once_and_see_their_writes() {
     // No search is needed to fill the cache or to free it.
     node.restart().await;
     node.catch_up().await;
-    eventually(LIMIT, "the cache is loaded", async || node.figure::<u64>(LOADED).await).await;
+    eventually(LIMIT, "the cache is loaded", async || node.metric::<u64>(LOADED).await).await;
     connect(&node).await.run("shop", doc! { "drop": "items" }).await.ok();
     wait_for_figure(&node, "jettra_vector_cache_bytes", 0).await;
 }
@@ -107,7 +107,7 @@ async fn a_cached_vector_search_in_a_transaction_is_serializable() {
         let commit = connection.run("admin", within(doc! { "commitTransaction": 1 })).await;
         assert_eq!(commit.code(), conflicts.then_some(code::WRITE_CONFLICT), "at {at}: {commit}");
     }
-    assert_eq!(node.figure(CACHED_SEARCHES).await, Ok(10));
+    assert_eq!(node.metric(CACHED_SEARCHES).await, Ok(10));
 }
 
 #[tokio::test]
@@ -125,7 +125,7 @@ async fn the_vector_cache_follows_a_restore_and_serves_sql() {
     let command = "SELECT _id FROM items WHERE _id % 7 = 3 ORDER BY L2_DISTANCE(v, '[0, 0]') LIMIT 2 OFFSET 1";
     let rows = node.post("/api/command?db=shop", json!({ "command": command })).await.ok();
     assert_eq!(rows, json!([{ "_id": 10 }, { "_id": 17 }]));
-    assert_eq!(node.figure(CACHED_SEARCHES).await, Ok(3));
+    assert_eq!(node.metric(CACHED_SEARCHES).await, Ok(3));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -140,11 +140,11 @@ async fn the_vector_cache_follows_an_installed_snapshot() {
 
     follower.pause();
     // The follower's socket may still take the first few entries.
-    let missed = leader.figure::<u64>("jettra_raft_last_index").await.unwrap() + 200;
+    let missed = leader.metric::<u64>("jettra_raft_last_index").await.unwrap() + 200;
     eventually(3 * LIMIT, "the leader has purged the missed entries", async || {
         let filler = |n| leader.post("/api/doc?db=other&col=c", json!({ "text": incompressible_text(2_000, n) }));
         join_all((0..50).map(filler)).await;
-        let first: u64 = leader.figure("jettra_log_first_index").await?;
+        let first: u64 = leader.metric("jettra_log_first_index").await?;
         if first > missed { Ok(()) } else { Err(first.to_string()) }
     })
     .await;
@@ -154,5 +154,5 @@ async fn the_vector_cache_follows_an_installed_snapshot() {
     wait_for_figure(follower, LOADED, 400).await;
     follower.catch_up().await;
     assert_eq!(ids(&mut connect(follower).await, search(0)).await, [0, 100, 2]);
-    assert_eq!(follower.figure(CACHED_SEARCHES).await, Ok(2));
+    assert_eq!(follower.metric(CACHED_SEARCHES).await, Ok(2));
 }

@@ -9,7 +9,7 @@ use crate::common::{Cluster, LIMIT, Node, eventually};
 use crate::mongodb::wire::{Connection, Message};
 
 pub async fn term(node: &Node) -> u64 {
-    eventually(LIMIT, "the term is known", async || node.figure("jettra_raft_term").await).await
+    eventually(LIMIT, "the term is known", async || node.metric("jettra_raft_term").await).await
 }
 
 async fn open_stream(node: &Node, stage: Document) -> (Connection, i64) {
@@ -109,7 +109,7 @@ async fn short_queries_pass_more_reports_than_a_user_has_slots() {
         reports.push(connect(leader).await);
         reports.last_mut().unwrap().send(&report).await.unwrap();
     }
-    let are_running = async |count: usize| match leader.figure::<usize>("jettra_queries").await? {
+    let are_running = async |count: usize| match leader.metric::<usize>("jettra_queries").await? {
         running if running == count => Ok(()),
         running => Err(format!("{running} queries")),
     };

@@ -178,7 +178,7 @@ async fn idle_scans_keep_only_their_position() {
             assert!(expected.len() >= 200 && rows == expected);
         }
     }
-    assert_eq!(node.figure::<u64>("jettra_query_spilled_bytes_total").await.unwrap_or(0), 0);
+    assert_eq!(node.metric::<u64>("jettra_query_spilled_bytes_total").await.unwrap_or(0), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]

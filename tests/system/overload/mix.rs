@@ -78,7 +78,7 @@ fn of_http(answer: Result<Answer, String>) -> Outcome {
         return Ok("ok".to_owned());
     }
     let code = answer.error_code();
-    if ["busy", "too_large", "timeout", "conflict"].contains(&code.as_str()) { Ok(code) } else { Err(answer.shown()) }
+    if ["busy", "too_large", "timeout", "conflict"].contains(&code.as_str()) { Ok(code) } else { Err(answer.summary()) }
 }
 
 fn of_driver(reply: std::io::Result<Reply>) -> Outcome {

@@ -58,6 +58,6 @@ async fn stalled_responses_wait_on_disk() {
     for mut connection in drivers {
         assert_eq!(connection.receive().await.unwrap().batch().1[0].get_str("pad").unwrap().len(), LARGE_BYTES);
     }
-    assert!(node.figure::<u64>(r#"jettra_bodies_parked_total{kind="response"}"#).await.unwrap() > 0);
+    assert!(node.metric::<u64>(r#"jettra_bodies_parked_total{kind="response"}"#).await.unwrap() > 0);
     small.finish().await;
 }

@@ -138,14 +138,14 @@ async fn a_busy_document_shortens_only_the_window_of_its_collection() {
     let before = node.get("/api/doc?db=shop&col=orders&id=a").await.header("etag").unwrap();
     let before: u64 = before.trim_matches('"').parse().unwrap();
     node.post("/api/command?db=shop", json!({ "command": "db.orders.drop()" })).await.ok();
-    assert_eq!(node.figure::<u8>("jettra_recovery_window_shortened").await, Ok(0));
+    assert_eq!(node.metric::<u8>("jettra_recovery_window_shortened").await, Ok(0));
 
     for n in 0..150 {
         node.patch("/api/doc?db=busy&col=c&id=a", json!({ "n": n })).await.ok();
     }
     let notices = node.get("/api/cluster/doctor").await.ok()["notices"].to_string();
     assert!(notices.contains("the recovery window of busy/c"), "{notices}");
-    assert_eq!(node.figure::<u8>("jettra_recovery_window_shortened").await, Ok(1));
+    assert_eq!(node.metric::<u8>("jettra_recovery_window_shortened").await, Ok(1));
 
     // Neither a higher limit nor a restart brings back versions that some member has deleted.
     let versions = node.get("/api/versions?db=busy&col=c&id=a").await.ok().as_array().unwrap().len();
@@ -159,6 +159,6 @@ async fn a_busy_document_shortens_only_the_window_of_its_collection() {
     node.post("/api/undo", json!({ "db": "shop", "col": "orders", "at": before, "as": "orders" })).await.ok();
     assert_eq!(node.get("/api/doc?db=shop&col=orders&id=a").await.ok()["n"], 1);
     let refused = node.post("/api/undo", json!({ "db": "busy", "col": "c", "at": before, "as": "old" })).await;
-    assert!(refused.body.contains("have filled recoveryWindowBytes"), "{}", refused.shown());
+    assert!(refused.body.contains("have filled recoveryWindowBytes"), "{}", refused.summary());
     cluster.digests_agree().await;
 }

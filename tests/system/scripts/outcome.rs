@@ -55,7 +55,7 @@ impl Outcome {
     }
 
     pub fn http_error(response: &Answer) -> Self {
-        Outcome::error(Part::HttpCode, response.error_code(), response.shown())
+        Outcome::error(Part::HttpCode, response.error_code(), response.summary())
     }
 
     pub fn rows(rows: &[Bson]) -> Self {

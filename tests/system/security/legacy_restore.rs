@@ -35,9 +35,9 @@ async fn skipped_files_are_named_only_to_a_user_who_may_read() {
     for (file, status) in [(partial, 200), (unreadable, 400)] {
         for (user, may_read) in [("admin", true), ("loader", false)] {
             let response = post(user, &format!("/api/restore/upload?db={user}{status}"), file.clone()).await;
-            assert_eq!(response.status, status, "{}", response.shown());
-            assert_eq!(response.body.contains("ada@example"), may_read, "{}", response.shown());
-            assert_eq!(response.body.contains("c/(hidden)"), !may_read, "{}", response.shown());
+            assert_eq!(response.status, status, "{}", response.summary());
+            assert_eq!(response.body.contains("ada@example"), may_read, "{}", response.summary());
+            assert_eq!(response.body.contains("c/(hidden)"), !may_read, "{}", response.summary());
         }
     }
 }

@@ -152,14 +152,14 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
             match wrong.status {
                 401 => drop(guessed.fetch_add(1, Ordering::Relaxed)),
                 429 => {}
-                _ => panic!("{}", wrong.shown()),
+                _ => panic!("{}", wrong.summary()),
             }
         }
     };
     let guesses = futures_util::future::join_all((0..16).map(|_| guess()));
     let member = async {
         tokio::time::sleep(SECOND).await;
-        Session::open(node, SECRET, from).await.map(drop).map_err(|answer| answer.shown())
+        Session::open(node, SECRET, from).await.map(drop).map_err(|answer| answer.summary())
     };
     let (_, member) = tokio::join!(guesses, member);
     member.unwrap();
@@ -175,7 +175,7 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
     // A removed member is rejected although it knows the secret.
     let removed = (0..3).find(|place| *place != follower && *place != 0).unwrap_or(0);
     let (_, gone) = membership(&cluster.nodes[removed]);
-    let session = Session::open(node, SECRET, gone).await.map_err(|answer| answer.shown()).unwrap();
+    let session = Session::open(node, SECRET, gone).await.map_err(|answer| answer.summary()).unwrap();
     let (id, to) = membership(node);
     let body = json!({ "cluster": id, "from": gone, "to": to, "body": {} }).to_string();
     session.call(node, "machine", 1, &body).await.ok();
@@ -185,11 +185,11 @@ async fn guesses_are_few_counted_and_told_and_members_get_in() {
         static NUMBER: AtomicUsize = AtomicUsize::new(2);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed) as u64;
         let answer = session.call(node, "machine", number, &body).await;
-        if answer.status == 200 { Err(answer.shown()) } else { Ok(()) }
+        if answer.status == 200 { Err(answer.summary()) } else { Ok(()) }
     })
     .await;
     let again = Session::open(node, SECRET, gone).await.err().expect("no session for who was removed");
-    assert!(again.ok()["removed"].is_number(), "{}", again.shown());
+    assert!(again.ok()["removed"].is_number(), "{}", again.summary());
     cluster.nodes[removed].kill();
 }
 
@@ -326,7 +326,7 @@ async fn what_nodes_refuse_each_other_is_never_the_clients_error() {
         eventually(30 * SECOND, "a write goes through", async || {
             let answer = node.try_post("/api/doc?db=shop&col=users&timeout=2", r#"{"n":1}"#).await?;
             let code = answer.status;
-            assert!(matches!(code, 200 | 503 | 504), "{}", answer.shown());
+            assert!(matches!(code, 200 | 503 | 504), "{}", answer.summary());
             answer.success()
         })
         .await;

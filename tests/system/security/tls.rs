@@ -79,7 +79,7 @@ async fn only_who_believes_the_authority_and_speaks_tls_is_served() {
             node.url()
         };
         let refused = cluster.nodes[0].post("/api/cluster/register", &json!({ "url": url }).to_string()).await;
-        assert!(refused.body.contains(why), "{}", refused.shown());
+        assert!(refused.body.contains(why), "{}", refused.summary());
         cluster.nodes.pop().unwrap().kill();
     }
 

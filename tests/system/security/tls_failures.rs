@@ -210,7 +210,7 @@ async fn expiry_is_checked_along_the_chain_and_relative_to_the_lifetime() {
 
         let findings = node.get("/api/cluster/doctor").await.ok()["findings"].to_string();
         assert_eq!(findings.contains(expected.unwrap_or("certificate")), expected.is_some(), "{findings}");
-        let expiry: f64 = node.figure("jettra_tls_expiry_timestamp_seconds").await.unwrap();
+        let expiry: f64 = node.metric("jettra_tls_expiry_timestamp_seconds").await.unwrap();
         let seconds_left = expiry - SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs_f64();
         assert_eq!((seconds_left / DAY.as_secs_f64()).round() as u32, days_left);
     }

@@ -103,7 +103,7 @@ async fn every_route_restricts_every_role_to_its_databases() {
             let answer = node.send(request.header("authorization", basic(role, "long enough")).body(body)).await;
             touched += usize::from(touches);
             if answer.status != 403 {
-                served.push(format!("{route} as {role}: {}", answer.shown()));
+                served.push(format!("{route} as {role}: {}", answer.summary()));
             }
         }
     }

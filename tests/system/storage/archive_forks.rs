@@ -52,7 +52,7 @@ async fn a_node_that_finds_its_archive_continued_starts_a_new_timeline_and_overw
     ahead.put("/api/cluster/settings", json!({ "backupBacklogBytes": 1_000 })).await.ok();
     insert(&ahead, 40).await;
     eventually(LIMIT, "the backlog overflows", async || {
-        let bytes = ahead.figure::<f64>("jettra_backup_backlog_bytes").await?;
+        let bytes = ahead.metric::<f64>("jettra_backup_backlog_bytes").await?;
         if (700.0..=1_000.0).contains(&bytes) { Ok(()) } else { Err(bytes.to_string()) }
     })
     .await;

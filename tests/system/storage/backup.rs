@@ -105,7 +105,7 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
         damaged[at] ^= 1;
         std::fs::write(&path, damaged).unwrap();
         let told = one.post(&format!("/api/backup/verify?file={file}"), "").await;
-        assert_eq!(told.status, 409, "byte {at}: {}", told.shown());
+        assert_eq!(told.status, 409, "byte {at}: {}", told.summary());
         one.post("/api/restore", json!({ "file": file, "db": "db1" })).await.error("bad_request");
     }
     assert_eq!(all(one, "db1").await, before);
@@ -159,7 +159,7 @@ async fn a_backup_of_all_becomes_a_new_cluster() {
     new.move_port();
     new.start().await;
     new.post("/api/cluster/stop", json!({ "node": new.url(), "force": true })).await.ok();
-    assert!(new.ended(LIMIT).await.success());
+    assert!(new.wait_for_exit(LIMIT).await.success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -500,7 +500,7 @@ async fn a_forged_backup_stops_no_node() {
     std::fs::write(&path, forged(&std::fs::read(&path).unwrap(), ("a", rev), whole, broken)).unwrap();
 
     let refused = node.post("/api/restore", json!({ "file": made["file"], "db": "db1" })).await;
-    assert!(refused.status == 400 && refused.body.contains("not valid compact JSON"), "{}", refused.shown());
+    assert!(refused.status == 400 && refused.body.contains("not valid compact JSON"), "{}", refused.summary());
     assert_eq!(node.get("/api/doc?db=db1&col=c&id=a").await.ok()["n"], 1);
 }
 

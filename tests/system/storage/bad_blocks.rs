@@ -85,7 +85,7 @@ async fn one_member_repairs_itself_and_three_corrupt_ones_are_salvaged_without_l
     for (node, n) in cluster.nodes.iter().zip(bad) {
         eventually(LIMIT, "the node waits for a healthy copy", async || {
             let response = node.try_get(&format!("{}&consistency=local", path(n))).await?;
-            assert!(response.status >= 503 && response.body.len() < 400, "{}", response.shown());
+            assert!(response.status >= 503 && response.body.len() < 400, "{}", response.summary());
             if node.log().contains("jettra-server salvage") { Ok(()) } else { Err(response.body) }
         })
         .await;
@@ -128,7 +128,7 @@ async fn a_standalone_node_stays_stopped_and_its_salvage_lists_the_lost_document
     })
     .await;
     node.launch();
-    assert_eq!(node.ended(LIMIT).await.code(), Some(2));
+    assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2));
     assert!(run(&node, "repair --data-dir data").await.1.contains("jettra-server salvage data"));
     assert_eq!(run(&node, "salvage data --into data").await.0, 2);
 

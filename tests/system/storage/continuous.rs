@@ -80,12 +80,12 @@ async fn a_cluster_is_rebuilt_from_the_bucket_at_a_revision_after_a_leader_chang
         .ok();
     archived(&cluster.nodes[first], 1).await;
     let writers = Writers::start(&cluster, 1, "archive");
-    writers.go_on(10).await;
+    writers.wait_for_writes(10).await;
     cluster.nodes[first].kill();
     let node = &cluster.nodes[cluster.leader_other_than(first).await];
-    writers.go_on(10).await;
+    writers.wait_for_writes(10).await;
     let expected = manifest(node).await;
-    writers.go_on(10).await;
+    writers.wait_for_writes(10).await;
     let writes = writers.stop().await;
     archived(node, writes.iter().map(|write| write.rev).max().unwrap()).await;
     drop(cluster);
@@ -129,7 +129,7 @@ async fn an_outage_stops_no_write_and_an_overflowing_backlog_causes_a_full_backu
     }
     until(&node, "/api/cluster/doctor", "the outage is reported", |d| d.to_string().contains("cannot use the archive"))
         .await;
-    assert!(node.figure::<f64>("jettra_backup_archive_age_seconds").await.unwrap() > 5.0);
+    assert!(node.metric::<f64>("jettra_backup_archive_age_seconds").await.unwrap() > 5.0);
     s3.resume().await;
     until(&node, "/api/cluster/events", "the gap is closed", |e| e.to_string().contains("from a new full backup"))
         .await;
@@ -219,7 +219,7 @@ async fn the_backlog_stays_within_its_limit_while_the_archive_hangs() {
                 save(&node, &n.to_string()).await;
             }
         }
-        let bytes = node.figure::<f64>("jettra_backup_backlog_bytes").await.unwrap();
+        let bytes = node.metric::<f64>("jettra_backup_backlog_bytes").await.unwrap();
         if (7_000.0..=10_000.0).contains(&bytes) { Ok(()) } else { Err(bytes.to_string()) }
     })
     .await;

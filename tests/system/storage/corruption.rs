@@ -48,7 +48,7 @@ async fn documents(node: &Node, consistency: &str) -> Result<Value, String> {
 pub(super) async fn read_through_repair(node: &Node, path: &str) -> Value {
     eventually(LIMIT, "the read succeeds", async || {
         let response = node.try_get(path).await?;
-        assert!(matches!(response.status, 200 | 503 | 504), "{}", response.shown());
+        assert!(matches!(response.status, 200 | 503 | 504), "{}", response.summary());
         response.success()
     })
     .await
@@ -445,7 +445,7 @@ async fn a_node_whose_log_is_gone_is_not_started_and_not_begun_anew() {
         for started in [false, true] {
             if started {
                 node.launch();
-                assert_eq!(node.ended(LIMIT).await.code(), Some(2), "without {gone:?}: {}", node.log_tail(3));
+                assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2), "without {gone:?}: {}", node.log_tail(3));
                 command_of(&node.log_tail(1), "log");
             }
             let (code, printed) = run_named(&node, &repair).await;

@@ -51,10 +51,10 @@ async fn a_backup_beside_sixteen_writers_becomes_a_cluster_of_three_as_it_was_at
     let elsewhere = tempfile::tempdir().unwrap();
     let old = Cluster::start(3).await;
     let writers = Writers::start(&old, 16, "drill");
-    writers.go_on(200).await;
+    writers.wait_for_writes(200).await;
     let follower = &old.nodes[old.followers().await[0]];
     let (file, rev) = back_up(follower).await;
-    writers.go_on(100).await;
+    writers.wait_for_writes(100).await;
     let (before, after): (Vec<_>, Vec<_>) = writers.stop().await.into_iter().partition(|write| write.rev <= rev);
     let held = digests(follower, &file);
     std::fs::copy(backup_dir(follower).join(&file), elsewhere.path().join(&file)).unwrap();

@@ -31,13 +31,13 @@ fn batch(number: usize) -> Value {
 async fn try_save(node: &Node, collection: &str, number: usize) -> bool {
     // On a busy machine, a checkpoint of sled takes longer than the default timeout.
     let answer = node.post(&format!("/api/docs?db=shop&col={collection}&timeout=35"), batch(number)).await;
-    assert!([200, 507].contains(&answer.status), "{}", answer.shown());
+    assert!([200, 507].contains(&answer.status), "{}", answer.summary());
     answer.status == 200
 }
 
 /// Retries a batch while the node can still make room, by writing a checkpoint and shortening its log.
 async fn is_saved_eventually(node: &Node, number: usize) -> bool {
-    let figure = async |name: &str| node.figure::<u64>(name).await.unwrap();
+    let figure = async |name: &str| node.metric::<u64>(name).await.unwrap();
     let (applied, mut final_rejections) = (figure("jettra_raft_applied_index").await, 0);
     for _ in 0..180 {
         if try_save(node, "large", number).await {
@@ -68,7 +68,7 @@ async fn fill(node: &Node) -> usize {
 
 pub(super) async fn checkpoint_covers(node: &Node, index: u64) {
     eventually(2 * LIMIT, "a checkpoint is written", async || {
-        let durable: u64 = node.figure("jettra_raft_durable_index").await?;
+        let durable: u64 = node.metric("jettra_raft_durable_index").await?;
         if durable >= index { Ok(()) } else { Err(format!("{durable} of {index}")) }
     })
     .await;
@@ -194,7 +194,7 @@ async fn runs_do_not_pile_up_while_a_full_compaction_does_not_fit() {
         let index =
             node.post("/api/doc?db=shop&col=small", json!({"_id": number.to_string()})).await.number("x-jettra-index");
         checkpoint_covers(&node, index).await;
-        most_runs = most_runs.max(node.figure("jettra_store_unmerged_runs").await.unwrap());
+        most_runs = most_runs.max(node.metric("jettra_store_unmerged_runs").await.unwrap());
     }
     assert!((4..=14).contains(&most_runs), "{most_runs} runs");
     node.restart().await;
@@ -208,7 +208,7 @@ async fn a_full_disk_aborts_a_transaction_whose_commit_was_rejected() {
     let node = Node::standalone(json!({"DiskReserveBytes": 1u64 << 40})).await;
     eventually(LIMIT, "the disk counts as full", async || {
         let answer = node.try_post("/api/doc?db=shop&col=small", "{}").await?;
-        if answer.status == 507 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 507 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     let transaction = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
@@ -216,7 +216,7 @@ async fn a_full_disk_aborts_a_transaction_whose_commit_was_rejected() {
     node.post(&format!("/api/tx/commit?txID={transaction}"), "").await.error("storage_full");
     eventually(2 * LIMIT, "the transaction is aborted", async || {
         let answer = node.try_get(&format!("/api/count?db=shop&col=small&tx={transaction}")).await?;
-        if answer.body.contains("while its node's disk was full") { Ok(()) } else { Err(answer.shown()) }
+        if answer.body.contains("while its node's disk was full") { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
 }

@@ -101,7 +101,7 @@ async fn leave_garbage(node: &Node) {
 
 async fn garbage_is_measured(node: &Node) {
     eventually(2 * LIMIT, "the metric shows the garbage", async || {
-        let bytes: u64 = node.figure("jettra_store_garbage_bytes").await?;
+        let bytes: u64 = node.metric("jettra_store_garbage_bytes").await?;
         if (2 * MIB..4 * MIB).contains(&bytes) { Ok(()) } else { Err(format!("{bytes} bytes")) }
     })
     .await;

@@ -36,7 +36,7 @@ async fn serves(node: &Node, id: &str) {
 pub(super) async fn purge_log_beyond(node: &Node, index: u64) {
     eventually(2 * LIMIT, "the log is purged", async || {
         node.try_post(THINGS, json!({"_id": "filler", "text": "x".repeat(300_000)})).await?.success()?;
-        let first: u64 = node.figure("jettra_log_first_index").await?;
+        let first: u64 = node.metric("jettra_log_first_index").await?;
         if first > index { Ok(()) } else { Err(format!("the log begins at {first}")) }
     })
     .await;

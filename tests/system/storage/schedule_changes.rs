@@ -13,7 +13,7 @@ fn fields(status: &Value) -> Value {
 
 async fn metric_is(node: &Node, wanted: u64) {
     eventually(2 * LIMIT, "the metric counts the warnings", async || {
-        let count = node.figure::<u64>("jettra_backup_turned_off").await?;
+        let count = node.metric::<u64>("jettra_backup_turned_off").await?;
         if count == wanted { Ok(()) } else { Err(count.to_string()) }
     })
     .await;

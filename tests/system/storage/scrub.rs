@@ -33,7 +33,7 @@ async fn the_scrub_finds_a_bad_block_that_is_cached_and_the_member_repairs_itsel
         let node = &cluster.nodes[1];
         settings(100).await.ok();
         eventually(LIMIT, "a pass finds nothing", async || {
-            let passes: u64 = node.figure("jettra_scrub_passes_total").await?;
+            let passes: u64 = node.metric("jettra_scrub_passes_total").await?;
             if passes > 0 { Ok(()) } else { Err(node.log_tail(3)) }
         })
         .await;

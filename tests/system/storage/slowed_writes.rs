@@ -26,10 +26,10 @@ async fn a_backlog_slows_writes_without_failing_them_and_is_reported() {
 
     let saves = join_all((0..32).map(|_| node.post(THINGS, json!({"text": "x".repeat(100_000)})))).await;
     assert!(saves.iter().all(|save| save.status == 200));
-    assert!(node.figure::<u64>("jettra_write_throttle_seconds_count").await.unwrap() > 0);
+    assert!(node.metric::<u64>("jettra_write_throttle_seconds_count").await.unwrap() > 0);
 
     eventually(LIMIT, "compaction catches up", async || {
-        let runs: u64 = node.figure("jettra_store_unmerged_runs").await?;
+        let runs: u64 = node.metric("jettra_store_unmerged_runs").await?;
         if runs < 8 { Ok(()) } else { Err(format!("{runs} runs")) }
     })
     .await;

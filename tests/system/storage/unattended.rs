@@ -70,7 +70,7 @@ async fn observe(cluster: &Cluster, load: &Load, length: Duration) -> Vec<[f64; 
             sleep_until(start + length * (period * SAMPLES_PER_PERIOD + sample) / (PERIODS * SAMPLES_PER_PERIOD)).await;
             for node in &cluster.nodes {
                 disk += disk_bytes(&node.dir().join("data"));
-                memory += node.figure::<u64>("process_resident_memory_bytes").await.unwrap();
+                memory += node.metric::<u64>("process_resident_memory_bytes").await.unwrap();
             }
         }
         let samples = f64::from(SAMPLES_PER_PERIOD) * cluster.nodes.len() as f64;

@@ -35,8 +35,8 @@ async fn the_suggested_index_is_created_and_a_query_is_killed() {
     });
     assert_eq!(response.error("bad_request")["killed"], true);
     browser.shows("#slow-queries", "1 killed").await;
-    browser.pictures("activity", true).await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.save_screenshots("activity", true).await;
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,8 +50,8 @@ async fn conflicts_are_listed_by_collection_and_shape() {
     contention::begin(&node, Some(&contention::fail_transaction(&node).await)).await;
     contention::run(&node, None, contention::INCREMENT).await.ok();
     browser.shows("#contention", "transaction {sku: ?}").await;
-    browser.pictures("contention", true).await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.save_screenshots("contention", true).await;
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,7 +63,7 @@ async fn background_jobs_are_listed() {
 
     let browser = Browser::open(&format!("{}/#/activity", node.url())).await;
     browser.shows("#jobs", "of about").await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -76,6 +76,6 @@ async fn writers_are_listed_with_their_share_of_the_capacity() {
     fill(&node).await;
     browser.shows("#writers tbody", "shop").await;
     browser.shows("#writers .activity-share", "%").await;
-    browser.pictures("writers", true).await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.save_screenshots("writers", true).await;
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }

@@ -38,7 +38,7 @@ async fn work(with_pictures: bool) {
     browser.press("#backups tbody", "Verify").await;
     browser.shows("#backups .callout", "is intact: 2 documents").await;
     if with_pictures {
-        browser.pictures("backups", false).await;
+        browser.save_screenshots("backups", false).await;
     }
 
     let before = node.patch("/api/doc?db=shop&col=orders&id=b", "{}").await.ok()["rev"].to_string();
@@ -72,7 +72,7 @@ async fn work(with_pictures: bool) {
     browser.press("dialog", "Restore").await;
     browser.shows("#backups .callout.warn li", "users/broken.jdb").await;
     if with_pictures {
-        browser.pictures("backups-old", false).await;
+        browser.save_screenshots("backups-old", false).await;
     }
 
     browser.run("location.hash = '#/users'").await;
@@ -86,12 +86,12 @@ async fn work(with_pictures: bool) {
     browser.press("dialog", "Create").await;
     browser.shows("#users tbody", "eva").await;
     if with_pictures {
-        browser.pictures("users", false).await;
+        browser.save_screenshots("users", false).await;
     }
     assert_eq!(node.get("/api/users").await.ok()[0]["allowed_dbs"], json!(["shop"]));
     browser.press("#users tbody", "Delete").await;
     browser.press("dialog", "Delete").await;
     browser.shows("#users tbody", "no users yet").await;
-    let complaints = browser.complaints().await;
+    let complaints = browser.console_errors().await;
     assert!(complaints.iter().all(|line| line.contains("400")), "{complaints:#?}");
 }

@@ -19,7 +19,7 @@ async fn the_audit_page_shows_changes_and_keeps_its_filters_in_the_address() {
     let browser = Browser::open(&node.url()).await;
     browser.click("a[href='#/audit']").await;
     browser.shows("#audit tbody tr", "→ 7").await;
-    browser.pictures("audit", false).await;
+    browser.save_screenshots("audit", false).await;
 
     choose(&browser, "[name=target]", "<b>").await;
     browser.shows("#audit tbody tr", "<b>54").await;
@@ -31,7 +31,7 @@ async fn the_audit_page_shows_changes_and_keeps_its_filters_in_the_address() {
 
     choose(&browser, "[name=until]", "2020-01-01 12:00").await;
     browser.shows("#audit", "No entry matches").await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,5 +52,5 @@ async fn opening_the_sign_in_page_is_not_a_denial() {
     })
     .await;
     assert_eq!(entries.matches("access_denied").count(), 1, "{entries}");
-    browser.pictures("audit-denial", false).await;
+    browser.save_screenshots("audit-denial", false).await;
 }

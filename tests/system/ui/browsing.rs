@@ -60,7 +60,7 @@ async fn the_order_columns_filter_and_page_survive_a_reload() {
         browser.run("history.go(-2)").await;
         browser.shows(FIRST_ROW, "order-099").await;
     }
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,14 +72,14 @@ async fn the_schema_tab_plots_types_and_links_to_their_documents() {
     browser.goto(&format!("{}/#/data/bson/orders//schema", node.url())).await;
     browser.shows("[data-field=lines]", "array of object").await;
     browser.shows("[data-field='lines.sku']", "string").await;
-    browser.pictures("schema", true).await;
+    browser.save_screenshots("schema", true).await;
     assert!(!browser.shows("#places", "orders").await.contains("_rules"));
 
     let widths = "return [...document.querySelectorAll('[data-field=note] rect')].map((e) => e.getAttribute('width'))";
     assert_eq!(browser.run(widths).await, json!(["80%", "20%"]));
     browser.click("[data-field=note] a[href*=null]").await;
     browser.shows("#range", "1–46 of 46 matching").await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

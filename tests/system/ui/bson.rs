@@ -39,7 +39,7 @@ async fn documents_with_typed_ids_are_listed_edited_and_deleted() {
 
     let left = format!(r#"[{{"_id":9}},{{"_id":10}},{{"_id":{oid},"at":{{"$date":"1970-01-01T00:00:00.000Z"}}}}]"#);
     assert_eq!(node.get("/api/query?db=shop&col=c").await.body, left);
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -77,5 +77,5 @@ async fn typed_values_are_readable_and_survive_an_edit() {
     browser.shows(".data-options", "view of c").await;
     browser.shows("#range", "of 20").await;
     assert_eq!(browser.run("return document.querySelectorAll('#documents tbody tr').length").await, json!(20));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }

@@ -36,7 +36,7 @@ async fn bars_and_lines_are_to_scale_in_both_value_models() {
         browser.shows("#chart", "<b>North").await;
         assert_eq!(measure(&browser, "rect", "width").await, [75.0, 25.0, 0.0, 31.25]);
         assert_eq!(measure(&browser, "rect", "x").await, [25.0, 0.0, 25.0, 25.0]);
-        browser.pictures("chart-bars", true).await;
+        browser.save_screenshots("chart-bars", true).await;
 
         browser.press("#result", "Line").await;
         choose(&browser, "#chart-labels", "day").await;
@@ -44,11 +44,11 @@ async fn bars_and_lines_are_to_scale_in_both_value_models() {
         let days = measure(&browser, "circle", "cx").await;
         assert!(((days[2] - days[0]) / (days[1] - days[0]) - 4.0).abs() < 0.01, "{days:?}");
         assert!(measure(&browser, "circle", "cy").await.is_sorted_by(|a, b| a > b));
-        browser.pictures("chart-line", true).await;
+        browser.save_screenshots("chart-line", true).await;
 
         browser.fill("#query", "SELECT shop FROM sales").await;
         browser.press("main", "Run").await;
         browser.shows("#result", "A chart needs a column of numbers").await;
     }
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }

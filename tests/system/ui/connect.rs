@@ -60,7 +60,7 @@ async fn every_snippet_reaches_the_cluster_as_the_signed_in_user() {
     browser.sign_in(USER, PASSWORD).await;
     browser.click("a[href='#/connect']").await;
     browser.shows("#connect-driver", &cluster.nodes[2].mongo_address().unwrap()).await;
-    browser.pictures("connect", true).await;
+    browser.save_screenshots("connect", true).await;
     for client in ["curl", "shell", "rust", "driver"] {
         run_snippet(&browser, client).await;
     }
@@ -69,7 +69,7 @@ async fn every_snippet_reaches_the_cluster_as_the_signed_in_user() {
     for client in ["shell", "rust", "driver"] {
         run_snippet(&browser, client).await;
     }
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

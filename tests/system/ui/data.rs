@@ -49,7 +49,7 @@ async fn shown(browser: &Browser) -> Vec<String> {
 }
 
 async fn no_complaints(browser: &Browser) {
-    let complaints = browser.complaints().await;
+    let complaints = browser.console_errors().await;
     assert!(complaints.is_empty(), "{complaints:#?}");
 }
 
@@ -407,7 +407,7 @@ async fn manual_screenshots() {
     node.authorize("Basic YWRtaW46YSBzZWNyZXQ=");
     browser.run("location.hash = '#/data'").await;
     browser.shows("#no-databases", "no databases yet").await;
-    browser.pictures("data-empty", false).await;
+    browser.save_screenshots("data-empty", false).await;
 
     let names = ["Ana", "Luis", "Zoé", "Müller & Söhne"];
     let orders: Vec<String> = (0..250)
@@ -423,12 +423,12 @@ async fn manual_screenshots() {
     node.post("/api/dbs", json!({ "name": "archive" })).await.ok();
     browser.run("location.hash = '#/data/shop'").await;
     browser.shows("#places", "orders").await;
-    browser.pictures("data-database", false).await;
+    browser.save_screenshots("data-database", false).await;
     browser.press("section", "Rules").await;
     browser.fill("#rules-text", r#"{"_id":"rules","orders":[{"customer":{"type":"enum","value":["Ana"]}}]}"#).await;
     browser.press("dialog", "Check").await;
     browser.shows("#rules-broken", "order").await;
-    browser.pictures("data-rules", false).await;
+    browser.save_screenshots("data-rules", false).await;
     browser.press("dialog", "Close").await;
     browser.is_gone("dialog").await;
     browser.run("location.hash = '#/data/shop/orders'").await;
@@ -437,48 +437,48 @@ async fn manual_screenshots() {
     node.delete("/api/doc?db=shop&col=orders&id=order-0005").await.ok();
     node.post("/api/doc?db=shop&col=orders", json!({ "_id": "order-0001-b", "customer": "Iris" })).await.ok();
     browser.shows(".deleted", "deleted").await;
-    browser.pictures("data-documents", false).await;
+    browser.save_screenshots("data-documents", false).await;
     browser.press("section", "Import").await;
     browser.shows("dialog", "File").await;
     let file = tempfile::NamedTempFile::with_suffix(".csv").unwrap();
     std::fs::write(&file, "_id,total,to.city\norder-0001,2,Quito\nnew,3,Rome\nwrong,3\n").unwrap();
     browser.fill_file("#import-file", file.path()).await;
     browser.shows("#import-tried", "would be").await;
-    browser.pictures("data-import", false).await;
+    browser.save_screenshots("data-import", false).await;
     browser.press("dialog", "Cancel").await;
     browser.is_gone("dialog").await;
     browser.press("section", "JSON").await;
-    browser.pictures("data-json", false).await;
+    browser.save_screenshots("data-json", false).await;
     browser.press("section", "Table").await;
 
     let url = "/api/doc?db=shop&col=orders&id=order-0010";
     node.patch(url, json!({ "paid": true, "note": null })).await.ok();
     browser.run("location.hash = '#/data/shop/orders/order-0010'").await;
     browser.shows("#document", "Main street").await;
-    browser.pictures("data-document", false).await;
+    browser.save_screenshots("data-document", false).await;
     browser.press(".data-document", "Tree").await;
     browser.run("for (const e of document.querySelectorAll('#document summary')) e.click()").await;
-    browser.pictures("data-tree", false).await;
+    browser.save_screenshots("data-tree", false).await;
     browser.press(".data-document", "History").await;
     browser.shows("#difference", "ring").await;
-    browser.pictures("data-history", true).await;
+    browser.save_screenshots("data-history", true).await;
     browser.press(".data-document", "Edit").await;
     retype(&browser, "\"Main", "Main").await;
     browser.shows("#json-state", "Line").await;
-    browser.pictures("data-editor", false).await;
+    browser.save_screenshots("data-editor", false).await;
     retype(&browser, "Main", "\"Main").await;
     retype(&browser, "70,", "72,").await;
     node.patch(url, json!({ "total": 71, "discount": [5, 10] })).await.ok();
     browser.press(".data-document", "Save").await;
     browser.shows("#conflict", "Another client").await;
-    browser.pictures("data-conflict", true).await;
+    browser.save_screenshots("data-conflict", true).await;
     browser.press("#conflict", "Use theirs").await;
     browser.press(".data-document", "Delete").await;
     browser.shows("#data-bar", "Deleted").await;
-    browser.pictures("data-deleted", true).await;
+    browser.save_screenshots("data-deleted", true).await;
     browser.run("location.hash = '#/data/archive'").await;
     browser.press("section", "Drop").await;
     browser.fill("dialog input", "archiv").await;
     browser.press("dialog", "Drop").await;
-    browser.pictures("data-drop", false).await;
+    browser.save_screenshots("data-drop", false).await;
 }

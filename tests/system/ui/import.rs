@@ -28,7 +28,7 @@ async fn the_preview_shows_what_was_detected_and_can_override_it() {
         assert!(preview.contains(part), "{part}: {preview}");
     }
     browser.shows("#import-warnings", "dmy").await;
-    browser.pictures("import-preview", false).await;
+    browser.save_screenshots("import-preview", false).await;
     assert_eq!(node.get("/api/query?db=shop&col=stock").await.body, r#"[{"_id":"a"}]"#);
 
     choose(&browser, "select[aria-label='Type of zip']", "string").await;
@@ -50,7 +50,7 @@ async fn the_preview_shows_what_was_detected_and_can_override_it() {
         format!("return import('/ui/pages/query/csv.js').then((m) => [m.csvOf({rows}), m.csvOf({rows}, true)])");
     let files = ["'=f,n,minus,quoted\r\n'=1+1,-1,'-1,''@x\r\n", "=f,n,minus,quoted\r\n=1+1,-1,-1,'@x\r\n"];
     assert_eq!(browser.run(&script).await, json!(files));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

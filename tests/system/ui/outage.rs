@@ -14,7 +14,7 @@ async fn a_dead_node_can_be_paused_resumed_and_marked_as_stopped() {
     let browser = Browser::open(&cluster.nodes[followers[1]].url()).await;
     cluster.nodes[followers[0]].kill();
     browser.shows(&format!("#peers tr[data-node={id}]"), "INACTIVE").await;
-    browser.pictures("dead-node", true).await;
+    browser.save_screenshots("dead-node", true).await;
 
     for (action, outcome) in [("Pause", "is paused"), ("Resume", "can be elected"), ("Stop", "marked as stopped")] {
         browser.click(&format!("button[aria-label='{action} {id}']")).await;
@@ -24,7 +24,7 @@ async fn a_dead_node_can_be_paused_resumed_and_marked_as_stopped() {
         browser.press("dialog", "Close").await;
     }
     browser.shows(&format!(".cluster-card[data-node={id}] .cluster-card-about"), "stopped").await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,7 +42,7 @@ async fn without_a_majority_the_data_page_reads_this_nodes_copy_on_request() {
     browser.press(".data-outcome", "Read from this node").await;
     browser.shows("#documents", "paid").await;
     browser.shows("#stale-reads", "may be stale").await;
-    browser.pictures("stale-reads", true).await;
+    browser.save_screenshots("stale-reads", true).await;
     browser.click("#documents a").await;
     browser.shows("#document", "paid").await;
 

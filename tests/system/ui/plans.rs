@@ -57,6 +57,6 @@ async fn the_tree_shows_joins_and_groups_above_their_scans() {
         let places = steps.map(|step| tree.find(step).unwrap_or_else(|| panic!("{step} is not in {tree}")));
         assert!(places.is_sorted(), "{tree}");
     }
-    browser.pictures("plan-tree", true).await;
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.save_screenshots("plan-tree", true).await;
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }

@@ -68,7 +68,7 @@ async fn rows(browser: &Browser, count: usize) {
 }
 
 async fn no_complaints(browser: &Browser) {
-    let complaints = browser.complaints().await;
+    let complaints = browser.console_errors().await;
     assert!(complaints.is_empty(), "{complaints:#?}");
 }
 
@@ -276,33 +276,33 @@ async fn a_plan_says_what_is_costly_and_the_index_that_it_advises_helps() {
 #[ignore = "writes screenshots to target/screenshots"]
 async fn manual_screenshots() {
     let (_cluster, _, browser) = orders_and_a_browser().await;
-    browser.pictures("query-first", false).await;
+    browser.save_screenshots("query-first", false).await;
     browser.press("form", "Begin a transaction").await;
     browser.shows("#query-transaction", "in a transaction").await;
-    browser.pictures("query-transaction", false).await;
+    browser.save_screenshots("query-transaction", false).await;
     browser.press("form", "Roll back").await;
     browser.fill("#query", "{\"to").await;
     browser.shows("#query-list", "total").await;
-    browser.pictures("query-complete", false).await;
+    browser.save_screenshots("query-complete", false).await;
     ask(&browser, "{\"total\": {\"$gte\": 700}}").await;
     rows(&browser, 100).await;
-    browser.pictures("query-rows", false).await;
+    browser.save_screenshots("query-rows", false).await;
     ask(&browser, "SELECT customer, SUM(total) AS sum FROM orders GROUP BY customer ORDER BY sum DESC").await;
     rows(&browser, 4).await;
-    browser.pictures("query-sql", false).await;
+    browser.save_screenshots("query-sql", false).await;
     ask(&browser, "db.orders.find({total: {$gtt: 10}})").await;
     browser.shows("#query-wrong", "Line").await;
-    browser.pictures("query-error", false).await;
+    browser.save_screenshots("query-error", false).await;
     browser.fill("#query", "{\"customer\": \"Ana\", \"total\": {\"$lt\": 100}}").await;
     browser.fill("#query-sort", "total:desc").await;
     browser.press("form", "Explain").await;
     browser.shows("#plan", "most expensive step").await;
-    browser.pictures("query-plan", true).await;
+    browser.save_screenshots("query-plan", true).await;
     browser.press("#plan", "Create this index").await;
-    browser.pictures("index-form", false).await;
+    browser.save_screenshots("index-form", false).await;
     browser.press("dialog", "Create").await;
     browser.shows("#plan", "used").await;
     browser.run("location.hash = '#/data/shop/orders//indexes'").await;
     browser.shows("#indexes", "customer").await;
-    browser.pictures("indexes", false).await;
+    browser.save_screenshots("indexes", false).await;
 }

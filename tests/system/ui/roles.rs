@@ -27,12 +27,12 @@ async fn editing_roles_preserves_a_concurrent_grant() {
     assert!(row.contains("on shop") && row.contains("clusterMonitor"), "{row}");
 
     browser.press("[data-user=eva]", "Edit").await;
-    browser.pictures("roles", false).await;
+    browser.save_screenshots("roles", false).await;
     browser.press("#user-roles li:has([value=writereader]:checked)", "Remove").await;
     browser.press("dialog", "Save").await;
     browser.is_gone("[data-user=eva] li:nth-child(3)").await;
     assert!(!node.get("/api/users").await.body.contains("shop"));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

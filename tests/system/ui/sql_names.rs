@@ -58,7 +58,7 @@ async fn a_write_with_a_warning_runs_only_on_request() {
 async fn manual_pictures_of_sql_warnings() {
     let node = Node::standalone(json!({})).await;
     let browser = run_misread_query(&node).await;
-    browser.pictures("sql-warnings", true).await;
+    browser.save_screenshots("sql-warnings", true).await;
     run_misread_write(&browser).await;
-    browser.pictures("sql-strict", true).await;
+    browser.save_screenshots("sql-strict", true).await;
 }

@@ -24,6 +24,6 @@ async fn retention_is_lowered_and_history_is_purged() {
     browser.press("dialog", "Purge").await;
     browser.shows("#storage-outcome", "DataDir/log").await;
     assert_eq!(versions().await, 0);
-    browser.pictures("storage", true).await;
-    assert_eq!(browser.complaints().await, [""; 0]);
+    browser.save_screenshots("storage", true).await;
+    assert_eq!(browser.console_errors().await, [""; 0]);
 }

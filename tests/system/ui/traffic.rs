@@ -22,7 +22,7 @@ async fn the_reads_and_connections_of_one_follower_are_plotted_on_another() {
 
     let connections = browser.shows("[aria-labelledby=connections-title] .plot-reading", &reader.id).await;
     assert!(!connections.contains(&format!("{} 0 ", reader.id)), "{connections}");
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

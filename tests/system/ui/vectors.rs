@@ -42,7 +42,7 @@ async fn a_vector_index_is_created_counted_and_explained() {
     browser.press(".query-actions", "Explain").await;
     let plan = browser.shows("#plan", "Exact vector search").await;
     assert!(plan.contains("1 returned"), "{plan}");
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,5 +66,5 @@ async fn a_long_vector_hides_no_field_and_survives_an_edit() {
     browser.press(".data-document", "Save").await;
     browser.shows("#document", "new field").await;
     assert_eq!(node.get(path).await.body, before.replace("last", "new"));
-    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    assert_eq!(browser.console_errors().await, Vec::<String>::new());
 }

@@ -10,7 +10,7 @@ use super::Verdict;
 use super::timeline::{Timeline, is_content};
 use crate::workload::clients::{document, member_id};
 use crate::workload::ending::{Final, NodeState};
-use crate::workload::history::{Content, History, Told};
+use crate::workload::history::{ChangeKind, Content, History};
 
 /// The JSON text of each document, by collection and id.
 type Documents = BTreeMap<(String, String), String>;
@@ -86,7 +86,7 @@ fn replayed(history: &History, timeline: &Timeline, held: &NodeState, documents:
         return None;
     }
     for (key, name) in (0..).zip(&history.names) {
-        let told = timeline.changes_of(key).last().map_or(Told::Deleted, |(_, told)| *told);
+        let told = timeline.changes_of(key).last().map_or(ChangeKind::Deleted, |(_, told)| *told);
         for member in 0..name.members.max(1) {
             let id = if name.members > 0 { member_id(name, member) } else { name.id.clone() };
             let found = documents.get(&(name.collection.clone(), id.clone()));

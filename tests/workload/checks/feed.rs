@@ -7,7 +7,7 @@ use jettra_client::wire::Position;
 
 use super::Verdict;
 use super::timeline::{Timeline, may_be, may_have_happened};
-use crate::workload::history::{Call, Change, Event, Feed, History, Key, Outcome, Told};
+use crate::workload::history::{Call, Change, ChangeKind, Event, Feed, History, Key, Outcome};
 
 /// Checks that each watcher's feed is ordered, agrees with the other feeds, and reaches the final write.
 pub fn alike(history: &History, timeline: &Timeline) -> Verdict {
@@ -80,8 +80,8 @@ fn missing(history: &History, feed: &Feed, timeline: &Timeline, told_to: Positio
             Some(own) => {
                 own.key == change.key
                     && own.member == change.member
-                    && own.what == Told::SavedUnseen
-                    && change.what != Told::Deleted
+                    && own.what == ChangeKind::SavedUnseen
+                    && change.what != ChangeKind::Deleted
             }
             None => false,
         };
@@ -136,8 +136,8 @@ pub fn equals(history: &History, timeline: &Timeline) -> Verdict {
         let changes = at.get(&(rev, call.key)).map_or(&[][..], Vec::as_slice);
         // Deleting an absent document is acknowledged but produces no change.
         let is_nothing =
-            changes.is_empty() && !timeline.at(call.key, rev).is_some_and(|(_, told)| told != Told::Deleted);
-        if is_nothing && may_be(call, Told::Deleted) {
+            changes.is_empty() && !timeline.at(call.key, rev).is_some_and(|(_, told)| told != ChangeKind::Deleted);
+        if is_nothing && may_be(call, ChangeKind::Deleted) {
             continue;
         }
         let whole = changes.len() == usize::from(members[&call.key]);
@@ -196,12 +196,12 @@ impl<'a> Writers<'a> {
         let others = self.others.get(&change.key).map_or(&[][..], Vec::as_slice);
         let by_tag = |tag: u64| self.by_tag.get(&tag).filter(|call| call.key == change.key).copied();
         match change.what {
-            Told::Saved(content) => {
+            ChangeKind::Saved(content) => {
                 let own = if content.patched > 0 { content.patched } else { content.saved };
                 by_tag(own).into_iter().chain(others.iter().copied()).collect()
             }
-            Told::Deleted => others.to_vec(),
-            Told::SavedUnseen => {
+            ChangeKind::Deleted => others.to_vec(),
+            ChangeKind::SavedUnseen => {
                 others.iter().chain(self.by_tag.values().filter(|call| call.key == change.key)).copied().collect()
             }
         }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::Verdict;
 use super::timeline::Timeline;
-use crate::workload::history::{Call, History, Key, Op, Outcome, ReadLevel, Told};
+use crate::workload::history::{Call, ChangeKind, History, Key, Op, Outcome, ReadLevel};
 
 /// Checks that no local read returns a state that was already superseded at the connection's floor, which is the highest
 /// revision or index that an earlier read on the connection returned.
@@ -28,8 +28,8 @@ pub fn monotonic(history: &History, timeline: &Timeline) -> Verdict {
                 }
                 _ if content.is_none() => {
                     let later = &changes[changes.partition_point(|(rev, _)| rev <= floor)..];
-                    timeline.at(call.key, *floor).is_some_and(|(_, told)| told != Told::Deleted)
-                        && !later.iter().any(|(_, told)| *told == Told::Deleted)
+                    timeline.at(call.key, *floor).is_some_and(|(_, told)| told != ChangeKind::Deleted)
+                        && !later.iter().any(|(_, told)| *told == ChangeKind::Deleted)
                 }
                 _ => false,
             };

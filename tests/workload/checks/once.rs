@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use super::Verdict;
 use super::timeline::{Timeline, may_have_happened};
-use crate::workload::history::{Content, History, Key, Op, Outcome, Told};
+use crate::workload::history::{ChangeKind, Content, History, Key, Op, Outcome};
 
 pub fn once(history: &History, timeline: &Timeline) -> Verdict {
     for repeat in &history.repeats {
@@ -29,10 +29,10 @@ pub fn once(history: &History, timeline: &Timeline) -> Verdict {
     for change in timeline.changes.values().filter(|change| change.member == 0) {
         let rev = change.position.rev;
         match change.what {
-            Told::Saved(Content { saved, patched: 0 }) => saves.entry(saved).or_default().push(rev),
-            Told::Saved(Content { patched, .. }) => patches.entry(patched).or_default().push(rev),
-            Told::Deleted => *deletes.entry(change.key).or_default() += 1,
-            Told::SavedUnseen => *unseen.entry(change.key).or_default() += 1,
+            ChangeKind::Saved(Content { saved, patched: 0 }) => saves.entry(saved).or_default().push(rev),
+            ChangeKind::Saved(Content { patched, .. }) => patches.entry(patched).or_default().push(rev),
+            ChangeKind::Deleted => *deletes.entry(change.key).or_default() += 1,
+            ChangeKind::SavedUnseen => *unseen.entry(change.key).or_default() += 1,
         }
     }
     // Each restore may legitimately write an old tag once more.

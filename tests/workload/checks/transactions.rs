@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::Verdict;
-use crate::workload::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Rows, Transacted};
+use crate::workload::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Rows, TransactionRecord};
 
 /// A point at which a transaction's reads must match the model. A commit sorts before the snapshots at its revision, which
 /// include its writes.
@@ -46,7 +46,7 @@ fn serializable_in(history: &History, database: &str) -> Verdict {
     moments.sort_by_key(|(rev, moment, _)| (*rev, *moment));
     let mut rows = Rows::new();
     // Transactions for which `since` is only a lower bound, and whose snapshot must be a later state.
-    let mut unplaced: Vec<&Transacted> = Vec::new();
+    let mut unplaced: Vec<&TransactionRecord> = Vec::new();
     for (rev, moment, done) in moments {
         if !has_read(done, &rows) {
             if moment == Moment::Beginning && done.protocol == Protocol::Mongo {
@@ -72,7 +72,7 @@ fn serializable_in(history: &History, database: &str) -> Verdict {
     }
 }
 
-fn has_read(done: &Transacted, rows: &Rows) -> bool {
+fn has_read(done: &TransactionRecord, rows: &Rows) -> bool {
     done.reads.iter().all(|read| agrees(read, rows))
 }
 
@@ -85,7 +85,7 @@ fn agrees(read: &Read, rows: &Rows) -> bool {
     }
 }
 
-fn carry_out(done: &Transacted, rows: &mut Rows) {
+fn carry_out(done: &TransactionRecord, rows: &mut Rows) {
     for (id, row) in &done.writes {
         match row {
             Some(row) => rows.insert(id.clone(), row.clone()),

@@ -3,7 +3,7 @@
 
 use super::Verdict;
 use super::timeline::{Timeline, is_content};
-use crate::workload::history::{Call, History, Op, Outcome, Told};
+use crate::workload::history::{Call, ChangeKind, History, Op, Outcome};
 
 pub fn views(history: &History, timeline: &Timeline) -> Verdict {
     let Some(complete_to) = timeline.complete_to else {
@@ -34,7 +34,7 @@ fn view(history: &History, timeline: &Timeline, complete_to: u64, call: &Call) -
     match (&call.outcome, call.op) {
         // A group is read by a query, which returns the state at exactly its index.
         (Outcome::Seen { content, index: Some(index), .. }, Op::Read { .. }) if is_group => {
-            let at = timeline.at(key, *index).map_or(Told::Deleted, |(_, told)| told);
+            let at = timeline.at(key, *index).map_or(ChangeKind::Deleted, |(_, told)| told);
             if *index <= complete_to && !is_content(at, *content) {
                 return Err(format!("at index {index} the group was another: {at:?}"));
             }
@@ -51,15 +51,17 @@ fn view(history: &History, timeline: &Timeline, complete_to: u64, call: &Call) -
             }
         }
         (Outcome::Seen { content: None, index: Some(index), .. }, Op::Read { .. }) => {
-            let is_there = timeline.at(key, *index).is_some_and(|(_, told)| told != Told::Deleted);
+            let is_there = timeline.at(key, *index).is_some_and(|(_, told)| told != ChangeKind::Deleted);
             let changes = timeline.changes_of(key);
             let later = &changes[changes.partition_point(|(rev, _)| rev <= index)..];
-            if *index <= complete_to && is_there && !later.iter().any(|(_, told)| *told == Told::Deleted) {
+            if *index <= complete_to && is_there && !later.iter().any(|(_, told)| *told == ChangeKind::Deleted) {
                 return Err(format!("at index {index} it was there, and not deleted later"));
             }
         }
         (Outcome::Conflict { rev }, _)
-            if *rev > 0 && *rev <= complete_to && timeline.by(key, *rev).is_none_or(|told| told == Told::Deleted) =>
+            if *rev > 0
+                && *rev <= complete_to
+                && timeline.by(key, *rev).is_none_or(|told| told == ChangeKind::Deleted) =>
         {
             return Err(format!("no change of revision {rev} made it"));
         }

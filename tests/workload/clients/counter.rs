@@ -89,7 +89,7 @@ pub async fn final_counters(work: &Work) -> BTreeMap<Protocol, updates::Counter>
         let Some(answer) = wire::final_read(&http, &work.directory, &path).await else { continue };
         let counter = match answer.status {
             404 => updates::Counter::default(),
-            _ => serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("not a counter: {}", answer.shown())),
+            _ => serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("not a counter: {}", answer.summary())),
         };
         counters.insert(protocol, counter);
     }

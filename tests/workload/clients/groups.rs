@@ -70,7 +70,7 @@ fn saved(name: &Name, op: &Op, ids: &[String], exact: bool, answer: &Answer) -> 
     let index = answer.header("x-jettra-index").and_then(|index| index.parse().ok());
     match answer.success() {
         Ok(value) if value["ids"] == serde_json::json!(ids) => Outcome::Written { rev: index.filter(|_| exact), index },
-        _ => Outcome::Wrong(answer.shown()),
+        _ => Outcome::Wrong(answer.summary()),
     }
 }
 
@@ -119,7 +119,7 @@ pub fn seen(name: &Name, op: &Op, answer: &Answer) -> Outcome {
         return wire::outcome(name, op, answer);
     }
     let index = answer.header("x-jettra-index").and_then(|index| index.parse().ok());
-    let Ok(Value::Array(found)) = answer.success() else { return Outcome::Wrong(answer.shown()) };
+    let Ok(Value::Array(found)) = answer.success() else { return Outcome::Wrong(answer.summary()) };
     // If the group is absent, the query may return the next group instead.
     let prefix = format!("{}-", name.id);
     let found: Vec<&Value> =

@@ -30,7 +30,9 @@ pub use transactions::find_receipts;
 pub use wire::{Http, LIMIT_TIME, Sent, document, send};
 
 use crate::workload::directory::Target;
-use crate::workload::history::{Call, Key, Name, Op, Outcome, ReadLevel, Repeat, Scenario, SendMode, Transacted};
+use crate::workload::history::{
+    Call, Key, Name, Op, Outcome, ReadLevel, Repeat, Scenario, SendMode, TransactionRecord,
+};
 use crate::workload::seed::Seed;
 use crate::workload::updates::{Claim, Increment, Submission};
 use crate::workload::work::Work;
@@ -55,7 +57,7 @@ pub struct ClientContext {
 pub struct ClientHistory {
     pub calls: Vec<Call>,
     pub repeats: Vec<Repeat>,
-    pub transactions: Vec<Transacted>,
+    pub transactions: Vec<TransactionRecord>,
     pub scenarios: Vec<Scenario>,
     pub increments: Vec<Increment>,
     pub submissions: Vec<Submission>,

@@ -71,7 +71,7 @@ pub async fn final_jobs(work: &Work) -> Option<Vec<Job>> {
         let path = format!("/api/query?db={DATABASE}&col={COLLECTION}&limit=1000&after={after}");
         let answer = wire::final_read(&http, &work.directory, &path).await?;
         let page: Vec<Job> =
-            serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("not jobs: {}", answer.shown()));
+            serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("not jobs: {}", answer.summary()));
         if page.is_empty() {
             return Some(jobs);
         }

@@ -120,10 +120,10 @@ impl Retryable for Command {
             return answer.success().map_or_else(Reply::Invalid, Reply::Done);
         }
         match answer.error_code().as_str() {
-            "timeout" | "internal" => Reply::Unknown(answer.shown()),
+            "timeout" | "internal" => Reply::Unknown(answer.summary()),
             // The state machine evaluates these commands, so they never conflict.
-            "conflict" | "bad_request" | "not_found" => Reply::Invalid(answer.shown()),
-            _ => Reply::Rejected(answer.shown()),
+            "conflict" | "bad_request" | "not_found" => Reply::Invalid(answer.summary()),
+            _ => Reply::Rejected(answer.summary()),
         }
     }
 }

@@ -54,7 +54,7 @@ impl Http {
 pub async fn send(request: RequestBuilder) -> Sent {
     match transport::send(request).await {
         Ok(answer) => {
-            answer.is_for_people();
+            answer.assert_readable_error();
             Sent::Answer(answer)
         }
         Err(HttpError::NotSent(why)) => Sent::Never(why),
@@ -70,7 +70,7 @@ pub async fn set_up(directory: &Directory, path: &str, body: &Value) {
     loop {
         let why = match send(http.request(directory, Method::POST, &url).body(body.to_string())).await {
             Sent::Answer(answer) if answer.status == 200 => return,
-            Sent::Answer(answer) => answer.shown(),
+            Sent::Answer(answer) => answer.summary(),
             Sent::Never(why) | Sent::Lost(why) => why,
         };
         assert!(Instant::now() < deadline, "POST {path} failed: {why}");
@@ -209,7 +209,7 @@ pub fn freshness(fresh: ReadLevel, min_index: Option<u64>) -> String {
 pub fn outcome(name: &Name, op: &Op, answer: &Answer) -> Outcome {
     let index = answer.header("x-jettra-index").and_then(|index| index.parse().ok());
     let Ok(value) = serde_json::from_str::<Value>(&answer.body) else {
-        return Outcome::Unknown(format!("no JSON: {}", answer.shown()));
+        return Outcome::Unknown(format!("no JSON: {}", answer.summary()));
     };
     if answer.status == 200 {
         return if op.is_write() {
@@ -225,13 +225,13 @@ pub fn outcome(name: &Name, op: &Op, answer: &Answer) -> Outcome {
     }
     let error = &value["error"];
     let code = ErrorCode::ALL.iter().find(|code| error["code"] == code.as_str());
-    refusal(op, code.copied(), error["rev"].as_u64(), index, answer.shown())
+    refusal(op, code.copied(), error["rev"].as_u64(), index, answer.summary())
 }
 
 fn written(op: &Op, value: &Value, answer: &Answer, index: Option<u64>) -> Outcome {
     // A delete returns no revision, but the index of the response is that of the write.
     let rev = if *op == Op::Delete { index } else { value["rev"].as_u64() };
-    let Some(rev) = rev else { return Outcome::Wrong(format!("no revision: {}", answer.shown())) };
+    let Some(rev) = rev else { return Outcome::Wrong(format!("no revision: {}", answer.summary())) };
     if etag(answer).is_some_and(|etag| etag != rev) {
         return Outcome::Wrong(format!("rev {rev} and ETag {:?} in one answer", etag(answer)));
     }

@@ -74,7 +74,7 @@ impl Query {
         // No other node can continue a cursor, and waiting for a busy one is not worth it, so nothing is retried.
         let send = |request: Request| {
             let request = Request { safety: Safety::SingleRead, deadline: options.read.timeout, ..request };
-            self.client.call(request.param("batch_rows", batch_rows.to_string()).at_length())
+            self.client.call(request.param("batch_rows", batch_rows.to_string()).without_attempt_timeout())
         };
 
         let response = send(request.clone()).await?;

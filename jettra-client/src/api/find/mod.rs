@@ -287,7 +287,7 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn explain(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<Explanation> {
-        self.call_json(query(database, collection, options, true)?.at_length()).await
+        self.call_json(query(database, collection, options, true)?.without_attempt_timeout()).await
     }
 
     async fn page(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<Page> {
@@ -326,7 +326,7 @@ struct Body<'a> {
 pub(super) fn query(database: &str, collection: &str, options: &QueryOptions, explain: bool) -> Result<Request> {
     let request = short_query(database, collection, options, explain)?;
     // An explicit timeout suggests a slow query. Do not abandon it after the attempt timeout to restart it on another node.
-    Ok(if options.read.timeout.is_some() { request.at_length() } else { request })
+    Ok(if options.read.timeout.is_some() { request.without_attempt_timeout() } else { request })
 }
 
 fn short_query(database: &str, collection: &str, options: &QueryOptions, explain: bool) -> Result<Request> {

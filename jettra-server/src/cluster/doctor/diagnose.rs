@@ -1,7 +1,7 @@
 //! Computes the findings from a [`HealthInput`]. It uses no clock and no network, so a table can test it.
 
 use super::finding::Found;
-use super::input::{HealthInput, Standing};
+use super::input::{HealthInput, NodePhase};
 use super::{copies, data, faults, machines, non_member, passwords, replication, split_brain, timing, votes};
 
 /// One kind of finding.
@@ -46,16 +46,16 @@ const FINDINGS: &[Finding] = &[
 /// Returns the findings, most severe first. A healthy cluster has none.
 pub fn diagnose(input: &HealthInput) -> Vec<Found> {
     match &input.standing {
-        Standing::Waits { url } => {
+        NodePhase::Waits { url } => {
             let claimed = input.claim.as_ref().map(|claim| split_brain::lost(input, claim));
             return vec![claimed.unwrap_or_else(|| non_member::waits(input, url))];
         }
-        Standing::Removed { index, data_dir } => return vec![non_member::removed(input, *index, data_dir)],
-        Standing::Founds { reason } => return vec![non_member::founds(input, reason)],
-        Standing::Fenced { reason } => return vec![copies::fenced(input, reason)],
-        Standing::Repairs => return vec![non_member::repairs(input)],
-        Standing::Starts => return vec![non_member::starts(input)],
-        Standing::Member | Standing::Alone => {}
+        NodePhase::Removed { index, data_dir } => return vec![non_member::removed(input, *index, data_dir)],
+        NodePhase::Founds { reason } => return vec![non_member::founds(input, reason)],
+        NodePhase::Fenced { reason } => return vec![copies::fenced(input, reason)],
+        NodePhase::Repairs => return vec![non_member::repairs(input)],
+        NodePhase::Starts => return vec![non_member::starts(input)],
+        NodePhase::Member | NodePhase::Alone => {}
     }
     let mut found = Vec::from_iter(input.claim.as_ref().map(|claim| split_brain::second(input, claim)));
     FINDINGS.iter().for_each(|finding| finding(input, &mut found));

@@ -14,7 +14,7 @@ pub struct HealthInput {
     pub now_ms: u64,
     /// The name of the observing node.
     pub asked: String,
-    pub standing: Standing,
+    pub standing: NodePhase,
     /// Whether the observing node is the leader.
     pub leads: bool,
     /// The leader's name, if known.
@@ -36,7 +36,7 @@ pub struct HealthInput {
 
 /// The phase of a node's life in its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Standing {
+pub enum NodePhase {
     /// The node is a member of a distributed cluster.
     Member,
     /// The node is standalone: a single-node cluster that accepts no members.

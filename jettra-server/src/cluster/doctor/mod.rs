@@ -38,7 +38,7 @@ use serde_json::json;
 use self::definitions::DefinitionNotices;
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
-use self::input::{HealthInput, MemberHealth, Standing};
+use self::input::{HealthInput, MemberHealth, NodePhase};
 use super::local::clock::ClusterClock;
 use super::local::node::LocalNode;
 use super::status::alarms::{concerns, open_alarms};
@@ -50,7 +50,7 @@ use crate::error::Result;
 use crate::raft::{Consensus, Envelope};
 
 /// The time limit for the leader's diagnosis.
-const ASK: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the health checks.
 pub struct Doctor {
@@ -112,7 +112,11 @@ impl Doctor {
                 let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
                 let call = Envelope { cluster, from, to: id, body: json!({}) };
                 match peer
-                    .call_json::<Diagnosis>("/raft/rpc/doctor", &call, self.local.peers.round_trips.timeout(id, ASK))
+                    .call_json::<Diagnosis>(
+                        "/raft/rpc/doctor",
+                        &call,
+                        self.local.peers.round_trips.timeout(id, PEER_TIMEOUT),
+                    )
                     .await
                 {
                     Ok(diagnosis) => return diagnosis,
@@ -156,7 +160,7 @@ impl Doctor {
 
         // A removed node still runs Raft, but its view of the cluster is outdated.
         if let Some(consensus) = consensus
-            && matches!(input.standing, Standing::Member | Standing::Alone)
+            && matches!(input.standing, NodePhase::Member | NodePhase::Alone)
         {
             let events = local.health.unless_stalled(recent_events(&consensus)).await.unwrap_or_default();
             self.add_members(&mut input, &consensus, &events).await;
@@ -167,26 +171,26 @@ impl Doctor {
     }
 
     /// This node's relation to its cluster.
-    fn standing(&self, is_raft_running: bool, is_claimed: bool) -> Standing {
+    fn standing(&self, is_raft_running: bool, is_claimed: bool) -> NodePhase {
         let local = &self.local;
         if let Some(reason) = local.split_brain.copy_fence() {
-            return Standing::Fenced { reason: reason.to_owned() };
+            return NodePhase::Fenced { reason: reason.to_owned() };
         }
         if is_raft_running {
             return match local.peers.removed_at() {
-                Some(index) => Standing::Removed { index, data_dir: local.full_data_dir() },
-                None if local.options().distributed => Standing::Member,
-                None => Standing::Alone,
+                Some(index) => NodePhase::Removed { index, data_dir: local.full_data_dir() },
+                None if local.options().distributed => NodePhase::Member,
+                None => NodePhase::Alone,
             };
         }
         if local.identity.is_member() {
-            return if local.lifecycle.is_repairing() { Standing::Repairs } else { Standing::Starts };
+            return if local.lifecycle.is_repairing() { NodePhase::Repairs } else { NodePhase::Starts };
         }
 
         // A founder that an existing cluster claims will join that cluster instead.
         match local.lifecycle.founding_status() {
-            Some(reason) if !is_claimed => Standing::Founds { reason },
-            _ => Standing::Waits { url: local.url().to_owned() },
+            Some(reason) if !is_claimed => NodePhase::Founds { reason },
+            _ => NodePhase::Waits { url: local.url().to_owned() },
         }
     }
 

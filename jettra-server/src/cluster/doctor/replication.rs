@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::finding::{Found, OF_COLLECTION};
 use super::input::HealthInput;
-use super::text::{gib, lasting, shell};
-use crate::cluster::membership::plan::CAUGHT_UP;
+use super::text::{format_elapsed, gib, shell};
+use crate::cluster::membership::plan::MAX_READY_LAG;
 use crate::cluster::status::alarms::DIGEST_MISMATCH;
 
 /// A voter that lags by this many entries would be slow to take over as the leader.
@@ -94,7 +94,7 @@ pub(super) fn reverted(input: &HealthInput, found: &mut Vec<Found>) {
     for member in &input.members {
         let Some(age) = member.replication.reverted.filter(|age| *age < REVERSION_REPORTED) else { continue };
         let progress = match member.lag {
-            Some(lag) if lag <= CAUGHT_UP => "it has received them again",
+            Some(lag) if lag <= MAX_READY_LAG => "it has received them again",
             _ => "they are being replicated to it again",
         };
         found.push(Found {
@@ -157,7 +157,7 @@ pub(super) fn learners(input: &HealthInput, found: &mut Vec<Found>) {
     let Some(_) = input.leader.as_ref().filter(|_| input.leads) else { return };
     for member in input.members.iter().filter(|m| m.heard && m.is_member && !m.voter && !m.replica) {
         let joined_for = member.joined_at.map_or(0, |at| input.now_ms.saturating_sub(at));
-        if joined_for < LEARNER_GRACE_MS || member.lag.is_some_and(|lag| lag <= CAUGHT_UP) {
+        if joined_for < LEARNER_GRACE_MS || member.lag.is_some_and(|lag| lag <= MAX_READY_LAG) {
             continue;
         }
         let behind = member
@@ -169,7 +169,7 @@ pub(super) fn learners(input: &HealthInput, found: &mut Vec<Found>) {
             what: format!(
                 "{} has been joining{} and does not vote yet: {behind}",
                 member.id,
-                lasting(input, member.joined_at)
+                format_elapsed(input, member.joined_at)
             ),
             works: "everything; this node does not count toward a majority".to_owned(),
             at_risk: "this node adds no failure tolerance until it votes".to_owned(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::finding::Found;
 use super::input::HealthInput;
-use crate::cluster::local::split_brain::{Claim, register_anew};
+use crate::cluster::local::split_brain::{Claim, reregister_commands};
 
 /// The finding for an empty node that a cluster claims as its member.
 pub(super) fn lost(input: &HealthInput, claim: &Claim) -> Found {
@@ -21,7 +21,7 @@ pub(super) fn lost(input: &HealthInput, claim: &Claim) -> Found {
         next: format!(
             "start it with its own data directory; if that is lost, it rejoins through its Peers while the other members \
              have a majority; without Peers, {}",
-            claim.way_back(&input.data_dir, false)
+            claim.rejoin_instructions(&input.data_dir, false)
         ),
     }
 }
@@ -72,6 +72,6 @@ pub(super) fn of_other(input: &HealthInput, url: &str) -> String {
     format!(
         "check the machine of {url}: if the node has lost its data, make sure that its data directory is empty \
          and \"Bootstrap\" is false, start it, and run {}",
-        register_anew(via, url)
+        reregister_commands(via, url)
     )
 }

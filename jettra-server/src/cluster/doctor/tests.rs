@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::*;
 use crate::cluster::doctor::input::MemberHealth;
-use crate::cluster::doctor::text::lasting;
+use crate::cluster::doctor::text::format_elapsed;
 use crate::cluster::local::split_brain::Claim;
 use crate::cluster::status::report::{Link, RaftReport, Report};
 use crate::raft::Replication;
@@ -72,7 +72,7 @@ fn healthy(voters: u64) -> HealthInput {
     HealthInput {
         now_ms: NOW,
         asked: "node1".to_owned(),
-        standing: Standing::Member,
+        standing: NodePhase::Member,
         leads: true,
         leader: Some("node1".to_owned()),
         leaderless_since: None,
@@ -111,7 +111,7 @@ fn where_all_is_well_nothing_is_found() {
     for voters in [1, 3, 5] {
         assert_eq!(diagnose(&healthy(voters)), []);
     }
-    assert_eq!(diagnose(&HealthInput { standing: Standing::Alone, ..healthy(1) }), []);
+    assert_eq!(diagnose(&HealthInput { standing: NodePhase::Alone, ..healthy(1) }), []);
     // Deviations below the thresholds are not reported.
     let mut input = healthy(3);
     input.members[1].lag = Some(9_000);
@@ -283,12 +283,12 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
         ),
         (
             "a node that waits",
-            |s| s.standing = Standing::Waits { url: "http://n9:8080".to_owned() },
+            |s| s.standing = NodePhase::Waits { url: "http://n9:8080".to_owned() },
             &[("is waiting to be registered", r#"api/cluster/register -d '{"url":"http://n9:8080"}'"#)],
         ),
         (
             "a removed node",
-            |s| s.standing = Standing::Removed { index: 77, data_dir: "/data/node1".to_owned() },
+            |s| s.standing = NodePhase::Removed { index: 77, data_dir: "/data/node1".to_owned() },
             &[("was removed from the cluster at or before index 77", "mv /data/node1 /data/node1.removed")],
         ),
         (
@@ -303,7 +303,11 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             "certificates",
             |s| {
                 let tls = |good_until, problem: Option<&str>| {
-                    Some(crate::tls::Standing { good_until, problem: problem.map(str::to_owned), ..Default::default() })
+                    Some(crate::tls::CertificateStatus {
+                        good_until,
+                        problem: problem.map(str::to_owned),
+                        ..Default::default()
+                    })
                 };
                 s.members.iter_mut().for_each(|m| m.url = m.url.replace("http:", "https:"));
                 s.members[0].report.as_mut().unwrap().tls = tls(NOW + 12 * 86_400_000, None);
@@ -351,8 +355,8 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             |s| (report(s, 1).fsyncs, report(s, 1).fsync_all_us) = (4, 4_000_000),
             &[("node2 needs 1000 ms to vote", "ElectionMinMs to 2000")],
         ),
-        ("a node that waits for a state", |s| s.standing = Standing::Repairs, &[("is replacing its", "salvage")]),
-        ("a node that starts", |s| s.standing = Standing::Starts, &[("is opening its stores", "/readyz")]),
+        ("a node that waits for a state", |s| s.standing = NodePhase::Repairs, &[("is replacing its", "salvage")]),
+        ("a node that starts", |s| s.standing = NodePhase::Starts, &[("is opening its stores", "/readyz")]),
     ];
     for (name, change, wanted) in cases {
         let mut input = healthy(3);
@@ -387,7 +391,7 @@ fn times_are_told_in_units_that_people_use() {
         (7_200_000, " for 2 h"),
         (1_000_000_000, " for 11 days"),
     ] {
-        assert_eq!(lasting(&input, Some(NOW - ms)), said);
+        assert_eq!(format_elapsed(&input, Some(NOW - ms)), said);
     }
-    assert_eq!(lasting(&input, None), "");
+    assert_eq!(format_elapsed(&input, None), "");
 }

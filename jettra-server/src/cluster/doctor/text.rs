@@ -3,7 +3,7 @@
 use super::input::HealthInput;
 
 /// Formats the time elapsed since `since`, such as " for 12 s". The text is empty if the start is unknown.
-pub(super) fn lasting(input: &HealthInput, since: Option<u64>) -> String {
+pub(super) fn format_elapsed(input: &HealthInput, since: Option<u64>) -> String {
     match since.map(|since| input.now_ms.saturating_sub(since) / 1000) {
         None => String::new(),
         Some(0) => " for less than 1 s".to_owned(),

@@ -3,7 +3,7 @@
 use super::finding::Found;
 use super::input::{HealthInput, MemberHealth, is_headless, quorum};
 use super::split_brain;
-use super::text::{lasting, said, shell};
+use super::text::{format_elapsed, said, shell};
 use crate::cluster::membership::upgrade::FULL_STOP;
 use crate::peers::Other;
 
@@ -36,9 +36,9 @@ pub(super) fn leaderless(input: &HealthInput, found: &mut Vec<Found>) {
     }
     let silent: Vec<&MemberHealth> = input.members.iter().filter(|m| m.voter && !m.heard).collect();
     let who: Vec<String> =
-        silent.iter().map(|m| format!("{} at {}{}", m.id, m.url, lasting(input, m.silent_since))).collect();
+        silent.iter().map(|m| format!("{} at {}{}", m.id, m.url, format_elapsed(input, m.silent_since))).collect();
     let since = input.leaderless_since.or_else(|| silent.iter().filter_map(|m| m.silent_since).max());
-    let lasts = lasting(input, since);
+    let lasts = format_elapsed(input, since);
     let reads = "reads with consistency=local, from each node's own state".to_owned();
     found.push(if quorum.holds() {
         Found {
@@ -115,7 +115,7 @@ pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
                 "{}, {what}, at {} has been unreachable{}{answers}",
                 member.id,
                 member.url,
-                lasting(input, member.silent_since)
+                format_elapsed(input, member.silent_since)
             ),
             works: "writes and reads".to_owned(),
             at_risk: if member.voter && quorum.failure_tolerance == 0 {

@@ -22,7 +22,7 @@ use crate::raft::RaftStatus;
 pub const MAX_SKEW_MS: u64 = 10_000;
 
 /// How long the cached median of the voters' clocks is valid.
-const LOOK: Duration = Duration::from_secs(1);
+const MEDIAN_LIFETIME: Duration = Duration::from_secs(1);
 
 /// Readings that bound the cluster time.
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ impl Readings {
     /// The cached median, advanced to the present; `None` if it is missing or has expired.
     fn middle(&self) -> Option<u64> {
         let (middle, at) = (*self.looked.lock())?;
-        (at.elapsed() < LOOK).then(|| middle.saturating_add(millis(at.elapsed())))
+        (at.elapsed() < MEDIAN_LIFETIME).then(|| middle.saturating_add(millis(at.elapsed())))
     }
 }
 

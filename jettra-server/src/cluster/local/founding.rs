@@ -85,7 +85,7 @@ impl PromiseStore {
             .data_dir
             .write(move |dir, environment| json_file::write(&path(dir), &stored, &*environment.disk))
             .await;
-        written.map_err(|e| FatalError::io("failed to write founding.json", &e).told(&self.data_dir.path))?;
+        written.map_err(|e| FatalError::io("failed to write founding.json", &e).with_hint(&self.data_dir.path))?;
 
         *self.plan.lock() = Some(plan.clone());
         tracing::info!(cluster = plan.cluster_id, "promised to found a cluster");

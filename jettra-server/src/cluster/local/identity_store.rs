@@ -101,8 +101,9 @@ impl IdentityStore {
             identity.store(dir, &*environment.disk)?;
             Ok((identity, secret))
         });
-        let (identity, secret) =
-            stored.await.map_err(|e| FatalError::io("failed to store the membership", &e).told(&self.data_dir.path))?;
+        let (identity, secret) = stored
+            .await
+            .map_err(|e| FatalError::io("failed to store the membership", &e).with_hint(&self.data_dir.path))?;
 
         if let Some(secret) = secret {
             *self.secrets.write() = Some(secret.into());
@@ -137,7 +138,7 @@ impl IdentityStore {
         let stored = identity.clone();
         if let Err(error) = self.data_dir.write(move |dir, environment| stored.store(dir, &*environment.disk)).await {
             let dir = &self.data_dir.path;
-            return Err(FatalError::io(format!("failed to write {}", path(dir).display()), &error).told(dir));
+            return Err(FatalError::io(format!("failed to write {}", path(dir).display()), &error).with_hint(dir));
         }
 
         *self.identity.write() = identity;

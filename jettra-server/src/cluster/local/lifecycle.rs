@@ -195,7 +195,7 @@ impl Lifecycle {
     pub fn describe(&self, fault: &FatalError) -> String {
         match self.needs_restart() {
             true => format!("{fault}: the next start repairs this"),
-            false => fault.told(&self.data_dir),
+            false => fault.with_hint(&self.data_dir),
         }
     }
 

@@ -15,7 +15,7 @@ use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
 use crate::cluster::health::Health;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, Peers, RPC_VERSION};
 use crate::raft::{Consensus, Member};
@@ -228,7 +228,7 @@ impl LocalNode {
     /// Like [`Self::find_member`], but fails with `not_found` if there is no such member.
     pub fn known_member(&self, node: &str) -> Result<MemberDoc> {
         self.find_member(node)?.ok_or_else(|| {
-            Error::not_found(format!("no member has the id or URL {}: see GET /api/cluster", shown(node)))
+            Error::not_found(format!("no member has the id or URL {}: see GET /api/cluster", quote_truncated(node)))
         })
     }
 

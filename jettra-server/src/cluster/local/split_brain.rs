@@ -57,7 +57,7 @@ pub struct Claim {
 impl Claim {
     /// Instructions for rejoining the other cluster. `is_begun` means that `data_dir` holds a second cluster, which must be
     /// moved aside first.
-    pub fn way_back(&self, data_dir: &str, is_begun: bool) -> String {
+    pub fn rejoin_instructions(&self, data_dir: &str, is_begun: bool) -> String {
         let empty = if is_begun {
             let dir = crate::sys::fatal::shell_word(data_dir);
             let aside = crate::sys::fatal::shell_word(&format!("{data_dir}.second"));
@@ -65,7 +65,7 @@ impl Claim {
         } else {
             String::new()
         };
-        format!("{empty}run {}", register_anew("http://<a member of that cluster>", &self.url))
+        format!("{empty}run {}", reregister_commands("http://<a member of that cluster>", &self.url))
     }
 
     /// Instructions for the operator of a node that has created a second cluster.
@@ -74,7 +74,7 @@ impl Claim {
             "if the node at {} has lost its data, {}; empty the other nodes of its cluster too. If the other cluster \
              is no longer needed, stop both clusters, delete {FENCE_FILE} from each data directory and start this one",
             self.url,
-            self.way_back(data_dir, true)
+            self.rejoin_instructions(data_dir, true)
         )
     }
 }
@@ -92,7 +92,7 @@ pub fn copy_remedies(data_dir: &str) -> String {
 }
 
 /// The two commands, sent to `member`, that deregister the emptied node at `url` and register it again.
-pub fn register_anew(member: &str, url: &str) -> String {
+pub fn reregister_commands(member: &str, url: &str) -> String {
     let post = |call: &str| format!("curl -X POST {member}/api/cluster/{call} -d '{{\"url\":\"{url}\"}}'");
     format!("{} and then {}", post("deregister"), post("register"))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::plan::{self, Action, CAUGHT_UP, Verdict};
+use super::plan::{self, Action, MAX_READY_LAG, Verdict};
 use crate::cluster::health::{Condition, FaultKind};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::report::fetch_report;
@@ -20,7 +20,7 @@ const CONTACT_WAIT: Duration = Duration::from_secs(1);
 const REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
 /// A learner without contact for this long is not promoted, because it would raise the majority without voting.
-const HEARD: Duration = Duration::from_secs(1);
+const MAX_CONTACT_AGE: Duration = Duration::from_secs(1);
 
 /// Assesses the effect of `action` on the current members. A voter without contact for a second does not count even if
 /// it is still ACTIVE, so that a stop right after a crash cannot cost the majority. The assessment waits briefly before it
@@ -95,7 +95,7 @@ async fn draining_voters(local: &LocalNode, consensus: &Consensus) -> Vec<u64> {
 /// Whether a learner can be promoted: it has acknowledged entries, is reachable and has nearly caught up.
 pub fn is_ready(consensus: &Consensus, id: u64) -> bool {
     let raft_status = consensus.raft_status();
-    heard_within(&raft_status, id, HEARD)
-        && lag(&raft_status, id).is_some_and(|lag| lag <= CAUGHT_UP)
+    heard_within(&raft_status, id, MAX_CONTACT_AGE)
+        && lag(&raft_status, id).is_some_and(|lag| lag <= MAX_READY_LAG)
         && !is_behind(consensus, &raft_status, id)
 }

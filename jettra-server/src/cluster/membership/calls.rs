@@ -73,7 +73,7 @@ impl Dispatcher {
 
     async fn route(self: &Arc<Self>, call: &Call, request: ClusterRequest) -> Result<serde_json::Value> {
         self.local.check_not_fenced()?;
-        let (node, who) = (self.clone(), call.who());
+        let (node, who) = (self.clone(), call.requester());
         let local = request.clone();
         let here = move |consensus, limit| {
             let (node, who, request) = (node.clone(), who.clone(), local.clone());
@@ -126,7 +126,7 @@ impl Dispatcher {
             let mut unconfirmed = None;
             if !request.dry_run {
                 // A deposed leader could report success from stale state without a write, so a majority must confirm it.
-                if request.call.may_find_it_done() {
+                if request.call.may_succeed_without_write() {
                     match consensus.read_index(false).await {
                         Ok(Ok(_)) => {}
                         Ok(Err(not)) => return Ok(Err(not)),
@@ -155,7 +155,7 @@ impl Dispatcher {
                     ClusterCall::Deregister { .. } | ClusterCall::Promote { .. } | ClusterCall::Demote { .. }
                 );
                 let verdict = self.plan(&consensus, request.call).await?;
-                let verdict = if changes_members { verdict.where_confirmed() } else { verdict };
+                let verdict = if changes_members { verdict.require_current_majority() } else { verdict };
                 return serde_json::to_value(verdict).map(Ok).map_err(|e| Error::internal(e.to_string()));
             }
             match request.call {

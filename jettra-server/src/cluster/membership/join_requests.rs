@@ -63,7 +63,7 @@ impl JoinRequests {
             drop(asked);
             if let Err(e) = registered {
                 // The node retries every second, so the warning is rate-limited.
-                node.unregistered.tell(move |times| {
+                node.unregistered.log(move |times| {
                     tracing::warn!(url, times, error = %e, "failed to register a node that asked to join");
                 });
             }

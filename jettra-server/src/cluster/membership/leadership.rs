@@ -104,7 +104,7 @@ async fn becomes_eligible(local: &LocalNode, consensus: &Consensus, target: u64)
 
 /// Transfers leadership if a change targets this node, the leader. The caller then forwards the change to the returned
 /// successor. Returns `None` if the change targets another member.
-pub async fn stand_aside(
+pub async fn transfer_if_target(
     local: &LocalNode,
     consensus: &Arc<Consensus>,
     doc: &MemberDoc,

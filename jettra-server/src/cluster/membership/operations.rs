@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::assess::assess;
 use super::changes::Changes;
-use super::leadership::{stand_aside, transfer_leadership};
+use super::leadership::{transfer_if_target, transfer_leadership};
 use super::plan::Action;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::Attempt;
@@ -37,7 +37,7 @@ pub async fn deregister(
     let _queue = changes.lock_settled(&consensus, limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, &consensus, Action::Remove(doc.raft_id)).await.permit(force)?;
-    if let Some(moved) = stand_aside(&changes.local, &consensus, &doc, limit).await? {
+    if let Some(moved) = transfer_if_target(&changes.local, &consensus, &doc, limit).await? {
         return Ok(Err(moved));
     }
     changes.events.record_intent(principal, "deregister", &doc.id).await?;

@@ -13,9 +13,9 @@ use crate::error::{Error, Result};
 use crate::state::MemberDoc;
 
 /// The maximum lag, in entries, of a member that is promoted to voter or receives leadership.
-pub const CAUGHT_UP: u64 = 100;
+pub const MAX_READY_LAG: u64 = 100;
 /// Leadership is not transferred to a voter without contact for this long.
-const HEARD: Duration = Duration::from_secs(1);
+const MAX_CONTACT_AGE: Duration = Duration::from_secs(1);
 
 /// An operation on the membership. Members are identified by Raft id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -115,7 +115,7 @@ impl Verdict {
     }
 
     /// Adjusts the verdict of a dry run: without a current majority, no membership change can commit, whatever its result.
-    pub fn where_confirmed(self) -> Verdict {
+    pub fn require_current_majority(self) -> Verdict {
         if self.before.holds() || !self.allowed {
             return self;
         }
@@ -271,10 +271,10 @@ pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
     if member.is_quarantined {
         return Some("has data that differs from that of the majority");
     }
-    if !member.active() || member.silence.is_none_or(|s| s >= HEARD) {
+    if !member.active() || member.silence.is_none_or(|s| s >= MAX_CONTACT_AGE) {
         return Some("is unreachable");
     }
-    if member.lag.is_none_or(|lag| lag > CAUGHT_UP) {
+    if member.lag.is_none_or(|lag| lag > MAX_READY_LAG) {
         return Some(Unready::Behind.describe());
     }
     member.unready.map(Unready::describe)
@@ -466,7 +466,7 @@ mod tests {
         let mut all = voters(&[true, true, true]);
         assert!(judge(&all, Action::Lead(2)).allowed);
         assert!(judge(&all, Action::Lead(1)).allowed, "it leads already");
-        all.members[1].lag = Some(CAUGHT_UP + 1);
+        all.members[1].lag = Some(MAX_READY_LAG + 1);
         let behind = judge(&all, Action::Lead(2));
         assert!(!behind.allowed && behind.reason.contains("is behind"), "{}", behind.reason);
         all.members[2].paused = true;

@@ -24,7 +24,7 @@ use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Member};
-use crate::state::{Answer, MemberDoc, NodeChange, Op, Placement, PlacementUpdate};
+use crate::state::{CommandResult, MemberDoc, NodeChange, Op, Placement, PlacementUpdate};
 use crate::sys::task;
 use crate::{feature, limits};
 
@@ -226,7 +226,7 @@ pub async fn join_node(
     // The document is committed first. It fixes the Raft id, and lets the next leader finish if this one fails.
     let op = Op::ClusterRegister { id, url: url.to_owned(), incarnation, description, replica };
     let (raft_id, existed) = match changes.writer.propose(op).await? {
-        Answer::Member { raft_id, existed } => (raft_id, existed),
+        CommandResult::Member { raft_id, existed } => (raft_id, existed),
         _ => {
             let what = "unexpected result of a registration: this is a bug";
             return Err(Error::internal(what));

@@ -40,7 +40,7 @@ pub async fn remove_predecessor(changes: &Changes, consensus: &Consensus, url: &
             old.id
         )));
     }
-    assess(local, consensus, Action::Remove(old.raft_id)).await.where_confirmed().permit(false)?;
+    assess(local, consensus, Action::Remove(old.raft_id)).await.require_current_majority().permit(false)?;
     changes.events.record_request(NODE_PRINCIPAL, "replace", &old.id).await;
     consensus.remove(old.raft_id, CHANGE_TIMEOUT).await?;
     changes.delete_member(&old.id, old.raft_id).await?;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::assess::assess;
 use super::changes::Changes;
-use super::leadership::stand_aside;
+use super::leadership::transfer_if_target;
 use super::plan::Action;
 use super::register::wait_until_joined;
 use crate::cluster::routing::forward::Attempt;
@@ -58,7 +58,7 @@ pub async fn demote(
     let _queue = changes.lock_settled(&consensus, limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, &consensus, Action::Demote(doc.raft_id)).await.permit(false)?;
-    if let Some(moved) = stand_aside(&changes.local, &consensus, &doc, limit).await? {
+    if let Some(moved) = transfer_if_target(&changes.local, &consensus, &doc, limit).await? {
         return Ok(Err(moved));
     }
     // The document changes first, or `tasks::promotion` would promote the learner again. That task also finishes the

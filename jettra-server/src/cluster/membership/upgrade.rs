@@ -13,7 +13,7 @@ use crate::raft::Consensus;
 use crate::state::Op;
 
 /// The time limit for a member to report its supported feature level.
-const ASK: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The remedy for members that cannot communicate because their RPC versions differ.
 pub const FULL_STOP: &str = "a rolling upgrade between these versions is not possible, and no data is lost: \
@@ -94,10 +94,10 @@ async fn ask_support(local: &LocalNode, consensus: &Consensus) -> Result<Vec<Sup
         }
         let peer = local.peers.member(doc.raft_id, &doc.url);
         asked.spawn(async move {
-            let told = match tokio::time::timeout(ASK, peer.who()).await {
+            let told = match tokio::time::timeout(PEER_TIMEOUT, peer.who()).await {
                 Ok(Ok(info)) => Ok((info.version, info.feature_level)),
                 Ok(Err(e)) => Err(e.to_string()),
-                Err(_) => Err(format!("no response within {} s", ASK.as_secs())),
+                Err(_) => Err(format!("no response within {} s", PEER_TIMEOUT.as_secs())),
             };
             Support { id: doc.id, url: doc.url, told }
         });

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::assumed_models::AssumedModels;
 use super::leases::LeaseId;
 use crate::document::ValueModel;
-use crate::state::{Audit, By, State};
+use crate::state::{Audit, AuthContext, State};
 
 /// The principal of a node's internal operations. No user can have this name.
 pub const NODE_PRINCIPAL: &str = "_node";
@@ -20,7 +20,7 @@ pub struct Call {
     /// The user on whose behalf the request runs.
     pub principal: String,
     /// The caller's authorization; `None` for internal operations.
-    pub by: Option<By>,
+    pub by: Option<AuthContext>,
     /// The time at which the request times out.
     pub deadline: Instant,
     /// Whether the request may be forwarded to the leader.
@@ -67,7 +67,7 @@ impl Call {
     }
 
     /// The principal and its permission.
-    pub fn who(&self) -> Requester {
+    pub fn requester(&self) -> Requester {
         Requester { principal: self.principal.clone(), by: self.by.clone() }
     }
 
@@ -97,5 +97,5 @@ impl Call {
 #[derive(Debug, Clone)]
 pub struct Requester {
     pub principal: String,
-    pub by: Option<By>,
+    pub by: Option<AuthContext>,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 
 /// An administrative operation on the cluster, which the leader executes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -86,7 +86,8 @@ impl ClusterCall {
     /// The target of the operation as the caller named it, for the audit log.
     pub fn target(&self) -> String {
         // Omit the text before an @, which may contain a password.
-        let named = |node: &str| shown(node.rsplit('@').next().unwrap_or_default()).trim_matches('"').to_owned();
+        let named =
+            |node: &str| quote_truncated(node.rsplit('@').next().unwrap_or_default()).trim_matches('"').to_owned();
         match self {
             ClusterCall::Register { url, .. } => named(url),
             ClusterCall::Promote { node }
@@ -102,7 +103,7 @@ impl ClusterCall {
 
     /// Whether the call can succeed without a write because the cluster is already in the requested state. A majority must
     /// then confirm the leader, because a partitioned leader has a stale view.
-    pub fn may_find_it_done(&self) -> bool {
+    pub fn may_succeed_without_write(&self) -> bool {
         match self {
             ClusterCall::Register { .. }
             | ClusterCall::Promote { .. }

@@ -171,8 +171,7 @@ impl Forwarder {
     /// Logs an authentication failure between this node and the leader, because the client's error omits the details.
     fn log_auth_failure(&self, member: &Member, e: &PeerError) {
         let (url, why) = (member.url.clone(), e.to_string());
-        self.distrust
-            .tell(move |times| tracing::warn!(url, why, times, "the leader rejected a session with this node"));
+        self.distrust.log(move |times| tracing::warn!(url, why, times, "the leader rejected a session with this node"));
     }
 
     async fn send(

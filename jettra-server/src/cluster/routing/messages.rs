@@ -10,7 +10,7 @@ use super::cluster_call::ClusterRequest;
 use super::leases::{Claims, LeaseId};
 use crate::error::Error;
 use crate::raft::Committed;
-use crate::state::{By, PlacementUpdate};
+use crate::state::{AuthContext, PlacementUpdate};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
 /// A database name and a collection name.
@@ -87,7 +87,7 @@ pub struct Forward {
     pub principal: String,
     /// The caller's authorization. From feature level 2, a command also carries it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by: Option<By>,
+    pub by: Option<AuthContext>,
     /// The request id for log lines.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub id: String,

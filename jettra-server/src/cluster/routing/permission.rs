@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
 use crate::raft::Consensus;
-use crate::state::By;
+use crate::state::AuthContext;
 
 /// How long a node waits to apply the revision at which the forwarding node authorized a request.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(1);
@@ -14,7 +14,7 @@ const CATCH_UP_WAIT: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// `unauthorized` with the cause `UserChanged`.
-pub fn check_permission(local: &LocalNode, by: Option<&By>) -> Result<()> {
+pub fn check_permission(local: &LocalNode, by: Option<&AuthContext>) -> Result<()> {
     let Some(by) = by else { return Ok(()) };
     local.state()?.may_continue(by).map_err(|e| Error::internal(e.to_string()))?
 }
@@ -27,7 +27,7 @@ pub fn check_permission(local: &LocalNode, by: Option<&By>) -> Result<()> {
 pub async fn check_forwarded_permission(
     local: &LocalNode,
     consensus: &Consensus,
-    by: Option<&By>,
+    by: Option<&AuthContext>,
     limit: Duration,
 ) -> Result<()> {
     let Some(by) = by else { return Ok(()) };

@@ -9,7 +9,7 @@ use super::call::Call;
 use crate::document::extended::id::for_client;
 use crate::document::{DatabaseName, DocumentId, ValueModel};
 use crate::error::Error;
-use crate::state::{Answer, Index, IndexState, Op, Outcome, Permission, State};
+use crate::state::{CommandResult, Index, IndexState, Op, Outcome, Permission, State};
 
 /// Replaces an id. Clients recognize a duplicate key by the presence of ids.
 pub const HIDDEN: &str = "(hidden)";
@@ -38,7 +38,7 @@ pub fn visible_index(state: &State, call: &Call, db: &DatabaseName, index: &Arc<
 /// Hides which stored documents have the unique keys that `op` has tried to take.
 pub(super) fn hide_key_holders(state: &State, call: &Call, op: &Op, outcome: &mut Outcome) {
     let outcomes = match &mut outcome.result {
-        Ok(Answer::Sequence(outcomes)) => outcomes.as_mut_slice(),
+        Ok(CommandResult::Sequence(outcomes)) => outcomes.as_mut_slice(),
         Ok(_) => return,
         Err(_) => std::slice::from_mut(outcome),
     };

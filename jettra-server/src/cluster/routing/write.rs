@@ -31,7 +31,7 @@ use crate::limits;
 use crate::planted::inject;
 use crate::raft::{Committed, Consensus};
 use crate::state::Allowance;
-use crate::state::{Answer, Command, Head, Models, Op, RequestKey};
+use crate::state::{Command, CommandResult, Head, Models, Op, RequestKey};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
@@ -75,7 +75,7 @@ impl Writer {
     }
 
     /// Proposes `op` as an internal operation, through the leader, and returns its result.
-    pub async fn propose(self: &Arc<Self>, op: Op) -> Result<Answer> {
+    pub async fn propose(self: &Arc<Self>, op: Op) -> Result<CommandResult> {
         let call = Call::internal(Duration::from_secs(10));
         self.submit(&call, &Command::new(op)).await?.outcome.into_result()
     }

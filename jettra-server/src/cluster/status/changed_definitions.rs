@@ -2,7 +2,7 @@
 
 use jettra_client::wire::ChangedDefinition;
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::options::CollectionOptions;
 use crate::error::{Error, Result};
 use crate::feature;
@@ -24,7 +24,7 @@ pub async fn find(state: &State, blocking: &Blocking) -> Result<Vec<ChangedDefin
 }
 
 fn describe(collection: String, options: &CollectionOptions) -> Option<ChangedDefinition> {
-    let path = shown(&options.changed_path()?);
+    let path = quote_truncated(&options.changed_path()?);
     let subject = if options.view.is_some() { "the view" } else { "the validator of" };
 
     let level = feature::NUMERIC_FIELD_NAMES;

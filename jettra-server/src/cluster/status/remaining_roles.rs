@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jettra_client::wire::Finding;
 
 use crate::document::DatabaseName;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::state::{State, User};
 use crate::sys::plural::count_of;
 
@@ -30,7 +30,7 @@ pub fn warning(state: &State, db: &DatabaseName, is_visible: impl Fn(&str, &User
     let visible = remaining.filter(|(name, user)| is_visible(name, user));
     Some(format!(
         "a new database named {} will be accessible to {}: revoke their roles, or set dropRevokesRoles=1 for later drops",
-        shown(db.as_str()),
+        quote_truncated(db.as_str()),
         list_users(visible.map(|(name, _)| name.as_str()), total)
     ))
 }
@@ -56,7 +56,7 @@ pub fn notice(state: &State) -> Option<Finding> {
     for (db, names) in by_database.iter().take(MAX_NAMED_DATABASES) {
         let status = if is_missing(db) { "does not exist" } else { "was dropped and created again" };
         let names = list_users(names.iter().copied(), names.len());
-        parts.push(format!("the database {} {status}, but roles on it remain with {names}", shown(db)));
+        parts.push(format!("the database {} {status}, but roles on it remain with {names}", quote_truncated(db)));
     }
     if by_database.len() > parts.len() {
         parts.push(format!("the same applies to {}", count_of(by_database.len() - parts.len(), "other database")));
@@ -77,7 +77,7 @@ pub fn notice(state: &State) -> Option<Finding> {
 
 /// Such as `3 users ("ann", "ben", ...)`.
 fn list_users<'a>(names: impl Iterator<Item = &'a str>, total: usize) -> String {
-    let names: Vec<String> = names.take(MAX_NAMED_USERS).map(shown).collect();
+    let names: Vec<String> = names.take(MAX_NAMED_USERS).map(quote_truncated).collect();
     let count = count_of(total, "user");
     if names.is_empty() {
         return count;

@@ -26,7 +26,7 @@ const CACHE_LIFETIME: Duration = Duration::from_secs(2);
 /// A leader refreshes the reports more often, so an older one is from an earlier term.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
 /// The time limit for fetching another member's report.
-const ASK: Duration = Duration::from_millis(500);
+const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The response to `report`: a node's version and health.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -89,7 +89,7 @@ pub struct Report {
     pub data_dir: String,
     /// The status of its TLS certificate, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tls: Option<tls::Standing>,
+    pub tls: Option<tls::CertificateStatus>,
     /// Its timings and log. Version 0.1 does not send this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raft: Option<RaftReport>,
@@ -301,7 +301,7 @@ pub fn fetch_report(
     id: u64,
     url: &str,
 ) -> impl Future<Output = Option<Report>> + use<> {
-    let (peer, limit) = (local.peers.member(id, url), local.peers.round_trips.timeout(id, ASK));
+    let (peer, limit) = (local.peers.member(id, url), local.peers.round_trips.timeout(id, PEER_TIMEOUT));
     let call = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: id, body: json!({}) };
     async move { peer.call_json::<Report>("/raft/rpc/report", &call, limit).await.ok() }
 }

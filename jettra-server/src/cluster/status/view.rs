@@ -10,7 +10,7 @@ use std::time::Duration;
 use jettra_client::wire::{Quorum, Role, Status};
 
 use crate::cluster::local::node::LocalNode;
-use crate::peers::Hearing;
+use crate::peers::ContactTracker;
 use crate::raft::{Consensus, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
@@ -104,7 +104,7 @@ pub struct LastContact {
 
 impl LastContact {
     /// Reads the contact times of the members in `docs` from `hearing`.
-    pub fn of(hearing: &Hearing, docs: &[MemberDoc]) -> Self {
+    pub fn of(hearing: &ContactTracker, docs: &[MemberDoc]) -> Self {
         LastContact { silence: docs.iter().map(|doc| (doc.raft_id, hearing.silence_or_known(doc.raft_id))).collect() }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::backup::shelf::Shelf;
+use crate::backup::shelf::BackupDirectory;
 use crate::cluster::autopilot::Autopilot;
 use crate::cluster::doctor::Doctor;
 use crate::cluster::local::clock::ClusterClock;
@@ -29,7 +29,7 @@ pub struct TaskContext {
     pub autopilot: Arc<Autopilot>,
     pub doctor: Arc<Doctor>,
     pub samples: Samples,
-    pub backups: Arc<Shelf>,
+    pub backups: Arc<BackupDirectory>,
 }
 
 impl TaskContext {

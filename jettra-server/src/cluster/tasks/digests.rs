@@ -28,7 +28,7 @@ use crate::state::{
 /// The interval between runs of the task.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The time limit for one digest request.
-const ASK: Duration = Duration::from_secs(2);
+const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a check waits for members that have not applied its entry.
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause before the check that confirms a difference.
@@ -200,14 +200,14 @@ async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc]
         };
         let (name, total) = (doc.id.clone(), total.clone());
         asked.spawn(async move {
-            let told: DigestAnswer = peer.call_json("/raft/rpc/digests", &envelope, ASK).await.ok()?;
+            let told: DigestAnswer = peer.call_json("/raft/rpc/digests", &envelope, PEER_TIMEOUT).await.ok()?;
             let held = match told.total {
                 None if told.applied < index => return None,
                 None => MemberDigest::Unknown,
                 Some(theirs) if theirs == total => MemberDigest::Same,
                 Some(_) => {
                     let envelope = Envelope { body: call(true), ..envelope };
-                    let told: DigestAnswer = peer.call_json("/raft/rpc/digests", &envelope, ASK).await.ok()?;
+                    let told: DigestAnswer = peer.call_json("/raft/rpc/digests", &envelope, PEER_TIMEOUT).await.ok()?;
                     told.total?;
                     MemberDigest::Other(told.collections)
                 }

@@ -13,7 +13,7 @@ use crate::raft::{Cause, Consensus, ServerState};
 use crate::state::NewEvent;
 
 /// The maximum interval between checks for a new term.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between two checks while the cluster's first entry is being committed.
 const FORMATION_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -36,7 +36,7 @@ impl PeriodicTask for Elections {
         if !self.has_looked {
             return Due::After(Duration::ZERO);
         }
-        Due::Change(if self.awaits_formation { FORMATION_POLL_INTERVAL } else { LOOK })
+        Due::Change(if self.awaits_formation { FORMATION_POLL_INTERVAL } else { POLL_INTERVAL })
     }
 
     fn reset(&mut self) {

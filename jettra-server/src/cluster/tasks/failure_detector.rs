@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// A member with contact within this time is not probed.
 const RECENT_CONTACT: Duration = Duration::from_millis(400);
 /// The time limit for a probe.
-const ASK: Duration = Duration::from_millis(500);
+const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Tracks which members are reachable.
 pub(super) struct FailureDetector;
@@ -57,7 +57,7 @@ async fn ask(cx: &TaskContext, consensus: &Consensus, docs: &[MemberDoc]) {
         let (from, to) = (consensus.id(), doc.raft_id);
         let peer = cx.local.peers.member(to, &doc.url);
         let call = Envelope { cluster: consensus.cluster().to_owned(), from, to, body: json!({}) };
-        let limit = cx.local.peers.round_trips.timeout(to, ASK);
+        let limit = cx.local.peers.round_trips.timeout(to, PEER_TIMEOUT);
         asked.spawn(
             async move { peer.call_json::<serde::de::IgnoredAny>("/raft/rpc/nodes", &call, limit).await.is_ok() },
         );

@@ -77,7 +77,7 @@ impl PeriodicTask for IndexBuilds {
 pub(super) async fn propose(cx: &TaskContext, op: Op) -> bool {
     let done = cx.writer.submit(&Call::internal(STEP_TIMEOUT), &Command::new(op)).await;
     match done.and_then(|done| done.outcome.into_result()) {
-        Ok(crate::state::Answer::Done { changed }) => changed,
+        Ok(crate::state::CommandResult::Done { changed }) => changed,
         Ok(_) => false,
         Err(e) => {
             tracing::debug!(error = %e, "an index build or expiry step failed; retrying");

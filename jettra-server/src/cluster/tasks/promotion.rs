@@ -29,7 +29,7 @@ const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of consecutive runs in which a learner must be ready before it is promoted.
 const MIN_READY_RUNS: u32 = 2;
 /// The interval between scans for incomplete changes.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The time limit for one membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -101,7 +101,7 @@ impl Promotion {
 
         // A change updates the member document first, and its leader may have failed before it updated Raft.
         let replicas = replicas(consensus);
-        if self.looked.elapsed() >= LOOK {
+        if self.looked.elapsed() >= POLL_INTERVAL {
             finish_registrations(cx, consensus).await;
             for id in raft_status.voters().into_iter().filter(|id| replicas.contains(id)) {
                 finish_demotion(cx, consensus, id).await;
@@ -135,7 +135,7 @@ impl Promotion {
 
     fn fail(&mut self, what: &'static str, error: Error) {
         self.failed = true;
-        self.failure_log.tell(move |times| tracing::info!(times, %error, "{what}"));
+        self.failure_log.log(move |times| tracing::info!(times, %error, "{what}"));
     }
 }
 

@@ -19,7 +19,7 @@ use crate::raft::{Consensus, Envelope, RaftStatus};
 /// The interval between samples.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The time limit for fetching the leader's samples.
-const ASK: Duration = Duration::from_secs(1);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Takes samples on the leader. On other nodes, fetches them from the leader.
 pub(super) struct Sampler {
@@ -121,7 +121,7 @@ async fn fetch_samples(
     };
 
     let sent = Instant::now();
-    let response = peer.call_json::<SamplesResponse<Sample>>("/raft/rpc/samples", &call, ASK).await;
+    let response = peer.call_json::<SamplesResponse<Sample>>("/raft/rpc/samples", &call, PEER_TIMEOUT).await;
     let response =
         response.inspect_err(|error| tracing::debug!(%error, "failed to fetch samples from the leader")).ok()?;
 

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use super::references::{References, Role, SourceField};
 use super::spelling::{equals_ignoring_case, first_match, is_stored, stored_spelling};
 use super::warning::strict_error;
-use crate::dialect::text::Place;
-use crate::document::names::shown;
+use crate::dialect::text::SourcePosition;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::{CollectionName, Filter, Value, ValueModel};
 use crate::error::{Error, Result};
@@ -49,7 +49,7 @@ pub struct WriteGuard {
 struct Field {
     collections: Vec<CollectionName>,
     path: Path,
-    place: Place,
+    place: SourcePosition,
     /// The spellings in which the statement reads it, including its own.
     spellings: Vec<String>,
 }
@@ -185,8 +185,8 @@ impl Field {
     /// `verb` says what the statement would do to the documents with the `stored` spelling.
     fn error(&self, stored: Option<String>, verb: &str, is_strict: bool) -> Error {
         let collections = self.collections.iter().map(CollectionName::as_str).collect::<Vec<_>>().join(" or ");
-        let absence = format!("no document in {collections} has a field {}", shown(self.path.text()));
-        let Some(stored) = stored.as_deref().map(shown) else {
+        let absence = format!("no document in {collections} has a field {}", quote_truncated(self.path.text()));
+        let Some(stored) = stored.as_deref().map(quote_truncated) else {
             return self.place.named_in(strict_error(vec![format!("{absence}, so it is read as NULL")]));
         };
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
 use crate::document::path::Path;
 
@@ -22,9 +22,9 @@ pub struct References {
     /// For a write, the texts of [`Role::LoneText`] that are the names of columns of a derived table.
     pub(in crate::dialect) texts_like_columns: BTreeSet<String>,
     /// For a write, the fields that it reads, each with the place of its first occurrence.
-    pub(in crate::dialect) reads: BTreeMap<SourceField, Place>,
+    pub(in crate::dialect) reads: BTreeMap<SourceField, SourcePosition>,
     /// The references with [`Role::HiddenBySource`], each with the place of its first occurrence.
-    pub(in crate::dialect) hidden: BTreeMap<FieldReference, Place>,
+    pub(in crate::dialect) hidden: BTreeMap<FieldReference, SourcePosition>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

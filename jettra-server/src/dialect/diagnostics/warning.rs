@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::probe::{Evidence, Probe};
 use super::references::{FieldReference, Guess, References, Role};
 use super::spelling::{equals_ignoring_case, is_misspelling};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -46,15 +46,16 @@ impl References {
             self.with_evidence(evidence).filter_map(|(field, evidence)| self.strict_warning(field, evidence)).collect();
         warnings.dedup();
 
-        let of_text =
-            |text: &String| format!("{} is read as text, but there is such a column: {LONE_TEXT_REMEDY}", shown(text));
+        let of_text = |text: &String| {
+            format!("{} is read as text, but there is such a column: {LONE_TEXT_REMEDY}", quote_truncated(text))
+        };
         warnings.extend(self.texts_like_columns.iter().map(of_text));
         warnings
     }
 
     fn strict_warning(&self, field: &FieldReference, evidence: &Evidence) -> Option<String> {
         let FieldReference { collection, path, role } = field;
-        let name = || shown(path.text());
+        let name = || quote_truncated(path.text());
         let is_assigned = |stored: &str| {
             let mut others = self.fields.iter().filter(|other| other.collection == *collection);
             others.any(|other| other.role == Role::Assigned && other.path.text() == stored)
@@ -65,7 +66,7 @@ impl References {
             Role::Read | Role::Assigned if evidence.other_spelling.is_none() => {
                 let stored = evidence.similar_spelling.as_ref();
                 let stored = stored.filter(|stored| *role == Role::Read || !is_assigned(stored))?;
-                Some(format!("{}; did you mean {}?", absence(field), shown(stored)))
+                Some(format!("{}; did you mean {}?", absence(field), quote_truncated(stored)))
             }
             Role::LoneText if evidence.names.contains(path.text()) => {
                 Some(format!("{} is read as text, but {collection} has such a field: {LONE_TEXT_REMEDY}", name()))
@@ -105,9 +106,9 @@ impl References {
             found => found,
         };
 
-        let suggestion = meant.map(|known| format!("; did you mean {}?", shown(known))).unwrap_or_default();
+        let suggestion = meant.map(|known| format!("; did you mean {}?", quote_truncated(known))).unwrap_or_default();
         let problem = if is_search || is_strict { "does not exist" } else { "did not exist" };
-        Some(format!("collection {} {problem} in {db}{suggestion}", shown(name.as_str())))
+        Some(format!("collection {} {problem} in {db}{suggestion}", quote_truncated(name.as_str())))
     }
 }
 
@@ -123,14 +124,14 @@ fn of_guess(guess: &Guess, evidence: &BTreeMap<Probe, Evidence>) -> Option<Strin
     owners.extend(guess.is_column.then(|| "a subquery".to_owned()));
 
     let [one, other, ..] = &owners[..] else { return None };
-    let name = shown(guess.path.text());
+    let name = quote_truncated(guess.path.text());
     Some(format!(
         "{name} occurs in {one} and in {other}, and the first documents have decided between them: qualify it"
     ))
 }
 
 fn absence(field: &FieldReference) -> String {
-    format!("no sampled document in {} has a field {}", field.collection, shown(field.path.text()))
+    format!("no sampled document in {} has a field {}", field.collection, quote_truncated(field.path.text()))
 }
 
 fn of_field(field: &FieldReference, evidence: &Evidence) -> Option<String> {
@@ -139,7 +140,7 @@ fn of_field(field: &FieldReference, evidence: &Evidence) -> Option<String> {
 
 fn of_name(field: &FieldReference, evidence: &Evidence) -> Option<String> {
     let FieldReference { collection, path, role } = field;
-    let name = || shown(path.text());
+    let name = || quote_truncated(path.text());
     let first = path.names().next().unwrap_or_default();
     let is_in_any_case = evidence.is_found || evidence.other_spelling.is_some();
     let is_unknown = evidence.examined > 0 && !is_in_any_case;
@@ -147,12 +148,12 @@ fn of_name(field: &FieldReference, evidence: &Evidence) -> Option<String> {
 
     Some(match role {
         Role::Read | Role::Assigned if !evidence.is_found => {
-            let stored = shown(evidence.other_spelling.as_ref()?);
+            let stored = quote_truncated(evidence.other_spelling.as_ref()?);
             format!("{}, and names are case-sensitive; did you mean {stored}?", absence(field))
         }
         Role::Quoted if is_unknown => format!("{}, so it is read as NULL: write text in single quotes", absence(field)),
         Role::DoubleQuotedText => {
-            let stored = shown(stored_name()?);
+            let stored = quote_truncated(stored_name()?);
             format!("{} is read as text, but {collection} has a field {stored}: use single quotes or backticks", name())
         }
         Role::SingleQuotedText if stored_name().is_some() => {
@@ -167,7 +168,7 @@ fn of_name(field: &FieldReference, evidence: &Evidence) -> Option<String> {
         Role::LikelyQualifier | Role::PossibleQualifier
             if is_unknown && (*role == Role::LikelyQualifier || evidence.has_later_names) =>
         {
-            let first = shown(first);
+            let first = quote_truncated(first);
             format!(
                 "{first} is neither a source of the statement nor a sampled field of {collection}, so {} is NULL",
                 name()
@@ -193,7 +194,7 @@ fn of_name(field: &FieldReference, evidence: &Evidence) -> Option<String> {
 }
 
 fn of_type(FieldReference { collection, path, role }: &FieldReference, evidence: &Evidence) -> Option<String> {
-    let name = || shown(path.text());
+    let name = || quote_truncated(path.text());
     let stored = evidence.other_type.filter(|_| !evidence.is_found);
     let stored = stored.map(|kind| if kind == Kind::Number { "numbers" } else { "text" });
     let mismatch = |given: &str| {

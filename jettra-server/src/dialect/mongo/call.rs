@@ -8,9 +8,9 @@ use crate::dialect::command;
 use crate::dialect::operation::IndexChoice;
 use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
-use crate::dialect::text::{Place, Reader};
+use crate::dialect::text::{Reader, SourcePosition};
 use crate::document::index::pattern::KeyPattern;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::value::Kind;
 use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::Result;
@@ -26,7 +26,7 @@ const MAX_ARGUMENTS: usize = 16;
 /// A method call. The parser of the method consumes its arguments in order.
 pub(super) struct Call {
     pub method: String,
-    pub place: Place,
+    pub place: SourcePosition,
     arguments: VecDeque<Located>,
     pub model: ValueModel,
     notations: Notations,
@@ -39,7 +39,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub fn read(reader: &mut Reader<'_>, method: &str, place: Place, now_ms: u64) -> Result<Call> {
+    pub fn read(reader: &mut Reader<'_>, method: &str, place: SourcePosition, now_ms: u64) -> Result<Call> {
         if matches!(method, "forEach" | "map" | "filter" | "hasNext" | "next" | "tryNext" | "length") {
             return Err(place.error(relaxed::no_javascript(method)));
         }
@@ -64,7 +64,7 @@ impl Call {
         })
     }
 
-    pub fn of(method: &str, place: Place, arguments: Vec<Located>, mode: ParseMode) -> Call {
+    pub fn of(method: &str, place: SourcePosition, arguments: Vec<Located>, mode: ParseMode) -> Call {
         let ParseMode { model, notations } = mode;
         let chained = Options::new(model);
         Call {
@@ -122,7 +122,7 @@ impl Call {
         self.optional(&[Kind::Object], "an object")
     }
 
-    pub fn text(&mut self, wanted: &str) -> Result<(Place, String)> {
+    pub fn text(&mut self, wanted: &str) -> Result<(SourcePosition, String)> {
         let (place, json) = self.value(&[Kind::String], &format!("{wanted} in quotes"))?;
         Ok((place, self.model.value(&json).text().into_owned()))
     }
@@ -143,7 +143,7 @@ impl Call {
         if let Some(name) = options.names().find(|name| !known.contains(name) && *name != "maxTimeMS") {
             return Err(place.error(format!(
                 "the option {} of {} is not supported; the options are: {}",
-                shown(name),
+                quote_truncated(name),
                 self.method,
                 [known, &["maxTimeMS"]].concat().join(", ")
             )));

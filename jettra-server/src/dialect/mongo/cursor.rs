@@ -5,7 +5,7 @@ use super::options::Options;
 use super::unsupported::look_up;
 use crate::dialect::action::Action;
 use crate::dialect::operation::{IndexChoice, Statement};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::parsing::table::{Entry, entry};
 use crate::document::value::Kind;
 use crate::document::{Sort, ValueModel};
@@ -59,7 +59,7 @@ pub(super) struct Chain {
     pub options: Options,
     /// Unlike the option `hint`, the method requires its index, and changes neither the result nor its order.
     required_index: Option<IndexChoice>,
-    seen: Vec<(String, Place)>,
+    seen: Vec<(String, SourcePosition)>,
     /// Set by `explain()`: the error for a statement that cannot be explained.
     explain_error: Option<Error>,
 }
@@ -130,7 +130,7 @@ impl Chain {
         Ok(is_counted.then(|| Scan { sort: Sort::by_id(scan.filter.model()), ..scan.clone() }))
     }
 
-    fn place_of(&self, method: &str) -> Option<Place> {
+    fn place_of(&self, method: &str) -> Option<SourcePosition> {
         self.seen.iter().find(|(name, _)| name == method).map(|(_, place)| *place)
     }
 

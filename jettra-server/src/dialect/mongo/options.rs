@@ -1,14 +1,14 @@
 //! The arguments and options of a method, under their names in the corresponding command.
 
 use crate::dialect::command::{Argument, Arguments, Usage};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::ValueModel;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// Compact JSON and its position in the text.
-pub(super) type Located = (Place, Vec<u8>);
+pub(super) type Located = (SourcePosition, Vec<u8>);
 
 /// Named values, in the order in which they were set.
 pub(super) struct Options {

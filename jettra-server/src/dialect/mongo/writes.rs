@@ -6,9 +6,9 @@ use super::target::Target;
 use crate::dialect::action::{Action, Settings};
 use crate::dialect::command::{self, Argument, Arguments, Parser};
 use crate::dialect::operation::{BulkOperation, Modification, Statement};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::ParseMode;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 use crate::limits::BULK_DOCUMENTS;
@@ -214,7 +214,7 @@ pub(super) fn bulk(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
 }
 
 /// Operation `n` of `bulkWrite` as a call of the method with its name.
-fn bulk_call(n: usize, place: Place, operation: Value<'_>, mode: ParseMode) -> Result<Call> {
+fn bulk_call(n: usize, place: SourcePosition, operation: Value<'_>, mode: ParseMode) -> Result<Call> {
     let found = BULK_OPERATIONS.iter().find_map(|(method, names)| Some((method, names, operation.member(method)?)));
     let Some((method, names, members)) = found.filter(|_| operation.members().count() == 1) else {
         let known = BULK_OPERATIONS.map(|(name, _)| name).join(", ");
@@ -224,7 +224,7 @@ fn bulk_call(n: usize, place: Place, operation: Value<'_>, mode: ParseMode) -> R
     let mut members = Options::of(&(place, members.to_vec()), operation.model());
     let mut arguments = Vec::new();
     for name in *names {
-        let missing = || place.error(format!("operation {n}: {method} requires {}", shown(name)));
+        let missing = || place.error(format!("operation {n}: {method} requires {}", quote_truncated(name)));
         arguments.push(members.remove(name).ok_or_else(missing)?);
     }
     arguments.push((place, members.to_document(None)));

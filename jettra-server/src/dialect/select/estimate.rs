@@ -139,9 +139,10 @@ fn member_rows(member: &Member, block: &Block, executor: &Executor) -> f64 {
             items.iter().map(|item| member_rows(&item.member, block, executor)).fold(1.0, f64::max)
         }
         Member::Source(place) => match &block.sources[*place] {
-            Source::Stored(name) => {
-                executor.collections.for_estimates(name.as_str()).map_or(VIEW_ROWS, |source| source.about() as f64)
-            }
+            Source::Stored(name) => executor
+                .collections
+                .for_estimates(name.as_str())
+                .map_or(VIEW_ROWS, |source| source.estimated_count() as f64),
             Source::Derived(table, _) => table.query.blocks().iter().map(|block| block_rows(block, executor)).sum(),
             Source::Elements(_) | Source::WorkingTable(_) => FEW_ROWS,
         },

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::dialect::diagnostics::{is_stored, sampled_spelling};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::path::Path;
 use crate::document::path::set::PathSet;
 use crate::document::{CollectionName, Filter, Sort, ValueModel};
@@ -137,7 +137,7 @@ impl<'a> FieldFinder<'a> {
 #[derive(Debug, Clone)]
 pub(in crate::dialect) struct Unqualified {
     pub path: Path,
-    pub place: Place,
+    pub place: SourcePosition,
     pub inner: Vec<CollectionName>,
     /// The collections of the enclosing queries.
     pub outer: Vec<CollectionName>,

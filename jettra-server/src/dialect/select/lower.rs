@@ -177,7 +177,7 @@ impl Block {
                 parts.push(SortPart { path: path.clone(), is_descending: term.is_descending });
             }
         }
-        (self.groups.is_none() && self.windows.is_empty() && parts.len() <= sort::MOST).then_some(parts)
+        (self.groups.is_none() && self.windows.is_empty() && parts.len() <= sort::MAX_SORT_PATHS).then_some(parts)
     }
 
     /// The fields that it reads from each source.

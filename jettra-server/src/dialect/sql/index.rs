@@ -54,8 +54,8 @@ pub(super) fn create(create: &CreateIndex, context: &mut Context<'_>) -> Result<
     let collection = context.names.collection(table_name)?;
     let name = name.as_ref().map(|name| index_name(name, input)).transpose()?;
     let keys = columns.iter().map(|column| key(column, input)).collect::<Result<Vec<_>>>()?;
-    if keys.len() > sort::MOST {
-        return Err(input.error(format!("an index takes {} fields at most", sort::MOST)));
+    if keys.len() > sort::MAX_SORT_PATHS {
+        return Err(input.error(format!("an index takes {} fields at most", sort::MAX_SORT_PATHS)));
     }
 
     context.names.scope_mut().sources.push(Named::stored(collection.clone()));

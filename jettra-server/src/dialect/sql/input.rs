@@ -4,12 +4,12 @@ use std::cell::Cell;
 
 use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 
-use super::syntax::{self, Way};
+use super::syntax::{self, Grammar};
 use crate::dialect::action::Environment;
 use crate::dialect::scalar::{ConstantBudget, Scalar};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::ValueModel;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::error::{Error, Result};
 
@@ -21,16 +21,21 @@ pub(super) type Unsupported<'t> = (bool, &'t str, &'t str);
 
 pub(super) struct Input<'a> {
     text: &'a str,
-    way: Way,
+    way: Grammar,
     environment: Environment,
     constants: Option<&'a dyn ConstantBudget>,
     /// The place of the last name or constant that was read. The syntax tree has none for other nodes.
-    place: Cell<Place>,
+    place: Cell<SourcePosition>,
 }
 
 impl<'a> Input<'a> {
-    pub fn new(text: &'a str, way: Way, environment: Environment, constants: Option<&'a dyn ConstantBudget>) -> Self {
-        Input { text, way, environment, constants, place: Cell::new(Place::START) }
+    pub fn new(
+        text: &'a str,
+        way: Grammar,
+        environment: Environment,
+        constants: Option<&'a dyn ConstantBudget>,
+    ) -> Self {
+        Input { text, way, environment, constants, place: Cell::new(SourcePosition::START) }
     }
 
     pub fn model(&self) -> ValueModel {
@@ -44,7 +49,7 @@ impl<'a> Input<'a> {
 
     /// Whether both kinds of quotes mean text.
     pub fn is_jql(&self) -> bool {
-        self.way == Way::Find
+        self.way == Grammar::Find
     }
 
     /// Whether numbers are computed as exact decimals although the model is `bson`.
@@ -52,16 +57,16 @@ impl<'a> Input<'a> {
         self.environment.has_exact_arithmetic && self.model().is_bson()
     }
 
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> SourcePosition {
         self.place.get()
     }
 
-    pub fn move_to(&self, place: impl Into<Option<Place>>) {
+    pub fn move_to(&self, place: impl Into<Option<SourcePosition>>) {
         self.place.set(place.into().unwrap_or(self.place()));
     }
 
     pub fn move_to_name(&self, name: &Ident) {
-        self.move_to(Place::of(name.span.start));
+        self.move_to(SourcePosition::of(name.span.start));
     }
 
     /// Whether the keyword `AS` precedes a name. The syntax tree does not record that for a column.
@@ -110,7 +115,7 @@ impl<'a> Input<'a> {
         let mut parts = Vec::new();
         for part in &name.0 {
             let ObjectNamePart::Identifier(part) = part else {
-                return Err(self.error(format!("{} is not a field", shown(&name.to_string()))));
+                return Err(self.error(format!("{} is not a field", quote_truncated(&name.to_string()))));
             };
             parts.push(part.clone());
         }

@@ -35,4 +35,4 @@ mod tokens;
 #[cfg(test)]
 pub(super) use resolve::{AGGREGATES, WINDOW_FUNCTIONS};
 pub(super) use statement::parse;
-pub(super) use syntax::Way;
+pub(super) use syntax::Grammar;

@@ -9,7 +9,7 @@ use super::counters::Counters;
 use super::input::Input;
 use super::names::{Documents, Findings, Resolver};
 use super::query::Builder;
-use super::syntax::{self, Syntax, Way};
+use super::syntax::{self, Grammar, Syntax};
 use super::{index, insert, modify};
 use crate::dialect::action::{Action, Catalog, Environment, Parsed};
 use crate::dialect::diagnostics::AliasDecisions;
@@ -22,7 +22,7 @@ use crate::error::{Error, Result};
 struct Source<'a> {
     text: &'a str,
     parameters: &'a [Vec<u8>],
-    way: Way,
+    way: Grammar,
     environment: Environment,
 }
 
@@ -33,7 +33,7 @@ struct Source<'a> {
 pub(in crate::dialect) fn parse(
     text: &str,
     parameters: &[Vec<u8>],
-    way: Way,
+    way: Grammar,
     environment: Environment,
     catalog: Catalog<'_>,
 ) -> Result<Parsed> {
@@ -88,7 +88,7 @@ impl Source<'_> {
 struct QueryText {
     text: String,
     parameters: Vec<Vec<u8>>,
-    way: Way,
+    way: Grammar,
     environment: Environment,
     aliases: Option<AliasDecisions>,
 }
@@ -119,13 +119,13 @@ fn select_in(statement: &mut Statement) -> Result<&mut Select> {
     }
 }
 
-fn select(query: &ast::Query, way: Way, context: &mut Context<'_>) -> Result<Statement> {
+fn select(query: &ast::Query, way: Grammar, context: &mut Context<'_>) -> Result<Statement> {
     let mut builder = Builder::new(context);
     let bound = builder.query(query, way, None)?;
     Ok(Statement::Select(Box::new(builder.statement(bound))))
 }
 
-fn bind(tree: &Tree, way: Way, context: &mut Context<'_>) -> Result<Statement> {
+fn bind(tree: &Tree, way: Grammar, context: &mut Context<'_>) -> Result<Statement> {
     let input = context.input;
     match tree {
         Tree::Query(query) => select(query, way, context),

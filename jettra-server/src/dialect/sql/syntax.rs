@@ -10,13 +10,13 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 use super::tokens::{join_digit_groups, words_after_numbers};
-use crate::dialect::text::{Place, without_comments};
+use crate::dialect::text::{SourcePosition, without_comments};
 use crate::error::{Error, Result};
 
 /// The maximum number of tokens between commas, including those in brackets. It allows about 1,000 conditions.
-const LONGEST_RUN: usize = 4_000;
+const MAX_RUN_TOKENS: usize = 4_000;
 /// The maximum nesting depth of brackets, functions and operators.
-const DEEPEST: usize = 50;
+const MAX_DEPTH: usize = 50;
 /// The parser grows the stack when less than this is left. Unoptimized, one subquery takes more than its default.
 const STACK_MARGIN_BYTES: usize = 512 << 10;
 
@@ -76,7 +76,7 @@ impl Dialect for Sql {
 
 /// The grammar with which a statement is parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::dialect) enum Way {
+pub(in crate::dialect) enum Grammar {
     Sql,
     /// JQL's `FIND IN c …`, which is parsed as `SELECT * FROM c …`.
     Find,
@@ -93,15 +93,15 @@ pub(super) struct Syntax {
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`.
-pub(super) fn parse(text: &str, way: Way) -> Result<Syntax> {
+pub(super) fn parse(text: &str, way: Grammar) -> Result<Syntax> {
     let mut tokens = tokens(text)?;
     check(&tokens)?;
     let warnings = words_after_numbers(&tokens);
-    if way == Way::Find {
+    if way == Grammar::Find {
         turn_into_select(text, &mut tokens)?;
     }
     expand_replace(&mut tokens);
-    let end = Place::after(text.trim_end());
+    let end = SourcePosition::after(text.trim_end());
     let tree = parse_tokens(tokens.clone(), end).map_err(|error| {
         // At its recursion limit the parser retries keywords such as NOT and CASE as names, and then reports a syntax error.
         match parser(&Sql { reserves_keywords: true }, tokens).parse_statement() {
@@ -114,15 +114,15 @@ pub(super) fn parse(text: &str, way: Way) -> Result<Syntax> {
 
 fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {
     recursive::set_minimum_stack_size(STACK_MARGIN_BYTES);
-    Parser::new(dialect).with_recursion_limit(DEEPEST).with_tokens_with_locations(tokens)
+    Parser::new(dialect).with_recursion_limit(MAX_DEPTH).with_tokens_with_locations(tokens)
 }
 
-fn parse_tokens(tokens: Vec<TokenWithSpan>, end: Place) -> Result<Statement> {
+fn parse_tokens(tokens: Vec<TokenWithSpan>, end: SourcePosition) -> Result<Statement> {
     let mut parser = parser(&SQL, tokens);
     let statement = parser.parse_statement().map_err(|error| convert_parser_error(error, end))?;
     let has_ended = parser.consume_token(&Token::SemiColon);
     let next = parser.peek_token_ref();
-    let place = Place::of(next.span.start).unwrap_or(end);
+    let place = SourcePosition::of(next.span.start).unwrap_or(end);
     match &next.token {
         Token::EOF => Ok(statement),
         _ if has_ended => Err(place.error("one statement at a time: remove the text after the semicolon")),
@@ -131,10 +131,10 @@ fn parse_tokens(tokens: Vec<TokenWithSpan>, end: Place) -> Result<Statement> {
 }
 
 /// The position of the first occurrence of a keyword.
-pub(super) fn place_of(text: &str, keyword: &str) -> Option<Place> {
+pub(super) fn place_of(text: &str, keyword: &str) -> Option<SourcePosition> {
     let is_it =
         |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.value.eq_ignore_ascii_case(keyword));
-    tokens(text).ok()?.iter().find(|token| is_it(token)).and_then(|token| Place::of(token.span.start))
+    tokens(text).ok()?.iter().find(|token| is_it(token)).and_then(|token| SourcePosition::of(token.span.start))
 }
 
 /// Whether the keyword `AS` precedes the token at a location.
@@ -148,8 +148,9 @@ pub(super) fn follows_as(text: &str, location: Location) -> bool {
 /// Tokenizes a statement. The `?` placeholders become `$1`, `$2` and so on, and numbers in paths become identifiers.
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
     let tokenized = Tokenizer::new(&SQL, &without_comments(text)?).tokenize_with_location();
-    let tokens = tokenized
-        .map_err(|error| Place::of(error.location).unwrap_or(Place::START).error(restyle_message(&error.message)))?;
+    let tokens = tokenized.map_err(|error| {
+        SourcePosition::of(error.location).unwrap_or(SourcePosition::START).error(restyle_message(&error.message))
+    })?;
     let mut tokens = join_digit_groups(tokens);
 
     let mut parameters = 0;
@@ -211,10 +212,10 @@ fn check(tokens: &[TokenWithSpan]) -> Result<()> {
             Token::Comma => run = Run { length: 0, longest: run.length.max(run.longest) },
             _ => run.length += 1,
         }
-        if run.length > LONGEST_RUN {
-            let place = Place::of(token.span.start).unwrap_or(Place::START);
+        if run.length > MAX_RUN_TOKENS {
+            let place = SourcePosition::of(token.span.start).unwrap_or(SourcePosition::START);
             return Err(
-                place.error(format!("more than {LONGEST_RUN} tokens in one expression: use IN (…) or parameters"))
+                place.error(format!("more than {MAX_RUN_TOKENS} tokens in one expression: use IN (…) or parameters"))
             );
         }
     }
@@ -239,8 +240,8 @@ fn turn_into_select(text: &str, tokens: &mut Vec<TokenWithSpan>) -> Result<()> {
     let (find, within) = (words.next(), words.next());
     let is_in = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.keyword == Keyword::IN);
     let (Some(find), Some(within)) = (find, within.filter(|at| tokens.get(*at).is_some_and(is_in))) else {
-        let place = within.and_then(|at| Place::of(tokens.get(at)?.span.start));
-        return Err(place.unwrap_or(Place::after(text)).error("FIND takes a collection: FIND IN c WHERE …"));
+        let place = within.and_then(|at| SourcePosition::of(tokens.get(at)?.span.start));
+        return Err(place.unwrap_or(SourcePosition::after(text)).error("FIND takes a collection: FIND IN c WHERE …"));
     };
     let Some(span) = tokens.get(within).map(|token| token.span) else { return Ok(()) };
     let made = ["SELECT", "FROM"].map(|word| TokenWithSpan::new(Token::make_keyword(word), span));
@@ -249,16 +250,16 @@ fn turn_into_select(text: &str, tokens: &mut Vec<TokenWithSpan>) -> Result<()> {
     Ok(())
 }
 
-fn convert_parser_error(error: ParserError, end: Place) -> Error {
+fn convert_parser_error(error: ParserError, end: SourcePosition) -> Error {
     let text = match error {
         ParserError::TokenizerError(text) | ParserError::ParserError(text) => text,
         ParserError::RecursionLimitExceeded => {
-            let limit = format!("the limit is {DEEPEST} levels of brackets, functions and operators such as NOT");
+            let limit = format!("the limit is {MAX_DEPTH} levels of brackets, functions and operators such as NOT");
             return end.error(format!("the statement nests too deeply: {limit}"));
         }
     };
     let (message, place) = text.rsplit_once(" at Line: ").unwrap_or((&text, ""));
-    Place::parse(place).unwrap_or(end).error(restyle_message(message))
+    SourcePosition::parse(place).unwrap_or(end).error(restyle_message(message))
 }
 
 /// Restyles a parser message: `Expected: an expression, found: EOF` becomes `expected an expression, found the end`.

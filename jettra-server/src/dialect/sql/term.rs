@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::dialect::data_type::DataType;
 use crate::dialect::scalar::{Function, Operator, Relation, Scalar, Test, Type};
 use crate::dialect::select::{Analytic, Derived, Summary};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::ValueModel;
 use crate::document::expression::sql::{Direction, Listing};
 use crate::query::logical::Frame;
@@ -17,7 +17,7 @@ pub(super) struct Term {
     /// Unknown for an operation until the pass `infer` has run.
     pub data_type: DataType,
     /// The place of its last name or constant.
-    pub place: Place,
+    pub place: SourcePosition,
 }
 
 /// An expression that has been through all passes.
@@ -119,11 +119,11 @@ pub(super) enum SubqueryUsage {
 }
 
 impl Term {
-    pub fn value(Typed { scalar, data_type }: Typed, place: Place) -> Term {
+    pub fn value(Typed { scalar, data_type }: Typed, place: SourcePosition) -> Term {
         Term { kind: Kind::Value(scalar), operands: Vec::new(), data_type, place }
     }
 
-    pub fn operation(kind: Kind, operands: Vec<Term>, place: Place) -> Term {
+    pub fn operation(kind: Kind, operands: Vec<Term>, place: SourcePosition) -> Term {
         Term { kind, operands, data_type: DataType::Unknown, place }
     }
 

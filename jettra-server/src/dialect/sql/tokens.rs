@@ -3,7 +3,7 @@
 
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 
 /// The most tokens of one number, as in `1_000.000_1e-3`.
 const MAX_PARTS: usize = 8;
@@ -49,7 +49,7 @@ pub(super) fn words_after_numbers(tokens: &[TokenWithSpan]) -> Vec<String> {
         let word = word_after_number(pair)?;
         Some(format!(
             "{} is not part of the number {}, and is read as an alias: put AS before it",
-            shown(word),
+            quote_truncated(word),
             pair[0].token
         ))
     };

@@ -6,7 +6,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 
 /// The budget of one command, in bytes processed times their cost. It amounts to a few seconds at worst.
-const MOST: u64 = 1 << 40;
+const MAX_RULE_WORK: u64 = 1 << 40;
 /// The bytes of retained memory that use up the entire budget.
 const MAX_RETAINED_BYTES: u64 = 256 << 20;
 /// The maximum number of characters that an error quotes from a document. The error may be stored for idempotent retries.
@@ -14,27 +14,27 @@ const MAX_QUOTED_CHARS: usize = 1_000;
 
 /// The remaining budget for the rules of one command.
 #[derive(Debug)]
-pub struct Work {
+pub struct RuleBudget {
     left: u64,
     level: u64,
     /// The steps of the whole command, which its indexes share.
     pub steps: StepBudget,
 }
 
-impl Work {
+impl RuleBudget {
     /// The full budget at a feature level.
-    pub fn at_level(level: u64) -> Work {
-        Work::within(level, StepBudget::at_level(level))
+    pub fn at_level(level: u64) -> RuleBudget {
+        RuleBudget::within(level, StepBudget::at_level(level))
     }
 
     /// The work of rules within a command that has these `steps`.
-    pub fn within(level: u64, steps: StepBudget) -> Work {
-        Work { left: MOST, level, steps }
+    pub fn within(level: u64, steps: StepBudget) -> RuleBudget {
+        RuleBudget { left: MAX_RULE_WORK, level, steps }
     }
 
     /// The full budget at the highest feature level.
-    pub fn bounded() -> Work {
-        Work::at_level(feature::LEVEL)
+    pub fn bounded() -> RuleBudget {
+        RuleBudget::at_level(feature::LEVEL)
     }
 
     /// Whether the behavior introduced with the feature `level` applies.
@@ -54,18 +54,18 @@ impl Work {
         Ok(())
     }
 
-    /// Like [`Work::take`] for work that is counted only from [`feature::FAN_OUT`] on.
-    pub fn take_too(&mut self, bytes: usize, cost: u64) -> Result<()> {
+    /// Like [`RuleBudget::take`] for work that is counted only from [`feature::FAN_OUT`] on.
+    pub fn charge_fan_out(&mut self, bytes: usize, cost: u64) -> Result<()> {
         if self.has(feature::FAN_OUT) { self.take(bytes, cost) } else { Ok(()) }
     }
 
     /// Charges for `bytes` of memory that are retained until the command ends.
     pub fn hold(&mut self, bytes: usize) -> Result<()> {
-        self.take_too(bytes, MOST / MAX_RETAINED_BYTES)
+        self.charge_fan_out(bytes, MAX_RULE_WORK / MAX_RETAINED_BYTES)
     }
 
     /// Truncates document text for an error message, from [`feature::FAN_OUT`] on.
-    pub fn told<'a>(&self, text: &'a str) -> &'a str {
+    pub fn truncate_for_error<'a>(&self, text: &'a str) -> &'a str {
         let end = text.char_indices().nth(MAX_QUOTED_CHARS).filter(|_| self.has(feature::FAN_OUT));
         end.map_or(text, |(end, _)| &text[..end])
     }

@@ -7,7 +7,7 @@ use icu_collator::preferences::{CollationCaseFirst, CollationNumericOrdering};
 use icu_collator::{CollatorBorrowed, CollatorPreferences};
 
 use super::{Collation, Language, locale};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::parsing::context::quoted;
 use crate::document::{Value, ValueModel, json};
 use crate::error::{Error, Result};
@@ -99,7 +99,11 @@ impl Collation {
             return Ok(None);
         }
         if let Some((name, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
-            return Err(invalid(format_args!("unknown field {}; use one of {}", shown(&name), NAMES.join(", "))));
+            return Err(invalid(format_args!(
+                "unknown field {}; use one of {}",
+                quote_truncated(&name),
+                NAMES.join(", ")
+            )));
         }
         match &*json.member("locale").map(Value::text).unwrap_or_default() {
             "" => Err(invalid(format_args!(r#"expected an object with a locale such as "en", not {}"#, quoted(json)))),
@@ -114,7 +118,7 @@ impl Language {
         let mut locale = locale::parse(name).ok_or_else(|| {
             invalid(format_args!(
                 "the locale {} is not supported: use one such as en, fr_CA or de@collation=phonebook",
-                shown(name)
+                quote_truncated(name)
             ))
         })?;
         let is_backwards = BACKWARDS.read(json)?.unwrap_or(locale::is_backwards(name));

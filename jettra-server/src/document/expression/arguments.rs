@@ -21,7 +21,7 @@ use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
 /// The bytes that all expressions of a request may process for one document. This limits the time of nested loops.
-pub(super) const MOST_WORK: usize = 256 << 20;
+pub(super) const MAX_WORK: usize = 256 << 20;
 
 /// A row of an operator table.
 #[derive(Debug)]
@@ -168,10 +168,10 @@ impl<'a, 'w> Scope<'a, 'w> {
         (0..later).try_fold(self.variables?, |variable, _| variable.outer)
     }
 
-    /// Charges `bytes` of work, and fails beyond [`MOST_WORK`].
+    /// Charges `bytes` of work, and fails beyond [`MAX_WORK`].
     pub fn note(&self, bytes: usize) -> Result<()> {
         self.work.set(self.work.get().saturating_add(bytes + 1));
-        if self.work.get() <= MOST_WORK {
+        if self.work.get() <= MAX_WORK {
             return Ok(());
         }
         Err(Error::too_large("the expression exceeds the work limit for one document: loop over fewer elements"))

@@ -6,7 +6,7 @@ use super::*;
 
 /// The result, and the work that it took.
 fn evaluate(json: &str, document: &str, model: ValueModel, level: u64) -> (Result<Option<Vec<u8>>, String>, usize) {
-    let expression = Expression::parse(model.value(json.as_bytes()), &Place::at_level(model, level)).unwrap();
+    let expression = Expression::parse(model.value(json.as_bytes()), &ParseContext::at_level(model, level)).unwrap();
     let work = Cell::new(0);
     let value = expression.node.evaluate(Scope::new(model.value(document.as_bytes()), Collation::SIMPLE, &work));
     (value.map(|value| value.map(Cow::into_owned)).map_err(|error| error.to_string()), work.get())

@@ -66,7 +66,7 @@ pub use predicate::Predicate;
 
 use super::budget::steps::StepBudget;
 use super::number::Number;
-use super::parsing::context::{Place, Together};
+use super::parsing::context::{ParseContext, ParseTotals};
 use super::parsing::semantics::Semantics;
 use super::path::Path;
 use super::pattern::Pattern;
@@ -87,7 +87,7 @@ pub struct Expression {
     json: Box<[u8]>,
     node: Node,
     /// The state shared with the other expressions of the same request.
-    together: Arc<Together>,
+    together: Arc<ParseTotals>,
     collation: Collation,
     model: ValueModel,
 }
@@ -135,7 +135,7 @@ enum Prepared {
     Pattern(Arc<Pattern>),
     ComputedPattern(patterns::LastPattern),
     Order(ElementOrder),
-    Random(Arc<Together>),
+    Random(Arc<ParseTotals>),
     /// The number of invariants of a loop.
     Slots(usize),
     Sql(sql::Parameter),
@@ -183,16 +183,16 @@ impl Expression {
     ///
     /// # Errors
     /// `bad_request` with the position of the invalid part in the detail `at`.
-    pub(crate) fn parse(json: Value<'_>, at: &Place) -> Result<Expression> {
+    pub(crate) fn parse(json: Value<'_>, at: &ParseContext) -> Result<Expression> {
         Expression::parse_with(json, if at.defers_now { &["NOW"] } else { &[] }, at)
     }
 
     /// Parses the expression of `$redact`, for [`Expression::evaluate_nested`].
-    pub(crate) fn parse_nested(json: Value<'_>, at: &Place) -> Result<Expression> {
+    pub(crate) fn parse_nested(json: Value<'_>, at: &ParseContext) -> Result<Expression> {
         Expression::parse_with(json, &["ROOT"], at)
     }
 
-    fn parse_with(json: Value<'_>, variables: &[&str], at: &Place) -> Result<Expression> {
+    fn parse_with(json: Value<'_>, variables: &[&str], at: &ParseContext) -> Result<Expression> {
         let loops = at.together.loops.load(Ordering::Relaxed);
         let mut node = parse::node(json, variables, at)?;
         if at.semantics.has(feature::LOOP_INVARIANTS) {
@@ -283,7 +283,7 @@ impl Expression {
 
     /// A work counter that leaves this expression its share of the limit.
     fn initial_work(&self) -> Cell<usize> {
-        Cell::new(arguments::MOST_WORK - arguments::MOST_WORK / self.together.loops.load(Ordering::Relaxed).max(1))
+        Cell::new(arguments::MAX_WORK - arguments::MAX_WORK / self.together.loops.load(Ordering::Relaxed).max(1))
     }
 
     fn evaluate_in<'a>(&'a self, document: &'a [u8], other_columns: &'a [Bytes]) -> Result<Evaluated<'a>> {
@@ -301,7 +301,7 @@ impl Expression {
         self.is_true_at(document, None, budget)
     }
 
-    /// Like [`Expression::is_true_within`], with the value of `$$NOW` for [`Place::defers_now`].
+    /// Like [`Expression::is_true_within`], with the value of `$$NOW` for [`ParseContext::defers_now`].
     pub(super) fn is_true_at(&self, document: &[u8], now: Option<&[u8]>, budget: &StepBudget) -> Result<bool> {
         let now = now.map(Variable::outermost);
         let value = self.evaluate_metered(document, now.as_ref(), budget)?;
@@ -309,7 +309,7 @@ impl Expression {
     }
 
     /// Like [`Expression::evaluate`] inside `apply`: it stops when its work exceeds the budget. The expression must
-    /// have been parsed under [`Place::at_level`].
+    /// have been parsed under [`ParseContext::at_level`].
     pub(super) fn evaluate_within<'a>(&'a self, document: &'a [u8], budget: &StepBudget) -> Result<Evaluated<'a>> {
         self.evaluate_metered(document, None, budget)
     }
@@ -327,7 +327,7 @@ impl Expression {
         let collating = if self.collation.is_simple() { 0 } else { super::collation::COLLATION_SCANS };
         let byte_steps = 32 + collating + self.together.regexes.load(Ordering::Relaxed) as u64 / 256;
         let affordable = usize::try_from(budget.available() / byte_steps).unwrap_or(usize::MAX);
-        let start = arguments::MOST_WORK.saturating_sub(affordable);
+        let start = arguments::MAX_WORK.saturating_sub(affordable);
         let work = Cell::new(start);
         let scope = Scope::new(self.model.value(document), &self.collation, &work);
         let value = self.node.evaluate(now.map_or(scope, |now| scope.with_variable(now)));

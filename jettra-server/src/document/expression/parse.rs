@@ -10,8 +10,8 @@ use super::{Call, Coercion, Node, Prepared, operators, patterns};
 use crate::document::date::literal;
 use crate::document::extended::Typed;
 use crate::document::model::caused_by;
-use crate::document::names::shown_in;
-use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::names::quote_for_model;
+use crate::document::parsing::context::{ParseContext, quoted, unknown};
 use crate::document::parsing::limits::OPERATOR_PARTS;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::pattern::literal_parts;
@@ -23,7 +23,7 @@ use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
 /// Operators inside each other.
-const DEEPEST: usize = 32;
+const MAX_DEPTH: usize = 32;
 
 /// Variables that may be in scope inside a `$let`.
 const MAX_VARIABLES: usize = 32;
@@ -33,7 +33,7 @@ const LITERAL: &str = "$literal";
 const CURRENT: &str = "CURRENT";
 
 /// Parses an expression.
-pub(super) fn node(json: Value<'_>, variables: &[&str], at: &Place) -> Result<Node> {
+pub(super) fn node(json: Value<'_>, variables: &[&str], at: &ParseContext) -> Result<Node> {
     let limit = at.limits.expression_bytes;
     if json.len() > limit && !at.is_bound {
         return Err(at.error(format!("the expression has {} bytes; the limit is {limit}", json.len())));
@@ -51,14 +51,14 @@ struct Parser {
 }
 
 impl Parser {
-    fn node(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
+    fn node(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Node> {
         self.nodes += 1;
         at.count_parts(if json.is_object() { OPERATOR_PARTS } else { 1 })?;
         if self.nodes > at.limits.expression_parts {
             return Err(at.error(format!("the expression has more than {} parts", at.limits.expression_parts)));
         }
-        if at.depth - self.depth > 2 * DEEPEST {
-            return Err(at.error(format!("the expression nests deeper than {DEEPEST} levels")));
+        if at.depth - self.depth > 2 * MAX_DEPTH {
+            return Err(at.error(format!("the expression nests deeper than {MAX_DEPTH} levels")));
         }
         match json.kind() {
             Kind::String => self.string(json, at),
@@ -74,7 +74,7 @@ impl Parser {
                     if name.starts_with('$') || name.contains('.') {
                         let message = format!(
                             "{} is not a valid field name here: nest objects, or write {{\"$literal\":…}}",
-                            shown_in(&name, at.model)
+                            quote_for_model(&name, at.model)
                         );
                         return Err(here.error(message));
                     }
@@ -88,12 +88,12 @@ impl Parser {
         }
     }
 
-    fn nodes<'j>(&mut self, values: impl Iterator<Item = Value<'j>>, at: &Place) -> Result<Vec<Node>> {
+    fn nodes<'j>(&mut self, values: impl Iterator<Item = Value<'j>>, at: &ParseContext) -> Result<Vec<Node>> {
         values.enumerate().map(|(n, value)| self.node(value, &at.below(&n.to_string()))).collect()
     }
 
     /// Parses a string, which is a literal, a field path (`$a.b`) or a variable with an optional path (`$$v.a`).
-    fn string(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
+    fn string(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Node> {
         let text = json.text();
         let placed = |error: Error| at.error(error.message());
         let Some(path) = text.strip_prefix('$') else { return Ok(Node::Literal(json.into())) };
@@ -149,20 +149,20 @@ impl Parser {
         let known = ["$$ROOT", "$$CURRENT", "$$NOW", "$$REMOVE"].map(str::to_owned).into_iter().chain(known);
         format!(
             "unknown variable {}; the variables in scope are {}",
-            shown_in(&format!("$${name}"), model),
+            quote_for_model(&format!("$${name}"), model),
             known.collect::<Vec<_>>().join(" ")
         )
     }
 
-    fn call(&mut self, json: Value<'_>, at: &Place) -> Result<Node> {
+    fn call(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Node> {
         let mut members = json.members();
         let Some((name, operand)) = members.next() else { return Ok(Node::Literal(json.into())) };
         let here = at.below(&name);
         if let Some((other, _)) = members.next() {
             return Err(here.error(format!(
                 "{} cannot be combined with {}: an operator must be alone in its object",
-                shown_in(&other, at.model),
-                shown_in(&name, at.model)
+                quote_for_model(&other, at.model),
+                quote_for_model(&name, at.model)
             )));
         }
         if name == LITERAL || (name == "$const" && at.semantics.has(feature::UNUSUAL_OPERANDS)) {
@@ -213,7 +213,7 @@ impl Parser {
         })))
     }
 
-    fn arguments(&mut self, operator: &Operator, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {
+    fn arguments(&mut self, operator: &Operator, operand: Value<'_>, at: &ParseContext) -> Result<Box<[Option<Node>]>> {
         let (is_list, is_object) = (operand.kind() == Kind::Array, operand.kind() == Kind::Object);
         let has_names = is_object && operand.members().next().is_none_or(|(name, _)| !name.starts_with('$'));
         match operator.takes {
@@ -241,7 +241,7 @@ impl Parser {
         operand: Value<'_>,
         is_list: bool,
         (least, most): (usize, usize),
-        at: &Place,
+        at: &ParseContext,
     ) -> Result<Box<[Option<Node>]>> {
         let nodes = if is_list { self.nodes(operand.elements(), at)? } else { vec![self.node(operand, at)?] };
         if (least..=most).contains(&nodes.len()) {
@@ -263,7 +263,7 @@ impl Parser {
         operand: Value<'_>,
         (names, needed): (&[&'static str], usize),
         variables: &[&str],
-        at: &Place,
+        at: &ParseContext,
     ) -> Result<Box<[Option<Node>]>> {
         if names.is_empty() {
             return match operand.bytes() {
@@ -300,7 +300,7 @@ impl Parser {
                 return Err(here.error(format!(
                     "{} has no argument {}; it takes {}",
                     operator.name,
-                    shown_in(&name, at.model),
+                    quote_for_model(&name, at.model),
                     names.join(", ")
                 )));
             };
@@ -320,7 +320,7 @@ impl Parser {
     }
 
     /// The arguments of `$let`. The values do not see each other.
-    fn bindings(&mut self, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {
+    fn bindings(&mut self, operand: Value<'_>, at: &ParseContext) -> Result<Box<[Option<Node>]>> {
         let variables = operand.member("vars").filter(|variables| variables.kind() == Kind::Object);
         let (Some(variables), Some(body), 2) = (variables, operand.member("in"), operand.members().count()) else {
             return Err(at.error("$let takes {\"vars\":{…},\"in\":…}"));
@@ -329,7 +329,7 @@ impl Parser {
         for (name, value) in variables.members() {
             let here = at.below("vars").below(&name);
             if !can_bind(&name, at.semantics) {
-                return Err(invalid_variable(&shown_in(&name, at.model), &here));
+                return Err(invalid_variable(&quote_for_model(&name, at.model), &here));
             }
             if self.variables.len() + names.len() >= MAX_VARIABLES {
                 return Err(here.error(format!("more than {MAX_VARIABLES} variables are in scope")));
@@ -346,9 +346,9 @@ impl Parser {
         Ok(arguments.into())
     }
 
-    fn branches(&mut self, operator: &Operator, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {
+    fn branches(&mut self, operator: &Operator, operand: Value<'_>, at: &ParseContext) -> Result<Box<[Option<Node>]>> {
         let example = "{\"branches\":[{\"case\":…,\"then\":…}],\"default\":…}";
-        let wrong = |at: &Place| at.error(format!("{} takes {example}", operator.name));
+        let wrong = |at: &ParseContext| at.error(format!("{} takes {example}", operator.name));
         let branches: Vec<Value<'_>> = operand.member("branches").into_iter().flat_map(Value::elements).collect();
         let others = operand.members().find(|(name, _)| !matches!(&**name, "branches" | "default"));
         if branches.is_empty() || others.is_some() {
@@ -369,7 +369,7 @@ impl Parser {
     }
 }
 
-fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &Place) -> Coercion {
+fn coercion(operator: &Operator, arguments: &[Option<Node>], at: &ParseContext) -> Coercion {
     let is_id = |node: &Node| matches!(node, Node::Path(path) if path.is_id());
     let may_be_date = |node: &Node| matches!(node, Node::Call(call) if call.operator.yields == Yields::NumberOrDate);
     if at.model.is_bson() {
@@ -397,7 +397,7 @@ fn constant(node: Node, is_constant: bool, model: ValueModel) -> Result<Node> {
 
 /// `$$CLUSTER_TIME` unless a driver's command has bound it: the start of the current second, in the form of a
 /// timestamp of `$currentDate`.
-fn cluster_time(at: &Place) -> Node {
+fn cluster_time(at: &ParseContext) -> Node {
     let seconds = at.together.now_ms.get_or_init(crate::sys::clock::now_ms) / 1_000;
     let json = match at.model {
         ValueModel::Bson => Typed::Timestamp { seconds: seconds as u32, increment: 1 }.to_json(),
@@ -417,11 +417,11 @@ fn can_bind(name: &str, semantics: Semantics) -> bool {
     is_variable(name, semantics) || (name == CURRENT && semantics.has(feature::UNUSUAL_OPERANDS))
 }
 
-fn invalid_variable(name: &str, at: &Place) -> Error {
+fn invalid_variable(name: &str, at: &ParseContext) -> Error {
     at.error(format!("invalid variable name {name}: use a lowercase letter followed by letters, digits or _"))
 }
 
-fn order(operand: Value<'_>, at: &Place) -> Result<ElementOrder> {
+fn order(operand: Value<'_>, at: &ParseContext) -> Result<ElementOrder> {
     let order = ElementOrder::of_json(operand.member("sortBy").unwrap_or(at.model.value(b"")));
     match order.map_err(|error| at.below("sortBy").error(error.message()))? {
         ElementOrder::By(sort) => Ok(ElementOrder::ByValues(sort)),

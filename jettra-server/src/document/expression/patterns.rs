@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use super::arguments::Arguments;
 use super::{Node, Prepared};
 use crate::document::model::caused_by;
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::pattern::{Pattern, literal_parts, regex};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
@@ -21,7 +21,7 @@ const MAX_RETAINED_BYTES: usize = 256 << 10;
 pub(super) type LastPattern = Arc<Mutex<Option<Arc<Pattern>>>>;
 
 /// Compiles a constant pattern.
-pub(super) fn prepare(arguments: &[Option<Node>], at: &Place) -> Result<Prepared> {
+pub(super) fn prepare(arguments: &[Option<Node>], at: &ParseContext) -> Result<Prepared> {
     let constant = match arguments {
         [_, Some(Node::Literal(text)), None] => parts(Some(at.model.value(text)), None),
         [_, Some(Node::Literal(text)), Some(Node::Literal(options))] => {
@@ -52,7 +52,7 @@ fn parts(written: Option<Value<'_>>, options: Option<Value<'_>>) -> Result<Optio
     Ok(Some((text.text().into_owned(), options.text().into_owned())))
 }
 
-fn compile(text: &str, options: &str, at: &Place) -> Result<Arc<Pattern>> {
+fn compile(text: &str, options: &str, at: &ParseContext) -> Result<Arc<Pattern>> {
     regex(text, options, at)
         .map(Arc::new)
         .map_err(|error| caused_by(error, ValueFault::Argument("regex:syntax"), at.model))
@@ -73,7 +73,7 @@ impl Arguments<'_, '_> {
         if let Some(known) = last.lock().as_ref().filter(|known| *known.text == text && *known.options == options) {
             return Ok(Some(known.clone()));
         }
-        let pattern = compile(&text, &options, &Place::query(model).below(&self.call.at))?;
+        let pattern = compile(&text, &options, &ParseContext::query(model).below(&self.call.at))?;
         self.scope.note(COMPILE_COST * pattern.bytes)?;
         *last.lock() = (pattern.bytes <= MAX_RETAINED_BYTES).then(|| pattern.clone());
         Ok(Some(pattern))

@@ -8,7 +8,7 @@ const DOCUMENT: &str = r#"{"_id":"o3","total":12.50,"n":7,"big":9007199254740993
 fn parse(expression: &str) -> Result<Expression> {
     Expression::parse(
         ValueModel::Json.value(&compact(expression.as_bytes(), ValueModel::Json).unwrap()),
-        &Place::root(ValueModel::Json),
+        &ParseContext::root(ValueModel::Json),
     )
 }
 

@@ -4,7 +4,7 @@ use super::{BsonType, Common, Typed, id};
 use crate::document::expression::Expression;
 use crate::document::json::compact;
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::update::Update;
 use crate::document::{DocumentId, Filter, ValueModel, value};
 
@@ -182,7 +182,8 @@ fn expressions_give_mongodbs_values() {
         (r#"{"$getField":{"field":"a","input":null}}"#, "null"),
     ] {
         let parsed =
-            Expression::parse(ValueModel::Bson.value(expression.as_bytes()), &Place::root(ValueModel::Bson)).unwrap();
+            Expression::parse(ValueModel::Bson.value(expression.as_bytes()), &ParseContext::root(ValueModel::Bson))
+                .unwrap();
         assert_eq!(String::from_utf8_lossy(&parsed.evaluate(b"{}").unwrap().unwrap()), expected, "{expression}");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::document::extended::Typed;
 use crate::document::model::caused_by;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::{Result, ValueFault};
 
@@ -21,7 +21,7 @@ pub(crate) struct BitTest {
 }
 
 impl BitTest {
-    pub fn parse(name: &'static str, operand: Value<'_>, at: &Place) -> Result<BitTest> {
+    pub fn parse(name: &'static str, operand: Value<'_>, at: &ParseContext) -> Result<BitTest> {
         let invalid = || {
             let wanted = "a non-negative integer, binary data or a list of bit positions";
             let fault = if operand.kind() == Kind::Number { ValueFault::FailedToParse } else { ValueFault::BadValue };

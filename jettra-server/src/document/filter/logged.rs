@@ -99,7 +99,7 @@ impl Filter {
 
 /// The parser knows the operators and limits of the level. It must also restore every operand.
 fn is_restored(json: &[u8], environment: &Environment, level: u64, model: ValueModel) -> bool {
-    Filter::parse_beside(json, &environment.place(level, model))
+    Filter::parse_in_context(json, &environment.place(level, model))
         .is_ok_and(|parsed| parsed.test.is_metered() && parsed.to_json() == json)
 }
 

@@ -42,7 +42,7 @@ impl MeteredFilter {
         budget: &StepBudget,
     ) -> Result<MeteredFilter> {
         environment.parse(json.len(), level, model, budget, |at| {
-            let filter = Filter::parse_beside(json, at)?;
+            let filter = Filter::parse_in_context(json, at)?;
             if !filter.test.is_metered() {
                 return Err(Error::bad_request("the filter has a condition that cannot be replicated"));
             }

@@ -34,7 +34,7 @@ pub(crate) use operand::{Comparison, Operand, TypeName, has_null, is_nan};
 pub(crate) use parse::reference;
 pub(crate) use search::{Search, SearchForm};
 
-pub(crate) use super::parsing::context::{Place, quoted};
+pub(crate) use super::parsing::context::{ParseContext, quoted};
 pub(crate) use super::pattern::{Pattern, regex};
 
 use super::expression::Expression;

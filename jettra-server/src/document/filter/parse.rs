@@ -11,10 +11,10 @@ use crate::document::expression::Expression;
 use crate::document::extended::BsonType;
 use crate::document::geo::near::Near;
 use crate::document::geo::region::Region;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::number::Number;
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::{Place, cut, quoted, unknown};
+use crate::document::parsing::context::{ParseContext, cut, quoted, unknown};
 use crate::document::parsing::limits::OPERATOR_PARTS;
 use crate::document::parsing::numeric_id;
 use crate::document::parsing::table::{self, Entry, entry};
@@ -33,7 +33,7 @@ const MAX_DEPTH: usize = 32;
 const SCHEMA: &str = "$jsonSchema";
 
 /// An operator that takes the place of a path.
-type LogicalOperator = Entry<fn(&mut Parser, Value<'_>, &Place) -> Result<Test>>;
+type LogicalOperator = Entry<fn(&mut Parser, Value<'_>, &ParseContext) -> Result<Test>>;
 /// An operator below a path.
 type FieldOperator = Entry<fn(&mut Parser, Use<'_>) -> Result<Condition>>;
 
@@ -44,9 +44,9 @@ struct Use<'a> {
     /// The object that contains the operator.
     object: Value<'a>,
     /// The position of that object.
-    at: &'a Place,
+    at: &'a ParseContext,
     /// The position of the operator.
-    here: &'a Place,
+    here: &'a ParseContext,
 }
 
 static LOGICAL: &[LogicalOperator] = &[
@@ -141,11 +141,11 @@ static QUERY_FIELD: &[FieldOperator] = &[
     entry("$nearSphere", "The same, always on the sphere", |_, op| Err(nested_search(op.here))),
 ];
 
-fn query_operator<T>(operators: &'static [Entry<T>], name: &str, at: &Place) -> Option<&'static Entry<T>> {
+fn query_operator<T>(operators: &'static [Entry<T>], name: &str, at: &ParseContext) -> Option<&'static Entry<T>> {
     table::find(operators, name).filter(|_| at.limits.has_searches)
 }
 
-fn field_operator(name: &str, at: &Place) -> Option<&'static FieldOperator> {
+fn field_operator(name: &str, at: &ParseContext) -> Option<&'static FieldOperator> {
     table::find(FIELD, name)
         .or_else(|| table::find(REGIONS, name).filter(|_| at.limits.has_searches || at.has_metered_regions))
         .or_else(|| query_operator(QUERY_FIELD, name, at))
@@ -162,14 +162,14 @@ fn within(operator: &'static str, op: Use<'_>) -> Result<Condition> {
     Ok(Condition::Within(region.into()))
 }
 
-fn sample_rate(parser: &mut Parser, json: Value<'_>, at: &Place) -> Result<Test> {
+fn sample_rate(parser: &mut Parser, json: Value<'_>, at: &ParseContext) -> Result<Test> {
     if json.kind() != Kind::Number || !(0.0..=1.0).contains(&Numeric::of(json)?.to_f64()) {
         return Err(at.error(format!("$sampleRate takes a number from 0 to 1, not {}", quoted(json))));
     }
     parser.expression(at.model.value(&[br#"{"$lt":[{"$rand":{}},"#, json.bytes(), b"]}"].concat()), at)
 }
 
-fn nested_search(at: &Place) -> Error {
+fn nested_search(at: &ParseContext) -> Error {
     at.error("$text and $near are not allowed in $not or $elemMatch")
 }
 
@@ -199,29 +199,33 @@ impl Filter {
     /// # Errors
     /// `bad_request` with the position of the invalid part in the detail `at`.
     pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Filter> {
-        Filter::parse_beside(text, &Place::query(mode))
+        Filter::parse_in_context(text, &ParseContext::query(mode))
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.
     pub fn parse_replicated(text: &[u8], level: u64, model: ValueModel) -> Result<Filter> {
-        Filter::parse_beside(text, &Place { is_replicated: true, ..Place::at_level(model, level) })
+        Filter::parse_in_context(text, &ParseContext { is_replicated: true, ..ParseContext::at_level(model, level) })
     }
 
     /// Parses the filter of a partial index. The command that creates the index requires the level of its syntax.
     pub(crate) fn parse_partial(text: &[u8], model: ValueModel) -> Result<Filter> {
-        let at = Place { is_replicated: true, has_metered_regions: true, ..Place::at_level(model, feature::LEVEL) };
-        Filter::parse_beside(text, &at)
+        let at = ParseContext {
+            is_replicated: true,
+            has_metered_regions: true,
+            ..ParseContext::at_level(model, feature::LEVEL)
+        };
+        Filter::parse_in_context(text, &at)
     }
 
     /// Parses a filter that stands beside others, such as a stage's; its own places begin anew.
-    pub(crate) fn parse_beside(text: &[u8], others: &Place) -> Result<Filter> {
+    pub(crate) fn parse_in_context(text: &[u8], others: &ParseContext) -> Result<Filter> {
         let longest = others.limits.filter_bytes;
         if text.len() > longest && !others.is_bound {
             return Err(Error::bad_request(format!("the filter has {} bytes; the limit is {longest}", text.len())));
         }
         let json = json::compact(text, others.model)
             .map_err(|error| Error::bad_request(format!("the filter is not JSON: {error}")))?;
-        let top = Place { text: String::new(), depth: 0, ..others.clone() };
+        let top = ParseContext { text: String::new(), depth: 0, ..others.clone() };
         let test = Parser { conditions: 0 }.filter(others.model.value(&json), &top)?;
         test.check_search().map(|()| Filter::new(test, others.model))
     }
@@ -232,7 +236,7 @@ struct Parser {
 }
 
 impl Parser {
-    fn count(&mut self, at: &Place) -> Result<()> {
+    fn count(&mut self, at: &ParseContext) -> Result<()> {
         self.conditions += 1;
         at.count_parts(OPERATOR_PARTS)?;
         if self.conditions > at.limits.conditions {
@@ -241,14 +245,14 @@ impl Parser {
         Self::check_depth(at)
     }
 
-    fn check_depth(at: &Place) -> Result<()> {
+    fn check_depth(at: &ParseContext) -> Result<()> {
         if at.depth > 2 * MAX_DEPTH {
             return Err(at.error(format!("the filter nests deeper than {MAX_DEPTH} levels")));
         }
         Ok(())
     }
 
-    fn filter(&mut self, json: Value<'_>, at: &Place) -> Result<Test> {
+    fn filter(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Test> {
         Self::check_depth(at)?;
         if json.kind() != Kind::Object {
             return Err(at.error(format!("a filter is a JSON object, not {}{}", quoted(json), at.message_suffix())));
@@ -294,7 +298,7 @@ impl Parser {
         Ok(if tests.len() == 1 { tests.remove(0) } else { Test::All(tests) })
     }
 
-    fn filters(&mut self, json: Value<'_>, at: &Place) -> Result<Vec<Test>> {
+    fn filters(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Vec<Test>> {
         let filters = list(json, at, "filters")?;
         if filters.is_empty() {
             return Err(at.error(format!("{} requires at least one filter", at.text)));
@@ -303,7 +307,7 @@ impl Parser {
     }
 
     /// Parses the condition on a path, which is a value or an object of operators.
-    fn condition(&mut self, json: Value<'_>, at: &Place) -> Result<Condition> {
+    fn condition(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Condition> {
         if is_operators(json) && !is_date(json, at) {
             return self.operators(json, at);
         }
@@ -311,14 +315,14 @@ impl Parser {
         if json.kind() == Kind::Regex { pattern(json, None, at) } else { equal(json, at) }
     }
 
-    fn operators(&mut self, json: Value<'_>, at: &Place) -> Result<Condition> {
+    fn operators(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Condition> {
         let mut conditions = Vec::new();
         for (name, operand) in json.members() {
             let here = at.below(&name);
             if !name.starts_with('$') {
                 return Err(here.error(format!(
                     "{} cannot be combined with operators{}: an object has either names or operators",
-                    shown_in(&name, at.model),
+                    quote_for_model(&name, at.model),
                     at.message_suffix()
                 )));
             }
@@ -337,7 +341,7 @@ impl Parser {
         Ok(if conditions.len() == 1 { conditions.remove(0) } else { Condition::All(conditions) })
     }
 
-    fn expression(&mut self, json: Value<'_>, at: &Place) -> Result<Test> {
+    fn expression(&mut self, json: Value<'_>, at: &ParseContext) -> Result<Test> {
         if at.is_replicated {
             return Err(at.error("the filter of an index cannot contain $expr"));
         }
@@ -345,14 +349,14 @@ impl Parser {
         Ok(Test::Expression(Expression::parse(json, at)?.into()))
     }
 
-    fn element(&mut self, json: Value<'_>, at: &Place) -> Result<ElementTest> {
+    fn element(&mut self, json: Value<'_>, at: &ParseContext) -> Result<ElementTest> {
         let of_filters = json.members().next().is_some_and(|(name, _)| {
             table::find(LOGICAL, &name).is_some() || is_dbref_path(&name, at) || (name == SCHEMA && !at.is_replicated)
         });
         Ok(if (is_operators(json) && !of_filters) || json.kind() == Kind::Regex {
             ElementTest::Value(self.condition(json, at)?)
         } else {
-            let test = self.filter(json, &Place { has_text_ids: false, ..at.clone() })?;
+            let test = self.filter(json, &ParseContext { has_text_ids: false, ..at.clone() })?;
             if test.search().is_some() {
                 return Err(nested_search(at));
             }
@@ -363,13 +367,13 @@ impl Parser {
 
 impl ElementTest {
     /// Parses the operand of `$elemMatch`, which is a checked, compact object.
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<ElementTest> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<ElementTest> {
         Parser { conditions: 0 }.element(json, at)
     }
 }
 
 /// Whether a name is a field of a DBRef. The grammar of replicated filters has no path that begins with one.
-fn is_dbref_path(name: &str, at: &Place) -> bool {
+fn is_dbref_path(name: &str, at: &ParseContext) -> bool {
     crate::document::extended::is_dbref_field(name) && at.model.is_bson() && !at.is_replicated
 }
 
@@ -380,7 +384,7 @@ fn is_operators(json: Value<'_>) -> bool {
 
 /// Parses a literal operand. A name that starts with `$` is accepted as data only below `$eq`. Elsewhere the user probably
 /// meant an operator, which would silently have no effect. A `bson` database rejects only a leading operator.
-fn literal(json: Value<'_>, at: &Place) -> Result<Operand> {
+fn literal(json: Value<'_>, at: &ParseContext) -> Result<Operand> {
     if let Some(name) = dollar(json).filter(|_| at.model.is_json() || is_operators(json)) {
         return Err(at.error(format!(
             "{} is inside a value{}, where it would be data: use a dotted path before it, or write {{\"$eq\":…}}",
@@ -402,24 +406,24 @@ fn dollar(json: Value<'_>) -> Option<String> {
     }
 }
 
-fn is_date(json: Value<'_>, at: &Place) -> bool {
+fn is_date(json: Value<'_>, at: &ParseContext) -> bool {
     !at.is_legacy() && literal::operand(json).is_some()
 }
 
-fn has_date(json: Value<'_>, at: &Place) -> bool {
+fn has_date(json: Value<'_>, at: &ParseContext) -> bool {
     !at.is_legacy() && literal::occurs_in(json)
 }
 
 /// An operand with its date literals replaced by canonical strings.
-fn dated_literal(json: Value<'_>, at: &Place) -> Result<Operand> {
+fn dated_literal(json: Value<'_>, at: &ParseContext) -> Result<Operand> {
     literal(at.model.value(&literal::stored(json).map_err(|message| at.error(message))?), at)
 }
 
-fn equal(json: Value<'_>, at: &Place) -> Result<Condition> {
+fn equal(json: Value<'_>, at: &ParseContext) -> Result<Condition> {
     if has_date(json, at) { among(&[json], at) } else { literal(json, at).map(Condition::Equal) }
 }
 
-fn without_regex<'a>(json: Value<'a>, at: &Place) -> Result<Value<'a>> {
+fn without_regex<'a>(json: Value<'a>, at: &ParseContext) -> Result<Value<'a>> {
     if at.model.is_bson() && json.kind() == Kind::Regex {
         return Err(
             at.error(format!("a regular expression cannot be compared{}: use $regex or $not", at.message_suffix()))
@@ -440,7 +444,7 @@ fn compared(comparison: Comparison, Use { operand, here: at, .. }: Use<'_>) -> R
     Ok(Condition::Date(DateCondition::Compare(comparison, moment)))
 }
 
-fn among(values: &[Value<'_>], at: &Place) -> Result<Condition> {
+fn among(values: &[Value<'_>], at: &ParseContext) -> Result<Condition> {
     let (mut plain, mut dated) = (Vec::new(), Vec::new());
     for value in values {
         if has_date(*value, at) {
@@ -457,7 +461,7 @@ fn among(values: &[Value<'_>], at: &Place) -> Result<Condition> {
 }
 
 /// Adapts a condition on the `_id` of a stored document, which is a string: a number stands for its text.
-fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
+fn on_id(condition: Condition, at: &ParseContext) -> Result<Condition> {
     let id = |operand: &Operand| Operand::new(at.model.value(&numeric_id::of(operand.value())));
     Ok(match condition {
         Condition::Equal(operand) => Condition::Equal(id(&operand)),
@@ -479,7 +483,7 @@ fn on_id(condition: Condition, at: &Place) -> Result<Condition> {
     })
 }
 
-fn list<'a>(json: Value<'a>, at: &Place, of: &str) -> Result<Vec<Value<'a>>> {
+fn list<'a>(json: Value<'a>, at: &ParseContext, of: &str) -> Result<Vec<Value<'a>>> {
     if json.kind() != Kind::Array {
         return Err(at.error(format!("{} takes a list of {of}, not {}", at.text, quoted(json))));
     }
@@ -491,7 +495,7 @@ fn list<'a>(json: Value<'a>, at: &Place, of: &str) -> Result<Vec<Value<'a>>> {
     at.count_parts(values.len()).map(|()| values)
 }
 
-fn type_names(json: Value<'_>, at: &Place) -> Result<Vec<TypeName>> {
+fn type_names(json: Value<'_>, at: &ParseContext) -> Result<Vec<TypeName>> {
     let named = |json: Value<'_>| {
         let name = json.text();
         if at.model.is_bson() && name != "number" {
@@ -512,7 +516,7 @@ fn type_names(json: Value<'_>, at: &Place) -> Result<Vec<TypeName>> {
     }
 }
 
-fn pattern(json: Value<'_>, options: Option<Value<'_>>, at: &Place) -> Result<Condition> {
+fn pattern(json: Value<'_>, options: Option<Value<'_>>, at: &ParseContext) -> Result<Condition> {
     let (json, options) = match literal_parts(json).filter(|_| !at.is_legacy()) {
         Some((_, Some(_))) if options.is_some() => {
             return Err(at.error("the regular expression has flags and $options: use only one of them"));
@@ -527,7 +531,7 @@ fn pattern(json: Value<'_>, options: Option<Value<'_>>, at: &Place) -> Result<Co
     regex(&json.text(), &options, at).map(Condition::Regex)
 }
 
-fn is_pattern(json: Value<'_>, at: &Place) -> bool {
+fn is_pattern(json: Value<'_>, at: &ParseContext) -> bool {
     !at.is_legacy() && literal_parts(json).is_some()
 }
 

@@ -7,7 +7,7 @@ use geo_types::Rect;
 use super::grid::Grid;
 use super::sphere::{self, EARTH_METERS, Vector};
 use super::{Point, earth_point, flat_distance, length, pair, stored_point, stored_shape};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::parsing::context::quoted;
 use crate::document::path::Path;
 use crate::document::value::Value;
@@ -73,7 +73,7 @@ impl Near {
                 _ => {
                     return Err(Error::bad_request(format!(
                         "{} cannot be combined with {operator}: use $and",
-                        shown(&name)
+                        quote_truncated(&name)
                     )));
                 }
             }

@@ -1,12 +1,12 @@
 //! Evaluates a case through the functions that `apply` calls.
 
 use super::file::Case;
-use crate::document::budget::rule_budget::Work;
+use crate::document::budget::rule_budget::RuleBudget;
 use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
 use crate::document::filter::MeteredFilter;
 use crate::document::options::CollectionOptions;
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::update::{Update, UpdatePipeline, UpdateTime};
 use crate::document::validation::rule::Rules;
 use crate::document::{Environment, Filter, Value, ValueModel, json};
@@ -69,7 +69,7 @@ fn parse(kind: &str, source: &str, model: ValueModel, level: u64) -> Result<Prog
 }
 
 fn expression(source: Value<'_>, level: u64) -> Result<Program> {
-    let expression = Expression::parse(source, &Place::at_level(source.model(), level))?;
+    let expression = Expression::parse(source, &ParseContext::at_level(source.model(), level))?;
 
     Ok(Box::new(move |document, budget| {
         Ok(expression.evaluate_within(document, budget)?.map_or_else(|| "missing".to_owned(), |value| text(&value)))
@@ -159,7 +159,7 @@ fn rule(source: Value<'_>, level: u64) -> Result<Program> {
     let rules = Rules::parse(format!(r#"{{"c":[{}]}}"#, text(&source)).as_bytes())?;
 
     Ok(Box::new(move |document, budget| {
-        let mut work = Work::within(level, budget.clone());
+        let mut work = RuleBudget::within(level, budget.clone());
         rules.of("c").iter().try_for_each(|rule| rule.check(document, &mut work))?;
         Ok("accepted".to_owned())
     }))

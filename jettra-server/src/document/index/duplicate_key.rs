@@ -1,6 +1,6 @@
 //! The errors for duplicate keys. `apply` stores them, so this is replicated logic.
 
-use super::key::{CUT, KEPT};
+use super::key::{KEY_PREFIX_BYTES, TRUNCATED_KEY_BYTES};
 use super::{IndexDefinition, PRIMARY};
 use crate::document::model::ValueModel;
 use crate::document::sort::{Sort, SortPart};
@@ -21,10 +21,10 @@ pub(crate) fn unique_violation(
     let model = index.model;
     let message = format!(
         "document {} has the same {} as {}, and the index {} is unique: change one of them",
-        crate::document::names::shown_in(id, model),
+        crate::document::names::quote_for_model(id, model),
         index.field(),
-        crate::document::names::shown_in(other, model),
-        crate::document::names::shown(name)
+        crate::document::names::quote_for_model(other, model),
+        crate::document::names::quote_truncated(name)
     );
     let error = Error::conflict(message)
         .because(crate::error::Cause::IndexConflict, name.clone())
@@ -45,7 +45,7 @@ pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: Value<'_
 
 /// Like [`duplicate_key`], with the elements from which one of the document's keys was computed.
 pub(crate) fn duplicate_entry(error: Error, index: &IndexDefinition, document: Value<'_>, key: &[u8]) -> Error {
-    let mut rest = if key.len() >= CUT { &key[..KEPT] } else { key };
+    let mut rest = if key.len() >= TRUNCATED_KEY_BYTES { &key[..KEY_PREFIX_BYTES] } else { key };
     let values = index.keys.iter().map(|part| {
         let mut found = None;
         // The key of a missing field has one byte.

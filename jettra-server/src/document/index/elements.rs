@@ -64,7 +64,7 @@ impl IndexDefinition {
         let message = format!(
             "the index {} was created before feature level {} and cannot hold several fields of one array: to rebuild \
              it, drop it and create it again",
-            crate::document::names::shown(&self.name),
+            crate::document::names::quote_truncated(&self.name),
             feature::ELEMENT_KEYS
         );
         caused_by(Error::bad_request(message), ValueFault::ParallelArrays, self.model)

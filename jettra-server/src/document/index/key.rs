@@ -14,9 +14,9 @@ use crate::document::value::Value;
 use crate::error::{Error, Result, ValueFault};
 
 /// The length of a truncated key, including its hash. Every other key is shorter.
-pub(crate) const CUT: usize = 1_024;
+pub(crate) const TRUNCATED_KEY_BYTES: usize = 1_024;
 /// The length of the prefix that a truncated key retains.
-pub(crate) const KEPT: usize = CUT - 16;
+pub(crate) const KEY_PREFIX_BYTES: usize = TRUNCATED_KEY_BYTES - 16;
 /// The maximum number of keys of one document in one index.
 pub(crate) const MAX_KEYS: usize = 200_000;
 /// The limit for an ordinary index of a `json` database, and for any index below [`crate::feature::INDEX_TYPES`].
@@ -164,12 +164,12 @@ pub(in crate::document) fn fits_any_document(parts: &[SortPart], document: Value
     (MAX_EXPANSION * bytes).saturating_mul(copies) <= MIN_KEY_BYTES_LIMIT as u64
 }
 
-/// Truncates a key of [`CUT`] bytes or more, and appends its hash.
+/// Truncates a key of [`TRUNCATED_KEY_BYTES`] bytes or more, and appends its hash.
 pub(crate) fn cut(key: &mut Vec<u8>) {
-    if key.len() >= CUT {
+    if key.len() >= TRUNCATED_KEY_BYTES {
         let hash = blake3::hash(key);
-        key.truncate(KEPT);
-        key.extend_from_slice(&hash.as_bytes()[..CUT - KEPT]);
+        key.truncate(KEY_PREFIX_BYTES);
+        key.extend_from_slice(&hash.as_bytes()[..TRUNCATED_KEY_BYTES - KEY_PREFIX_BYTES]);
     }
 }
 
@@ -248,7 +248,7 @@ mod tests {
     fn long_keys_are_cut_and_stay_different() {
         let document = |end: &str| format!(r#"{{"a":"{}{end}"}}"#, "x".repeat(2_000));
         let (one, other) = (keys("a", &document("1")).unwrap().remove(0), keys("a", &document("2")).unwrap().remove(0));
-        assert!(one != other && one[..KEPT] == other[..KEPT]);
-        assert_eq!((one.len(), keys("a", &document("1")).unwrap()), (CUT, vec![one]));
+        assert!(one != other && one[..KEY_PREFIX_BYTES] == other[..KEY_PREFIX_BYTES]);
+        assert_eq!((one.len(), keys("a", &document("1")).unwrap()), (TRUNCATED_KEY_BYTES, vec![one]));
     }
 }

@@ -3,7 +3,7 @@
 //! `apply` evaluates them from [`crate::feature::INDEX_WALKS`] on, so their results must not change.
 
 use super::IndexDefinition;
-use super::key::KEPT;
+use super::key::KEY_PREFIX_BYTES;
 use crate::document::value::key_parts::{self, KeyPart};
 use crate::storage::Order;
 use crate::storage::keys::after_prefix;
@@ -24,7 +24,7 @@ impl KeyConditions {
     /// `None` if the key satisfies an alternative. Otherwise no key does from here to the returned bound, which is the
     /// new start of an ascending range or the new end of a descending one. The key must not be truncated.
     pub fn skip_target(&self, key: &[u8], index: &IndexDefinition, order: Order) -> Option<Vec<u8>> {
-        debug_assert!(key.len() < KEPT);
+        debug_assert!(key.len() < KEY_PREFIX_BYTES);
         let parts = Vec::from_iter(key_parts::all_of(key, &index.keys, index.model));
         let mut nearest: Option<Vec<u8>> = None;
 
@@ -58,9 +58,9 @@ fn next_allowed(part: &KeyPart<'_>, ranges: &[(Vec<u8>, Vec<u8>)], order: Order)
     // Truncated keys with the same beginning are in no order, so none of them may be skipped.
     let target = [part.prefix, bound].concat();
     Some(match order {
-        _ if target.len() <= KEPT => target,
-        Order::Ascending => target[..KEPT].to_vec(),
-        Order::Descending => bound_past(&target[..KEPT], Order::Ascending),
+        _ if target.len() <= KEY_PREFIX_BYTES => target,
+        Order::Ascending => target[..KEY_PREFIX_BYTES].to_vec(),
+        Order::Descending => bound_past(&target[..KEY_PREFIX_BYTES], Order::Ascending),
     })
 }
 

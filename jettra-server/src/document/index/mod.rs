@@ -33,7 +33,7 @@ use super::collation::{Collate, Collation, VERSION as COLLATION_VERSION};
 use super::filter::Filter;
 use super::json::push_string;
 use super::model::ValueModel;
-use super::names::shown;
+use super::names::quote_truncated;
 use super::parsing::context::quoted;
 use super::path::Path;
 use super::sort::{Sort, SortPart};
@@ -89,7 +89,7 @@ pub const EXTENDED_OPTIONS: &[&str] = &[
     vector::SIMILARITY,
 ];
 /// The maximum length of an index name, in characters.
-const LONGEST_NAME: usize = 360;
+const MAX_NAME_CHARS: usize = 360;
 
 /// The keys and options of an index.
 #[derive(Debug, Clone)]
@@ -205,7 +205,7 @@ impl IndexDefinition {
         if let Some((unknown, _)) = json.members().find(|(name, _)| !known().any(|known| known == name)) {
             let nearest = unicode::nearest(&unknown, known());
             let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
-            return Err(Error::bad_request(format!("unknown index option {}{nearest}", shown(&unknown))));
+            return Err(Error::bad_request(format!("unknown index option {}{nearest}", quote_truncated(&unknown))));
         }
         let given = |name: &str| json.member(name).filter(|value| *value != b"null");
         let flag = |name: &str| match given(name).map(Value::bytes) {
@@ -506,13 +506,13 @@ fn field(keys: &[SortPart]) -> String {
 }
 
 fn check_name(name: &str) -> Result<()> {
-    let is_fine = (1..=LONGEST_NAME).contains(&name.chars().count()) && !name.contains(unicode::is_control);
+    let is_fine = (1..=MAX_NAME_CHARS).contains(&name.chars().count()) && !name.contains(unicode::is_control);
     if is_fine {
         Ok(())
     } else {
         Err(Error::invalid_name(format!(
-            "{} is no name of an index: it has 1 to {LONGEST_NAME} characters",
-            shown(name)
+            "{} is no name of an index: it has 1 to {MAX_NAME_CHARS} characters",
+            quote_truncated(name)
         )))
     }
 }

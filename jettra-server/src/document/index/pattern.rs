@@ -2,16 +2,16 @@
 
 use crate::document::json::push_string;
 use crate::document::model::ValueModel;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
-use crate::document::sort::{MOST, SortPart};
+use crate::document::sort::{MAX_SORT_PATHS, SortPart};
 use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The name that stands for all fields.
 pub const WILDCARD: &str = "$**";
-/// The fields of a text index count as one key, so a pattern may exceed [`MOST`] paths.
+/// The fields of a text index count as one key, so a pattern may exceed [`MAX_SORT_PATHS`] paths.
 const MAX_PATHS: usize = 256;
 
 /// How one path is indexed.
@@ -95,7 +95,7 @@ impl KeyPattern {
             Some(kind) => Ok(Key { path: path.into_owned(), kind }),
             None => Err(Error::bad_request(format!(
                 "{} takes 1 (ascending) or -1 (descending), or \"text\", \"2dsphere\", \"2d\" or \"hashed\", not {}",
-                shown(&path),
+                quote_truncated(&path),
                 crate::document::parsing::context::quoted(kind)
             ))),
         });
@@ -129,7 +129,11 @@ impl KeyPattern {
             }
             keys.push(key);
         }
-        let limit = if keys.iter().filter(|key| key.kind != KeyType::Text).count() > MOST { MOST } else { MAX_PATHS };
+        let limit = if keys.iter().filter(|key| key.kind != KeyType::Text).count() > MAX_SORT_PATHS {
+            MAX_SORT_PATHS
+        } else {
+            MAX_PATHS
+        };
         if keys.len() > limit {
             return Err(Error::bad_request(format!("keys: {} paths exceed the limit of {limit}", keys.len())));
         }

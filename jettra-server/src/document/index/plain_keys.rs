@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::IndexDefinition;
 use super::contents::Contents;
-use super::key::{CUT, Missing};
+use super::key::{Missing, TRUNCATED_KEY_BYTES};
 use super::multikey::Multikey;
 use crate::document::sort::SortPart;
 use crate::document::value::{Kind, Value};
@@ -46,7 +46,7 @@ impl KeyList {
     /// Ends the key that begins at `start`, unless it would have to be truncated or is one too many.
     fn end_key(&mut self, start: usize) -> Option<()> {
         self.spans.push(start..self.bytes.len());
-        (self.bytes.len() - start < CUT && self.spans.len() <= MAX_ELEMENTS).then_some(())
+        (self.bytes.len() - start < TRUNCATED_KEY_BYTES && self.spans.len() <= MAX_ELEMENTS).then_some(())
     }
 }
 

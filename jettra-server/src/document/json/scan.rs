@@ -8,7 +8,7 @@ use super::skip::plain_text_end;
 use super::text::unescape;
 use crate::document::ValueModel;
 use crate::document::extended::normalize;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::unicode;
 use crate::feature;
@@ -226,7 +226,7 @@ impl<'a> Scanner<'a> {
         };
         if known {
             return Err(JsonError::new(
-                format!("the key {} appears twice in one object", shown_in(&key, self.model)),
+                format!("the key {} appears twice in one object", quote_for_model(&key, self.model)),
                 start,
             ));
         }

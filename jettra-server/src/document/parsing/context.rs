@@ -16,7 +16,7 @@ use crate::feature;
 
 /// Totals and other state that all parts of one request share while they are parsed.
 #[derive(Debug, Default)]
-pub(crate) struct Together {
+pub(crate) struct ParseTotals {
     /// Bytes of regular expressions.
     pub regexes: AtomicUsize,
     /// Bytes of geospatial regions.
@@ -37,10 +37,10 @@ pub(crate) struct Together {
     seed: Option<(u64, AtomicU64)>,
 }
 
-impl Together {
+impl ParseTotals {
     /// For expressions that every replica must evaluate alike.
-    pub fn fixed(now_ms: u64, seed: u64) -> Together {
-        Together { now_ms: now_ms.into(), seed: Some((seed, AtomicU64::new(0))), ..Together::default() }
+    pub fn fixed(now_ms: u64, seed: u64) -> ParseTotals {
+        ParseTotals { now_ms: now_ms.into(), seed: Some((seed, AtomicU64::new(0))), ..ParseTotals::default() }
     }
 
     /// The memory of the operands that are far larger than their text.
@@ -60,11 +60,11 @@ impl Together {
 
 /// The context of a parser: its position in the request, such as `$or.1.age`, and the rules that apply there.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct ParseContext {
     pub text: String,
     pub depth: usize,
     /// Shared by all parts of the request.
-    pub together: Arc<Together>,
+    pub together: Arc<ParseTotals>,
     /// Whether variables were replaced by their values. Those may be large, so the limits on text length do not apply.
     pub is_bound: bool,
     /// Whether null stands for the variables of a `$lookup`, so that the result is only checked and never run.
@@ -84,21 +84,21 @@ pub(crate) struct Place {
     pub limits: &'static ParseLimits,
 }
 
-impl Place {
+impl ParseContext {
     /// The top level of a filter, update or pipeline that only this node evaluates.
-    pub fn root(mode: impl Into<ParseMode>) -> Place {
+    pub fn root(mode: impl Into<ParseMode>) -> ParseContext {
         let ParseMode { model, notations } = mode.into();
-        Place { notations, ..Place::of("", model) }
+        ParseContext { notations, ..ParseContext::of("", model) }
     }
 
     /// The top level of anything that `apply` parses, with the semantics of a feature level.
-    pub fn at_level(model: ValueModel, level: u64) -> Place {
-        Place { semantics: Semantics::Level(level), ..Place::root(model) }
+    pub fn at_level(model: ValueModel, level: u64) -> ParseContext {
+        ParseContext { semantics: Semantics::Level(level), ..ParseContext::root(model) }
     }
 
     /// The top level of a rule. Rules are stored without a level, so their patterns keep their first meaning.
-    pub fn of_rules() -> Place {
-        Place::at_level(ValueModel::Json, feature::RULES)
+    pub fn of_rules() -> ParseContext {
+        ParseContext::at_level(ValueModel::Json, feature::RULES)
     }
 
     /// Whether only the syntax of feature level 7 is accepted: no date literals, `$exists: 1` or nested patterns.
@@ -111,8 +111,8 @@ impl Place {
         self.model.is_bson() && self.semantics.has(feature::UNUSUAL_OPERANDS)
     }
 
-    pub fn of(text: &str, model: ValueModel) -> Place {
-        Place {
+    pub fn of(text: &str, model: ValueModel) -> ParseContext {
+        ParseContext {
             text: text.to_owned(),
             depth: 0,
             together: Arc::default(),
@@ -130,9 +130,9 @@ impl Place {
     }
 
     /// The top of a query over stored documents. Unlike the other constructors, it has limits that `apply` must not use.
-    pub fn query(mode: impl Into<ParseMode>) -> Place {
-        let root = Place::root(mode);
-        Place { has_text_ids: root.model.is_json(), limits: &ParseLimits::QUERY, ..root }
+    pub fn query(mode: impl Into<ParseMode>) -> ParseContext {
+        let root = ParseContext::root(mode);
+        ParseContext { has_text_ids: root.model.is_json(), limits: &ParseLimits::QUERY, ..root }
     }
 
     /// The mode for a part that is parsed later.
@@ -171,17 +171,17 @@ impl Place {
         Ok(())
     }
 
-    pub fn below(&self, name: &str) -> Place {
+    pub fn below(&self, name: &str) -> ParseContext {
         let dot = if self.text.is_empty() { "" } else { "." };
         let name = &name[..name.floor_char_boundary(self.limits.position_bytes.saturating_sub(self.text.len()))];
         let text = [self.text.as_str(), dot, name].concat();
-        Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
+        ParseContext { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
     }
 
     /// The context for parsing this part again after substituting variables. The totals restart, but `$$NOW` is kept.
-    pub fn after_binding(&self) -> Place {
-        let together = Arc::new(Together { now_ms: self.together.now_ms.clone(), ..Together::default() });
-        Place { text: self.text.clone(), together, is_bound: true, ..*self }
+    pub fn after_binding(&self) -> ParseContext {
+        let together = Arc::new(ParseTotals { now_ms: self.together.now_ms.clone(), ..ParseTotals::default() });
+        ParseContext { text: self.text.clone(), together, is_bound: true, ..*self }
     }
 
     pub fn error(&self, message: impl Into<String>) -> Error {
@@ -195,7 +195,7 @@ impl Place {
 }
 
 /// The error for an unknown operator, with the most similar known one.
-pub(crate) fn unknown(name: &str, at: &Place, here: &Place, known: &[&'static str]) -> Error {
+pub(crate) fn unknown(name: &str, at: &ParseContext, here: &ParseContext, known: &[&'static str]) -> Error {
     let near = nearest(name, known.iter().copied());
     let near =
         near.map_or_else(|| format!("; expected one of {}", known.join(" ")), |near| format!("; did you mean {near}?"));

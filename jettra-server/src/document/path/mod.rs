@@ -15,14 +15,14 @@ use std::sync::Arc;
 
 use super::extended::UNDEFINED;
 use super::model::ValueModel;
-use super::names::shown_in;
+use super::names::quote_for_model;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The maximum length of a path, in bytes.
-const LONGEST: usize = 1_024;
+const MAX_PATH_BYTES: usize = 1_024;
 /// The maximum number of names in a path.
-const DEEPEST: usize = 32;
+const MAX_PATH_NAMES: usize = 32;
 
 /// A sequence of field names separated by dots. In an object, a name selects that field. In an array, it selects the field
 /// of every element that is an object; a numeric name also selects the element with that index.
@@ -56,17 +56,18 @@ impl Path {
 
     /// With `allows_dollars`, a name after the first may begin with `$` in a `bson` database, as in MongoDB's filters and updates.
     pub(crate) fn parse_with(text: &str, model: ValueModel, allows_dollars: bool) -> Result<Path> {
-        let wrong = |what: &str| Err(Error::bad_request(format!("{} is no path: {what}", shown_in(text, model))));
+        let wrong =
+            |what: &str| Err(Error::bad_request(format!("{} is no path: {what}", quote_for_model(text, model))));
         if text.is_empty() {
             return wrong("it is empty");
         }
-        if text.len() <= LONGEST && !text.bytes().any(|byte| matches!(byte, b'.' | b'$')) {
+        if text.len() <= MAX_PATH_BYTES && !text.bytes().any(|byte| matches!(byte, b'.' | b'$')) {
             let name = Name { text: text.into(), place: place(text) };
             return Ok(Path { text: name.text.clone(), names: Arc::new([name]) });
         }
 
-        if text.len() > LONGEST || text.split('.').count() > DEEPEST {
-            return wrong(&format!("it has more than {LONGEST} bytes or {DEEPEST} names"));
+        if text.len() > MAX_PATH_BYTES || text.split('.').count() > MAX_PATH_NAMES {
+            return wrong(&format!("it has more than {MAX_PATH_BYTES} bytes or {MAX_PATH_NAMES} names"));
         }
         if text.split('.').any(str::is_empty) {
             return wrong("there is no name between two dots, or at an end");

@@ -11,7 +11,7 @@ use super::parser::Parsed;
 use super::syntax::{self, Tree};
 use super::translate::Translation;
 use super::{Matcher, cache_bytes};
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::unicode;
 use crate::feature;
 
@@ -26,7 +26,7 @@ pub(super) struct Compiled {
 }
 
 /// Compiles a pattern of the `regex` crate. Returns its prefix too.
-pub(super) fn native(text: &str, options: &str, at: &Place) -> Parsed<(Compiled, String)> {
+pub(super) fn native(text: &str, options: &str, at: &ParseContext) -> Parsed<(Compiled, String)> {
     let has = |option| options.contains(option);
     let build = |builder: &mut RegexBuilder, sizes: &[usize]| {
         smallest(sizes, |bytes| {
@@ -64,7 +64,7 @@ fn native_prefix(text: &str, options: &str) -> String {
 }
 
 /// Compiles a PCRE pattern. Returns its prefix too.
-pub(super) fn pcre(text: &str, options: &str, at: &Place) -> Parsed<(Compiled, String)> {
+pub(super) fn pcre(text: &str, options: &str, at: &ParseContext) -> Parsed<(Compiled, String)> {
     let has_extensions = at.semantics.has(feature::PATTERN_EXTENSIONS);
     let tree = match syntax::parse(text, options, has_extensions) {
         Ok(tree) => tree,
@@ -83,7 +83,7 @@ pub(super) fn pcre(text: &str, options: &str, at: &Place) -> Parsed<(Compiled, S
     Ok((plain_or_reduced(text, options, at, |sizes| of_tree(&tree, sizes, at), reduced)?, tree.prefix()))
 }
 
-fn of_tree(tree: &Tree, sizes: &[usize], at: &Place) -> Parsed<Compiled> {
+fn of_tree(tree: &Tree, sizes: &[usize], at: &ParseContext) -> Parsed<Compiled> {
     let Translation { source, backtracks, needs, size, .. } = Translation::of(tree)?;
     if !backtracks {
         return smallest(sizes, |bytes| Linear::new(&source, needs, bytes).map(Matcher::Linear));
@@ -100,7 +100,7 @@ fn of_tree(tree: &Tree, sizes: &[usize], at: &Place) -> Parsed<Compiled> {
 fn plain_or_reduced(
     text: &str,
     options: &str,
-    at: &Place,
+    at: &ParseContext,
     plain: impl Fn(&[usize]) -> Parsed<Compiled>,
     reduced: impl Fn(&[usize]) -> Option<Compiled>,
 ) -> Parsed<Compiled> {

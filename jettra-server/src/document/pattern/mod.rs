@@ -32,8 +32,8 @@ use self::linear::Linear;
 use super::budget::regex_cost::RegexCost;
 use super::budget::steps::MAX_STEPS;
 use super::model::caused_by;
-use super::names::{shown, shown_in};
-use super::parsing::context::Place;
+use super::names::{quote_for_model, quote_truncated};
+use super::parsing::context::ParseContext;
 use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
@@ -96,7 +96,7 @@ impl Pattern {
             return Err(Error::too_large(format!(
                 "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
                 text.len(),
-                shown(&self.text)
+                quote_truncated(&self.text)
             )));
         }
         match &self.matcher {
@@ -129,7 +129,7 @@ impl Pattern {
     fn too_much_work(&self, text: &str) -> Error {
         Error::too_large(format!(
             "the regular expression {} exceeds the work limit for a text of {} bytes: anchor it with ^, or avoid lookaround and backreferences",
-            shown(&self.text),
+            quote_truncated(&self.text),
             text.len()
         ))
         .with_fault_id(ValueFault::PatternWork.id())
@@ -171,7 +171,7 @@ impl Pattern {
 }
 
 /// Compiles a regular expression, and enforces the size limits.
-pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
+pub(crate) fn regex(text: &str, options: &str, at: &ParseContext) -> Result<Pattern> {
     let limit = at.limits.pattern_bytes;
     if text.len() > limit {
         let message = format!("the regular expression has {} bytes and {limit} are the most", text.len());
@@ -192,7 +192,7 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
             "is no regular expression that is taken"
         };
         caused_by(
-            at.error(format!("{} {verdict}: {reason}", shown_in(text, at.model))),
+            at.error(format!("{} {verdict}: {reason}", quote_for_model(text, at.model))),
             ValueFault::PatternSyntax,
             at.model,
         )

@@ -3,7 +3,7 @@ use crate::document::ValueModel;
 use crate::feature;
 
 fn pcre(text: &str) -> Result<Pattern> {
-    regex(text, "", &Place::query(ValueModel::Bson))
+    regex(text, "", &ParseContext::query(ValueModel::Bson))
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn both_matchers_have_the_meaning_of_pcre() {
 
 #[test]
 fn json_databases_keep_their_meaning() {
-    let native = |text| regex(text, "", &Place::query(ValueModel::Json));
+    let native = |text| regex(text, "", &ParseContext::query(ValueModel::Json));
     assert!(native(r"^\w$").unwrap().finds("é").unwrap() && !native("b$").unwrap().finds("b\n").unwrap());
     assert!(native("(?=a)").is_err());
 }
@@ -80,7 +80,7 @@ fn a_prefix_has_only_required_characters() {
 fn only_backtracking_can_exceed_the_work_limit_and_that_is_an_error() {
     let subject = "a".repeat(100) + "b";
     assert!(!pcre("^(a|aa)+$").unwrap().finds(&subject).unwrap());
-    for at in [Place::query(ValueModel::Bson), Place::root(ValueModel::Bson)] {
+    for at in [ParseContext::query(ValueModel::Bson), ParseContext::root(ValueModel::Bson)] {
         let pattern = regex(r"^(a|aa)+\1$", "", &at).unwrap();
         assert!(pattern.finds(&subject).unwrap_err().message().contains("work limit"));
         assert!(pattern.finds("aa").unwrap());
@@ -101,7 +101,7 @@ fn the_forms_of_version_0_2_that_pcre_lacks_are_accepted_from_their_level() {
         (r"[\w--\d]", "a", "1"),
         ("(?<a.b>c)", "c", "a"),
     ] {
-        let at_level = |level| regex(text, "", &Place::at_level(ValueModel::Bson, level));
+        let at_level = |level| regex(text, "", &ParseContext::at_level(ValueModel::Bson, level));
         assert!(at_level(feature::PATTERN_EXTENSIONS - 1).is_err(), "{text}");
 
         for pattern in [pcre(text).unwrap(), at_level(feature::PATTERN_EXTENSIONS).unwrap()] {
@@ -127,7 +127,7 @@ fn repeated_large_classes_are_accepted_from_their_level() {
         (&both[1..], r"^(?!\s)(?=.*\p{Lu})[\p{L} ]{1,100}$", "à É", "à é"),
     ] {
         for model in models {
-            let at_level = |level| regex(text, "", &Place::at_level(*model, level));
+            let at_level = |level| regex(text, "", &ParseContext::at_level(*model, level));
             assert!(at_level(feature::LARGE_PATTERNS - 1).is_err(), "{text}");
 
             let pattern = at_level(feature::LARGE_PATTERNS).unwrap();
@@ -140,7 +140,7 @@ fn repeated_large_classes_are_accepted_from_their_level() {
 fn a_reduced_pattern_is_small_and_captures_the_same_ranges() {
     for model in [ValueModel::Json, ValueModel::Bson] {
         let [plain, reduced] = ["+", "{1,50}"].map(|count| {
-            regex(&format!(r"^(\p{{L}}{count}?)(ü|\p{{Nd}})?(?:\p{{Greek}}+)?(€.)?$"), "", &Place::query(model))
+            regex(&format!(r"^(\p{{L}}{count}?)(ü|\p{{Nd}})?(?:\p{{Greek}}+)?(€.)?$"), "", &ParseContext::query(model))
                 .unwrap()
         });
         assert!(plain.reduction.is_none() && reduced.reduction.is_some() && reduced.bytes <= 256 << 10);

@@ -4,7 +4,7 @@ use crate::document::collation::{Collate, Collation};
 use crate::document::filter::ElementTest;
 use crate::document::filter::position::Positions;
 use crate::document::json::Fields;
-use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::context::{ParseContext, quoted, unknown};
 use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::Path;
 use crate::document::value::compose::{ArrayWriter, ObjectWriter};
@@ -30,7 +30,7 @@ enum Selection {
     Matched,
 }
 
-type Parse = fn(Value<'_>, &Place) -> Result<Selection>;
+type Parse = fn(Value<'_>, &ParseContext) -> Result<Selection>;
 
 static OPERATORS: &[Entry<Parse>] = &[
     entry(
@@ -51,7 +51,7 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
     OPERATORS.iter().map(Entry::row).collect()
 }
 
-fn slice(json: Value<'_>, at: &Place) -> Result<Selection> {
+fn slice(json: Value<'_>, at: &ParseContext) -> Result<Selection> {
     let length = |n: i64| usize::try_from(n.unsigned_abs()).unwrap_or(usize::MAX);
     match (json.coerced_integer(), &json.elements().take(3).map(Value::coerced_integer).collect::<Vec<_>>()[..]) {
         (Some(n), _) => Ok(Selection::Slice { start: n.min(0), length: length(n) }),
@@ -60,7 +60,7 @@ fn slice(json: Value<'_>, at: &Place) -> Result<Selection> {
     }
 }
 
-fn passing(json: Value<'_>, at: &Place) -> Result<Selection> {
+fn passing(json: Value<'_>, at: &ParseContext) -> Result<Selection> {
     if json.kind() != Kind::Object {
         return Err(at.error(format!("$elemMatch takes an object, not {}", quoted(json))));
     }
@@ -77,7 +77,7 @@ impl Collate for ArrayProjection {
 
 impl ArrayProjection {
     /// Parses a member of a projection; `None` if it has no operator.
-    pub fn parse(name: &str, json: Value<'_>, top: &Place) -> Result<Option<ArrayProjection>> {
+    pub fn parse(name: &str, json: Value<'_>, top: &ParseContext) -> Result<Option<ArrayProjection>> {
         let at = top.below(name);
         if let Some(path) = name.strip_suffix(".$") {
             if json != b"true" && json.integer().is_none_or(|flag| flag == 0) {

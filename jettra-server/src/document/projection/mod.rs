@@ -18,8 +18,8 @@ use super::filter::Filter;
 use super::filter::position::Positions;
 use super::json::{self, Fields};
 use super::model::{ValueModel, caused_by};
-use super::names::shown;
-use super::parsing::context::Place;
+use super::names::quote_truncated;
+use super::parsing::context::ParseContext;
 use super::parsing::mode::{Notations, ParseMode};
 use super::parsing::semantics::Semantics;
 use super::path::Path;
@@ -188,7 +188,7 @@ impl QueryProjection {
         let mut paths = Vec::new();
         let mut arrays = Vec::new();
         let mut named = Tree::default();
-        let top = Place { has_text_ids: false, notations, ..Place::query(json.model()) };
+        let top = ParseContext { has_text_ids: false, notations, ..ParseContext::query(json.model()) };
 
         for (name, choice) in json.members() {
             match ArrayProjection::parse(&name, choice, &top)? {
@@ -249,7 +249,7 @@ fn is_included(path: &str, choice: Value<'_>) -> Result<bool> {
     match choice.kind() {
         Kind::Number => Ok(!super::number::Number::of(&choice).is_zero()),
         Kind::True | Kind::False => Ok(choice == b"true"),
-        _ => Err(Error::bad_request(format!("fields: {} takes 1 (include) or 0 (exclude)", shown(path)))),
+        _ => Err(Error::bad_request(format!("fields: {} takes 1 (include) or 0 (exclude)", quote_truncated(path)))),
     }
 }
 

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::document::ValueModel;
 use crate::document::budget::steps::StepBudget;
 use crate::document::expression::{Evaluated, Expression};
-use crate::document::filter::{Place, quoted};
+use crate::document::filter::{ParseContext, quoted};
 use crate::document::json::Fields;
 use crate::document::model::caused_by;
 use crate::document::number::Number;
@@ -108,12 +108,12 @@ impl Shape {
     }
 
     /// That of `$project`.
-    pub fn project(json: Value<'_>, at: &Place) -> Result<Shape> {
+    pub fn project(json: Value<'_>, at: &ParseContext) -> Result<Shape> {
         let mut parts = Vec::new();
         collect(json, "", at, true, &mut parts)?;
         let about_id = parts.iter().find(|(path, ..)| path.is_id()).map(|(_, part, _)| matches!(part, Part::Goes));
-        let goes = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && matches!(part, Part::Goes);
-        let is_listed = |(path, part, _): &&(Path, Part, Place)| !path.is_id() && !matches!(part, Part::Goes);
+        let goes = |(path, part, _): &&(Path, Part, ParseContext)| !path.is_id() && matches!(part, Part::Goes);
+        let is_listed = |(path, part, _): &&(Path, Part, ParseContext)| !path.is_id() && !matches!(part, Part::Goes);
         // `$meta` may also accompany an exclusion.
         let is_meta = |part: &Part| matches!(part, Part::Gets(value) if value.is_metadata());
         let excluded = parts.iter().find(goes);
@@ -139,7 +139,7 @@ impl Shape {
     }
 
     /// That of `$addFields`.
-    pub fn add_fields(json: Value<'_>, at: &Place) -> Result<Shape> {
+    pub fn add_fields(json: Value<'_>, at: &ParseContext) -> Result<Shape> {
         let mut parts = Vec::new();
         // Programs that build the stage from a list of fields send it empty too.
         if at.model.is_json() || json != b"{}" {
@@ -149,7 +149,7 @@ impl Shape {
     }
 
     /// Parses the operand of `$unset`, which is a path or a list of paths.
-    pub fn unset(json: Value<'_>, at: &Place) -> Result<Shape> {
+    pub fn unset(json: Value<'_>, at: &ParseContext) -> Result<Shape> {
         let paths = if json.kind() == Kind::Array { json.elements().collect() } else { vec![json] };
         let parts = paths.into_iter().take(limits::FIELDS + 1).map(|path| match path.kind() {
             Kind::String => Ok((parse_path(&path.text(), at)?, Part::Goes, at.clone())),
@@ -168,14 +168,14 @@ impl Shape {
     }
 
     /// Like [`Shape::add_fields`], but each value is stored as by [`Shape::putting`].
-    pub fn putting_fields(json: Value<'_>, at: &Place) -> Result<Shape> {
+    pub fn putting_fields(json: Value<'_>, at: &ParseContext) -> Result<Shape> {
         let mut parts = Vec::new();
         collect(json, "", at, false, &mut parts)?;
         Shape { replaces_arrays: true, ..Shape::new(true, at.model) }.with(parts)
     }
 
     /// Stores one given value for each member of `json`, at the path in its name, as `$addFields` would.
-    pub fn setting(json: Value<'_>, at: &Place) -> Result<Shape> {
+    pub fn setting(json: Value<'_>, at: &ParseContext) -> Result<Shape> {
         let parts = json.members().take(limits::FIELDS + 1).enumerate().map(|(n, (name, _))| {
             let here = at.below(&name);
             if name.split('.').any(|part| part.starts_with('$')) {
@@ -193,7 +193,7 @@ impl Shape {
         shape
     }
 
-    fn with(mut self, parts: Vec<(Path, Part, Place)>) -> Result<Shape> {
+    fn with(mut self, parts: Vec<(Path, Part, ParseContext)>) -> Result<Shape> {
         if parts.len() > limits::FIELDS {
             let message = format!("the stage has too many fields; the limit is {}", limits::FIELDS);
             return Err(Error::bad_request(message));
@@ -474,7 +474,7 @@ fn evaluate<'a>(expression: &'a Expression, document: &'a [u8], budget: Option<&
 }
 
 /// Parses the operand of `$replaceRoot`.
-pub fn parse_new_root(json: Value<'_>, at: &Place) -> Result<Expression> {
+pub fn parse_new_root(json: Value<'_>, at: &ParseContext) -> Result<Expression> {
     match json.member("newRoot") {
         Some(root) if json.members().count() == 1 => Expression::parse(root, &at.below("newRoot")),
         _ => Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(json)))),
@@ -513,9 +513,9 @@ pub fn projects_id(operand: Value<'_>) -> bool {
 fn collect(
     json: Value<'_>,
     above: &str,
-    at: &Place,
+    at: &ParseContext,
     choices: bool,
-    parts: &mut Vec<(Path, Part, Place)>,
+    parts: &mut Vec<(Path, Part, ParseContext)>,
 ) -> Result<()> {
     if json.kind() != Kind::Object || json == b"{}" {
         return Err(at.error(format!("expected an object with at least one field, not {}", quoted(json))));
@@ -543,7 +543,7 @@ fn collect(
 }
 
 /// MongoDB has a separate code for an unknown operator directly at a projected field.
-fn in_projection(error: Error, field: &Place) -> Error {
+fn in_projection(error: Error, field: &ParseContext) -> Error {
     let is_direct = error.location().and_then(|at| at.rsplit_once('.')).is_some_and(|(above, _)| above == field.text);
     match is_direct && error.fault_id() == Some(ValueFault::UnknownExpression.id()) {
         true => error.with_fault_id(ValueFault::UnknownProjection.id()),
@@ -551,7 +551,7 @@ fn in_projection(error: Error, field: &Place) -> Error {
     }
 }
 
-fn parse_path(text: &str, at: &Place) -> Result<Path> {
+fn parse_path(text: &str, at: &ParseContext) -> Result<Path> {
     Path::parse(text, at.model).map_err(|error| at.error(error.message()))
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Language, Sensitivity};
 use crate::document::model::caused_by;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
@@ -49,7 +49,7 @@ impl TextQuery {
                     let error = Error::bad_request(format!("{name} takes {wanted}, not {}", quoted(value)));
                     return Err(caused_by(error, ValueFault::TypeMismatch, json.model()));
                 }
-                _ => return Err(Error::bad_request(format!("$text has no option {}", shown(&name)))),
+                _ => return Err(Error::bad_request(format!("$text has no option {}", quote_truncated(&name)))),
             }
         }
         let search =

@@ -24,7 +24,7 @@ use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
 /// The maximum number of nulls with which an update may pad arrays to reach an index beyond their end.
-const MOST_PADDING: usize = 10_000;
+const MAX_PADDING: usize = 10_000;
 /// The limit of [`Context::charge`] for one document.
 const MAX_WORK: usize = 256 << 20;
 const ELEMENT_CONFLICT: &str = "another path of the update changes the same array element";
@@ -155,7 +155,7 @@ impl Changes {
         for (place, change) in changes {
             let Outcome::Set(value) = change.outcome(None, context)? else { continue };
             context.padding.set(context.padding.get().saturating_add(place - length));
-            if context.padding.get() > MOST_PADDING {
+            if context.padding.get() > MAX_PADDING {
                 return Err(change.error(format!("index {place} is too far beyond the array's {length} elements")));
             }
             (length..place).for_each(|_| array.push(b"null"));

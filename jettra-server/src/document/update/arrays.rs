@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use super::{MAX_OPERANDS, Outcome, buffer_for};
 use crate::document::date::literal;
 use crate::document::extended::is_dbref_field;
-use crate::document::filter::{ElementTest, Place, quoted};
+use crate::document::filter::{ElementTest, ParseContext, quoted};
 use crate::document::sort::ElementOrder;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
@@ -25,7 +25,7 @@ pub(super) struct Push {
 }
 
 impl Push {
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<Push> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<Push> {
         let Some(values) = each(json, at)? else {
             return Ok(Push { values: [json.into()].into(), position: None, order: None, slice: None });
         };
@@ -101,7 +101,7 @@ fn place(position: i64, length: usize) -> usize {
 }
 
 /// The values of `$each`, or `None` if the operand is a single value.
-fn each(json: Value<'_>, at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
+fn each(json: Value<'_>, at: &ParseContext) -> Result<Option<Vec<Box<[u8]>>>> {
     match json.member("$each") {
         Some(values) if values.elements().nth(MAX_OPERANDS).is_some() => Err(at
             .below("$each")
@@ -152,7 +152,7 @@ fn set_key(value: Value<'_>, has_date: bool, collation: &Collation) -> Vec<u8> {
 }
 
 impl Addition {
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<Addition> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<Addition> {
         let has_date = literal::occurs_in(json);
         let stored = has_date.then(|| literal::stored(json)).transpose().map_err(|message| at.error(message))?;
         let json = stored.as_deref().map_or(json, |stored| at.model.value(stored));
@@ -209,7 +209,7 @@ pub(super) enum Removal {
 }
 
 impl Removal {
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<Removal> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<Removal> {
         Ok(match json.kind() {
             Kind::Object | Kind::Regex => Removal::Passing(Box::new(ElementTest::parse(json, at)?)),
             _ if literal::occurs_in(json) => Removal::Passing(Box::new(ElementTest::parse(
@@ -221,7 +221,7 @@ impl Removal {
     }
 
     /// Parses the operand of `$pullAll`.
-    pub fn of_list(json: Value<'_>, at: &Place) -> Result<Removal> {
+    pub fn of_list(json: Value<'_>, at: &ParseContext) -> Result<Removal> {
         if json.kind() != Kind::Array || json.elements().nth(MAX_OPERANDS).is_some() {
             return Err(
                 at.error(format!("$pullAll takes a list of at most {MAX_OPERANDS} values, not {}", quoted(json)))

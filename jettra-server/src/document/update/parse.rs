@@ -9,9 +9,9 @@ use super::{Action, Changes, Form, Limit, MAX_OPERANDS, Update, is_insert_only};
 use crate::document::budget::steps::Shape;
 use crate::document::date::literal;
 use crate::document::model::caused_by;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::context::{ParseContext, quoted, unknown};
 use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
@@ -19,7 +19,7 @@ use crate::document::{ParseMode, ValueModel, json};
 use crate::error::{Error, Result, ValueFault};
 
 /// Parses the operand for one path.
-type Parse = fn(Value<'_>, &Place) -> Result<Action>;
+type Parse = fn(Value<'_>, &ParseContext) -> Result<Action>;
 
 static OPERATORS: &[Entry<Parse>] = &[
     entry("$set", "Sets the value", |json, _| Ok(Action::Set(json.into()))),
@@ -92,15 +92,15 @@ impl Update {
 
     /// Parses an update together with its `arrayFilters`, which are checked, compact JSON.
     pub fn parse_filtered(text: &[u8], array_filters: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
-        Update::parse_at(text, array_filters, Place::root(mode))
+        Update::parse_at(text, array_filters, ParseContext::root(mode))
     }
 
     /// Like [`Update::parse_filtered`] inside `apply`, with the semantics of a feature level.
     pub fn parse_replicated(text: &[u8], array_filters: &[u8], level: u64, model: ValueModel) -> Result<Update> {
-        Ok(Update::parse_at(text, array_filters, Place::at_level(model, level))?.at_level(level))
+        Ok(Update::parse_at(text, array_filters, ParseContext::at_level(model, level))?.at_level(level))
     }
 
-    fn parse_at(text: &[u8], array_filters: &[u8], top: Place) -> Result<Update> {
+    fn parse_at(text: &[u8], array_filters: &[u8], top: ParseContext) -> Result<Update> {
         let model = top.model;
         let bytes = text.len() + array_filters.len();
         let (array_filters, mut used) =
@@ -120,7 +120,7 @@ impl Update {
             if !name.starts_with('$') {
                 let message = format!(
                     "{} cannot be combined with operators: write {{\"$set\":{{…}}}}, or a whole document without operators",
-                    shown_in(&name, model)
+                    quote_for_model(&name, model)
                 );
                 return Err(caused_by(here.error(message), ValueFault::FailedToParse, model));
             }
@@ -181,14 +181,14 @@ fn renamed(path: &str, operand: Value<'_>) -> Result<(Path, Path)> {
     Ok((Path::parse(path, operand.model())?, Path::parse(&target, operand.model())?))
 }
 
-fn limit(operand: Value<'_>, at: &Place) -> Result<Limit> {
+fn limit(operand: Value<'_>, at: &ParseContext) -> Result<Limit> {
     if !literal::occurs_in(operand) {
         return Ok(Limit { value: operand.into(), has_date: false });
     }
     Ok(Limit { value: literal::stored(operand).map_err(|message| at.error(message))?.into(), has_date: true })
 }
 
-fn number(name: &str, operand: Value<'_>, at: &Place) -> Result<Numeric> {
+fn number(name: &str, operand: Value<'_>, at: &ParseContext) -> Result<Numeric> {
     if operand.kind() != Kind::Number {
         return Err(caused_by(
             at.error(format!("{name} takes a number, not {}", quoted(operand))),
@@ -199,14 +199,14 @@ fn number(name: &str, operand: Value<'_>, at: &Place) -> Result<Numeric> {
     Numeric::of(operand).map_err(|error| at.error(error.message()))
 }
 
-fn pop(operand: Value<'_>, at: &Place) -> Result<Action> {
+fn pop(operand: Value<'_>, at: &ParseContext) -> Result<Action> {
     match operand.integer() {
         Some(end @ (1 | -1)) => Ok(Action::Pop { first: end < 0 }),
         _ => Err(at.error(format!("$pop takes 1 (the last) or -1 (the first), not {}", quoted(operand)))),
     }
 }
 
-fn bits(operand: Value<'_>, at: &Place) -> Result<Action> {
+fn bits(operand: Value<'_>, at: &ParseContext) -> Result<Action> {
     let invalid = || at.error(format!("$bit takes {{\"and\"|\"or\"|\"xor\": integer}}, not {}", quoted(operand)));
     let operations = operand.members().map(|(name, mask)| {
         let operation: BitOperation = match &*name {
@@ -220,7 +220,7 @@ fn bits(operand: Value<'_>, at: &Place) -> Result<Action> {
     operations.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty()).map(Action::Bits).ok_or_else(invalid)
 }
 
-fn current_date(operand: Value<'_>, at: &Place) -> Result<Action> {
+fn current_date(operand: Value<'_>, at: &ParseContext) -> Result<Action> {
     match operand.bytes() {
         b"true" | br#"{"$type":"date"}"# => Ok(Action::Now { in_ms: false }),
         b"false" if at.follows_mongodb() => Ok(Action::Now { in_ms: false }),

@@ -9,7 +9,7 @@ use crate::document::DocumentId;
 use crate::document::body::checked_object;
 use crate::document::json::{Fields, JsonError, unquote};
 use crate::document::model::ValueModel;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
@@ -32,7 +32,7 @@ impl MergePatch {
             if field.key() == "_id" && !is_same_id() {
                 return Err(Error::bad_request(format!(
                     "the patch changes the _id of {}; save the document under the other id instead",
-                    shown_in(id.as_str(), model)
+                    quote_for_model(id.as_str(), model)
                 )));
             }
         }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::parsing::limits::OPERATOR_PARTS;
 use crate::document::path::field_positions::{self, PositionStage};
 use crate::document::projection::reshape::{self, Shape};
@@ -36,7 +36,7 @@ enum Stage {
 }
 
 impl UpdatePipeline {
-    pub(crate) fn parse(text: &[u8], at: &Place) -> Result<UpdatePipeline> {
+    pub(crate) fn parse(text: &[u8], at: &ParseContext) -> Result<UpdatePipeline> {
         if text.len() > at.limits.expression_bytes {
             return Err(at.error(format!("the pipeline exceeds {} bytes", at.limits.expression_bytes)));
         }
@@ -56,7 +56,7 @@ impl UpdatePipeline {
                 return Err(at.error("a stage is an object with one name"));
             };
 
-            let here = Place { has_text_ids, ..at.below(&n.to_string()).below(&name) };
+            let here = ParseContext { has_text_ids, ..at.below(&n.to_string()).below(&name) };
             let (stage, keeps_id) = Stage::parse(&name, operand, &here)?;
             has_text_ids &= keeps_id;
             places.push(here.text);
@@ -99,7 +99,7 @@ impl UpdatePipeline {
 
 impl Stage {
     /// Also returns whether the stage leaves `_id` as it is stored.
-    fn parse(name: &str, operand: Value<'_>, at: &Place) -> Result<(Stage, bool)> {
+    fn parse(name: &str, operand: Value<'_>, at: &ParseContext) -> Result<(Stage, bool)> {
         Ok(match name {
             "$set" | "$addFields" => (Stage::Shape(Shape::add_fields(operand, at)?), reshape::omits_id(operand)),
             "$project" => (Stage::Shape(Shape::project(operand, at)?), reshape::projects_id(operand)),

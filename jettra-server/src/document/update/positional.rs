@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::is_insert_only;
 use crate::document::expression::is_variable;
 use crate::document::filter::{Filter, Test};
-use crate::document::names::shown_in;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::names::quote_for_model;
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
@@ -28,7 +28,7 @@ impl Collate for ArrayFilters {
 
 impl ArrayFilters {
     /// Parses checked, compact JSON such as `[{"line.n":{"$gt":1}}]`.
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<ArrayFilters> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<ArrayFilters> {
         if json.kind() != Kind::Array || json.elements().nth(MAX_ARRAY_FILTERS).is_some() {
             let wanted = format!("a list of at most {MAX_ARRAY_FILTERS} filters");
             return Err(at.error(format!("arrayFilters takes {wanted}, not {}", quoted(json))));
@@ -36,7 +36,7 @@ impl ArrayFilters {
         let mut filters = BTreeMap::new();
         for (n, json) in json.elements().enumerate() {
             let here = at.below(&n.to_string());
-            let filter = Filter::parse_beside(&json, &here).map_err(|error| here.error(error.message()))?;
+            let filter = Filter::parse_in_context(&json, &here).map_err(|error| here.error(error.message()))?;
             let mut names = BTreeSet::new();
             identifiers(&filter.test, &mut names);
             let name = match (names.pop_first(), names.is_empty()) {
@@ -62,7 +62,7 @@ impl ArrayFilters {
         }
 
         let invalid =
-            |reason: &str| Err(Error::bad_request(format!("invalid path {}: {reason}", shown_in(path, model))));
+            |reason: &str| Err(Error::bad_request(format!("invalid path {}: {reason}", quote_for_model(path, model))));
         let is_positional = |name: &str| name == "$" || identifier(name).is_some();
         if path.split('.').next().is_some_and(is_positional) {
             return invalid("a positional operator must follow the name of an array");
@@ -72,7 +72,7 @@ impl ArrayFilters {
         }
         for name in path.split('.').filter_map(identifier).filter(|name| !name.is_empty()) {
             if !self.0.contains_key(name) {
-                return invalid(&format!("arrayFilters has no filter for {}", shown_in(name, model)));
+                return invalid(&format!("arrayFilters has no filter for {}", quote_for_model(name, model)));
             }
             used.insert(name.to_owned());
         }
@@ -89,7 +89,7 @@ impl ArrayFilters {
     }
 
     /// Fails if a filter is not among those that paths use.
-    pub fn check_used(&self, used: &BTreeSet<String>, at: &Place) -> Result<()> {
+    pub fn check_used(&self, used: &BTreeSet<String>, at: &ParseContext) -> Result<()> {
         match self.0.keys().find(|name| !used.contains(*name)) {
             Some(name) => Err(at.error(format!("the array filter for {name} is not used: no path contains $[{name}]"))),
             None => Ok(()),

@@ -15,7 +15,7 @@ use crate::document::date::Moment;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, ElementTest, Filter, Test};
 use crate::document::json;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
@@ -61,14 +61,14 @@ impl Validator {
             return Err(forbidden(&name));
         }
 
-        let mut at = Place::at_level(json.model(), level);
+        let mut at = ParseContext::at_level(json.model(), level);
         at.has_metered_regions = at.semantics.has(feature::STORED_REGIONS);
-        let mut filter = Filter::parse_beside(&json, &at)?;
+        let mut filter = Filter::parse_in_context(&json, &at)?;
 
         // Only a validator that reads the time pays for a variable.
         if at.together.now_ms.get().is_some() && at.semantics.has(feature::VALIDATOR_TIME) {
-            at = Place { defers_now: true, together: Arc::default(), ..at };
-            filter = Filter::parse_beside(&json, &at)?;
+            at = ParseContext { defers_now: true, together: Arc::default(), ..at };
+            filter = Filter::parse_in_context(&json, &at)?;
         }
         if at.together.now_ms.get().is_some() {
             return Err(forbidden(if at.defers_now { "$$CLUSTER_TIME" } else { "$$NOW" }));
@@ -105,7 +105,7 @@ impl Validator {
 }
 
 impl Clause {
-    fn of(test: &Test, at: &Place) -> Result<Clause> {
+    fn of(test: &Test, at: &ParseContext) -> Result<Clause> {
         let each = |tests: &[Test]| tests.iter().map(|test| Clause::of(test, at)).collect::<Result<_>>();
         Ok(match test {
             Test::All(tests) => Clause::All(each(tests)?),

@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::limits::DOCUMENT_TEXT;
 
 /// Bytes in the longest string or array that an operator builds.
-pub(crate) const LONGEST: usize = 16 << 20;
+pub(crate) const MAX_VALUE_BYTES: usize = 16 << 20;
 /// The values that one operator merges or sorts in memory.
 const MAX_VALUES: usize = 250_000;
 /// Begins the name of a placeholder. No checked document contains an unescaped control character.
@@ -167,9 +167,9 @@ pub(crate) fn check_depth(value: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Fails with `too_large` if a string or array under construction exceeds [`LONGEST`].
+/// Fails with `too_large` if a string or array under construction exceeds [`MAX_VALUE_BYTES`].
 pub(crate) fn check_length(bytes: usize) -> Result<()> {
-    check_within(bytes, LONGEST)
+    check_within(bytes, MAX_VALUE_BYTES)
 }
 
 /// Checks the length of an object that is growing. It may be as long as a stored document.

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 use crate::document::Value;
 use crate::document::json;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
 /// Checked JSON has a zero byte only as an escape.
@@ -16,7 +16,10 @@ fn find(json: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
 
 /// The error for such a name.
 pub fn error(name: &str) -> Error {
-    Error::bad_request(format!("the field name {} contains a zero byte, which BSON cannot represent", shown(name)))
+    Error::bad_request(format!(
+        "the field name {} contains a zero byte, which BSON cannot represent",
+        quote_truncated(name)
+    ))
 }
 
 /// Rejects a value that has more such names than `old`.

@@ -4,7 +4,7 @@ use super::columns::Column;
 use super::header::Field;
 use super::records::Record;
 use crate::document::json::push_string;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::Error;
 use crate::formats::entry::{Limits, UNBUDGETED_BYTES};
 
@@ -92,7 +92,7 @@ impl DocumentBuilder<'_> {
         let cell = field.column.map_or("", |index| self.cells.read(self.row, index));
         let Some(index) = field.column.filter(|_| !cell.is_empty()) else { return Ok(has_children) };
         if has_children {
-            let (name, cell) = (shown(&self.columns[index].name), shown(cell));
+            let (name, cell) = (quote_truncated(&self.columns[index].name), quote_truncated(cell));
             return Err(RowError::Invalid(format!("{name}: the field has both the value {cell} and nested fields")));
         }
         self.make_room(cell)?;

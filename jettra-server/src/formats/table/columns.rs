@@ -10,7 +10,7 @@ use crate::document::ValueModel;
 use crate::document::date::Moment;
 use crate::document::extended::Typed;
 use crate::document::json::{compact, push_string};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::formats::mongo_json::{as_shell_text, non_finite};
 
 /// The type of a column.
@@ -140,7 +140,7 @@ impl Column {
             if self.is_declared {
                 return Err(self.type_error(kind, cell));
             }
-            self.mismatches.get_or_insert_with(|| (0, line, shown(cell))).0 += 1;
+            self.mismatches.get_or_insert_with(|| (0, line, quote_truncated(cell))).0 += 1;
             self.push_as(Type::Any, cell, out);
         } else if self.model.is_json() {
             let has_constructor = kind == Type::Json && as_shell_text(cell.as_bytes()).is_some();
@@ -274,7 +274,7 @@ impl Column {
             Type::MonthFirst => "a date such as 1/31/2024",
             Type::Json | Type::String | Type::Any => "JSON",
         };
-        format!("{}: {} is not {expected}", shown(&self.name), shown(cell))
+        format!("{}: {} is not {expected}", quote_truncated(&self.name), quote_truncated(cell))
     }
 
     pub fn mismatch_warning(&self) -> Option<String> {
@@ -283,7 +283,7 @@ impl Column {
         Some(format!(
             "column {}: {cells} not match the detected type {kind} and kept the type that the text suggests (first in line \
              {line}: {cell}); types= sets one type for the column",
-            shown(&self.name)
+            quote_truncated(&self.name)
         ))
     }
 }

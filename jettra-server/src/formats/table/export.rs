@@ -16,7 +16,7 @@ use crate::document::ValueModel;
 use crate::document::date::Moment;
 use crate::document::date::literal as date_literal;
 use crate::document::extended::{Typed, number_text};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -163,7 +163,7 @@ impl TableWriter {
             if std::mem::replace(&mut column.latest_document, self.documents) == self.documents {
                 return Err(Error::bad_request(format!(
                     "a document has two fields with the path {}, which one column cannot hold: use typed=true",
-                    shown(&column.name)
+                    quote_truncated(&column.name)
                 )));
             }
             column.observe(self.model.value(&json), self.options.typed);
@@ -175,7 +175,8 @@ impl TableWriter {
     pub fn warning(&self) -> Option<String> {
         let list = |is_affected: &dyn Fn(&Column) -> bool| {
             let mut affected = self.columns.iter().filter(|column| is_affected(column));
-            let names: Vec<String> = affected.by_ref().take(MAX_NAMED).map(|column| shown(&column.name)).collect();
+            let names: Vec<String> =
+                affected.by_ref().take(MAX_NAMED).map(|column| quote_truncated(&column.name)).collect();
             let more = affected.count();
             (!names.is_empty())
                 .then(|| names.join(", ") + &if more > 0 { format!(" and {more} more") } else { String::new() })

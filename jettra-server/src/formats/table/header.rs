@@ -9,7 +9,7 @@ use super::records::{Record, STRAY_QUOTE};
 use super::{MAX_COLUMNS, MAX_HEADER_BYTES, ORDER_COLUMN};
 use crate::document::ValueModel;
 use crate::document::json::{MAX_DEPTH, push_string};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::formats::encoding::NOT_TEXT;
 use crate::formats::options::ImportOptions;
@@ -49,7 +49,8 @@ impl Names {
                 Some((name, declared)) => (name, Some(declared)),
                 None if cell == ORDER_COLUMN && parsed.order.replace(index).is_none() => (cell, Some(Type::String)),
                 None => {
-                    let message = format!("typed: the column {} has no type, such as :string or :number", shown(cell));
+                    let message =
+                        format!("typed: the column {} has no type, such as :string or :number", quote_truncated(cell));
                     return Err(Error::bad_request(message));
                 }
             };
@@ -69,7 +70,7 @@ impl Names {
     pub fn declare(&mut self, types: &[(String, Type)]) -> Result<()> {
         let positions: HashMap<&str, usize> = self.names.iter().map(String::as_str).zip(0..).collect();
         for (name, declared) in types {
-            let missing = || Error::bad_request(format!("types: there is no column {}", shown(name)));
+            let missing = || Error::bad_request(format!("types: there is no column {}", quote_truncated(name)));
             self.types[*positions.get(name.as_str()).ok_or_else(missing)?] = Some(*declared);
         }
         Ok(())
@@ -107,7 +108,7 @@ fn parse_mongoimport(cell: &str, model: ValueModel) -> Result<(&str, Option<Type
             let remedy = "load the file with mongoimport, or write .auto() and set the type with types=";
             return Err(Error::bad_request(format!(
                 "the type of the column {} is not supported: {remedy}",
-                shown(cell)
+                quote_truncated(cell)
             )));
         }
     };
@@ -186,7 +187,7 @@ pub(super) fn fields(header: &Names, nest: Option<bool>, detects_arrays: bool) -
             parts.flat_map(|part| if is_element { without_brackets(part) } else { vec![part] }).enumerate()
         {
             if depth == MAX_DEPTH {
-                let message = format!("the column {} is nested deeper than {MAX_DEPTH} levels", shown(name));
+                let message = format!("the column {} is nested deeper than {MAX_DEPTH} levels", quote_truncated(name));
                 return Err(Error::bad_request(message));
             }
             if fields.len() > MAX_FIELDS {
@@ -204,7 +205,7 @@ pub(super) fn fields(header: &Names, nest: Option<bool>, detects_arrays: bool) -
         if *fields[parent].column.get_or_insert(column) != column && (header.is_typed || !name.is_empty()) {
             return Err(Error::bad_request(format!(
                 "the column {} appears twice: rename one, or use header= if the column names are in another line",
-                shown(name)
+                quote_truncated(name)
             )));
         }
     }
@@ -227,6 +228,6 @@ pub(super) fn array_warning(header: &Names, fields: &[Field]) -> Option<String> 
     Some(format!(
         "numbered columns such as {} were read as an array; arrays=false reads the numbers as field names, and \
          arrays=true omits this warning",
-        shown(&header.names[field.column?])
+        quote_truncated(&header.names[field.column?])
     ))
 }

@@ -3,7 +3,7 @@
 use super::columns::{Column, Type};
 use super::{cell, literal};
 use crate::document::date::Moment;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 
 /// The number of significant digits that identifies any double.
 const DOUBLE_DIGITS: usize = 17;
@@ -11,7 +11,7 @@ const MONTHS: &str = "january february march april may june july august septembe
 
 /// The warning for a column without a declared type. `cells` are its values in the sample.
 pub(super) fn warning(column: &Column, cells: &[&str]) -> Option<String> {
-    let (first, is_bson) = (shown(cells.first()?), column.model.is_bson());
+    let (first, is_bson) = (quote_truncated(cells.first()?), column.model.is_bson());
     let all = |is_such: &dyn Fn(&str) -> bool| cells.iter().all(|cell| is_such(cell));
     let is_container = |cell: &str| cell.starts_with(['{', '[']) && literal::value(cell, column.model).is_some();
     let is_iso_date = |cell: &str| Moment::parse_stored(cell).is_some();
@@ -20,7 +20,7 @@ pub(super) fn warning(column: &Column, cells: &[&str]) -> Option<String> {
     let remark = match column.kind? {
         Type::Number if is_bson => {
             let precise = cells.iter().find(|cell| exceeds_double(cell))?;
-            format!("{} was rounded to a double; types= with decimal keeps its digits", shown(precise))
+            format!("{} was rounded to a double; types= with decimal keeps its digits", quote_truncated(precise))
         }
         // An `_id` of a `json` database is always text.
         _ if column.name == "_id" && !is_bson => return None,
@@ -29,7 +29,7 @@ pub(super) fn warning(column: &Column, cells: &[&str]) -> Option<String> {
         Type::String if all(&is_container) => kept("arrays or objects", "json"),
         Type::String if is_bson && all(&is_iso_date) => kept("dates", "date"),
         Type::String if is_bson && 2 * cells.iter().filter(|cell| is_iso_date(cell)).count() >= cells.len() => {
-            let other = shown(cells.iter().find(|cell| !is_iso_date(cell))?);
+            let other = quote_truncated(cells.iter().find(|cell| !is_iso_date(cell))?);
             format!("its dates were kept as text because {other} is not one; types= with date rejects such rows")
         }
         Type::String if all(&|cell| !is_iso_date(cell) && cell::year_first_date(cell).is_some()) => {
@@ -40,7 +40,7 @@ pub(super) fn warning(column: &Column, cells: &[&str]) -> Option<String> {
         }
         _ => return None,
     };
-    Some(format!("column {}: {remark}", shown(&column.name)))
+    Some(format!("column {}: {remark}", quote_truncated(&column.name)))
 }
 
 fn exceeds_double(cell: &str) -> bool {

@@ -6,7 +6,7 @@ use super::header::Names;
 use super::records::Record;
 use crate::document::ValueModel;
 use crate::document::date::Moment;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::formats::options::ImportOptions;
 
@@ -53,7 +53,7 @@ impl<'s> Evidence<'s> {
     /// Describes a cell of one of these shapes, for a message.
     fn example(&self, shapes: &[Shape]) -> String {
         let example = shapes.iter().find_map(|shape| self.examples[*shape as usize]);
-        example.map(|(line, cell)| format!("{} in line {line}", shown(cell))).unwrap_or_default()
+        example.map(|(line, cell)| format!("{} in line {line}", quote_truncated(cell))).unwrap_or_default()
     }
 
     fn list_remark(&self) -> String {
@@ -148,7 +148,7 @@ impl Context {
                 evidence.example(&[AmbiguousComma, AmbiguousPoint])
             )
         };
-        let reject = || Err(Error::bad_request(format!("column {}: {}", shown(name), ambiguity())));
+        let reject = || Err(Error::bad_request(format!("column {}: {}", quote_truncated(name), ambiguity())));
         Ok(match self.decimal() {
             _ if evidence.has(NEEDS_POINT) => read(Decimal::Point, "thousands separator"),
             _ if evidence.has(NEEDS_COMMA) && is_comma_separated && self.has_point => Numbers::Text(Some(format!(
@@ -212,7 +212,7 @@ pub(super) fn infer<'s>(
                 match (evidence.kind(), sample.iter().map(|row| cell(row, index).trim_ascii()).find(is_too_large)) {
                     ((Some(Type::Number), _), Some(large)) => (
                         Some(Type::String),
-                        Some(format!("{} is too large for any number type but decimal", shown(large))),
+                        Some(format!("{} is too large for any number type but decimal", quote_truncated(large))),
                     ),
                     (detected, _) => detected,
                 }
@@ -257,7 +257,7 @@ pub(super) fn infer<'s>(
         examined.into_iter().zip(header.names.iter().zip(&header.types))
     {
         let (mut notation, is_declared) = (context.notation(), declared.is_some());
-        let mut warn = |remark: String| warnings.push(format!("column {}: {remark}", shown(name)));
+        let mut warn = |remark: String| warnings.push(format!("column {}: {remark}", quote_truncated(name)));
         if kind.is_some_and(Type::is_number) {
             match context.numbers(name, &evidence)? {
                 Numbers::Read(chosen, remark) => {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::cell::{self, Decimal, Shape};
 use super::header;
 use super::records::{Record, Records};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::formats::encoding::Text;
 use crate::formats::entry::Limits;
@@ -61,7 +61,7 @@ pub(super) fn detect(text: &Text<'_>, options: &ImportOptions, warnings: &mut Ve
     let mut layout =
         Layout { delimiter: trial.delimiter, first_line, has_header: options.header != Some(Header::Absent) };
     let (None, Some(first)) = (options.header, trial.rows.first()) else { return Ok(layout) };
-    let title = shown(first.cells().find(|cell| !cell.trim().is_empty()).unwrap_or_default());
+    let title = quote_truncated(first.cells().find(|cell| !cell.trim().is_empty()).unwrap_or_default());
     match trial.header_below_title() {
         Some((line, true)) => {
             warnings.push(format!(
@@ -79,7 +79,7 @@ pub(super) fn detect(text: &Text<'_>, options: &ImportOptions, warnings: &mut Ve
         _ if given.is_none() && trial.delimiter != b',' && first.width() == 1 && trial.width > 1 => {
             warnings.push(format!(
                 "the first row has no {0}, but other rows do; if {0} separates the columns, set delimiter= and header=",
-                shown(&char::from(trial.delimiter).to_string())
+                quote_truncated(&char::from(trial.delimiter).to_string())
             ));
             layout.delimiter = b',';
         }

@@ -13,7 +13,7 @@ use super::layout::{self, Layout, is_year};
 use super::records::{Record, Records, STRAY_QUOTE};
 use super::{hints, literal};
 use crate::document::ValueModel;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::value::type_loss;
 use crate::error::{Error, Result};
 use crate::formats::encoding::{NOT_TEXT, Text};
@@ -390,7 +390,7 @@ fn id_source(names: &Names, columns: &[Column], requested: Option<&Key>, model: 
         (Some(Key::Column(name)), Some(index)) if name == "_id" => Ok(IdSource::Own(index)),
         (Some(_), Some(_)) => Err(Error::bad_request("key: the file has a column _id, which is always the key")),
         (Some(Key::Column(name)), None) => {
-            let missing = || Error::bad_request(format!("key: there is no column {}", shown(name)));
+            let missing = || Error::bad_request(format!("key: there is no column {}", quote_truncated(name)));
             names.position(name).map(IdSource::Requested).ok_or_else(missing)
         }
         (Some(Key::Generated), None) => Ok(IdSource::Generated),
@@ -406,7 +406,7 @@ fn data_header_warning(header: &Record, columns: &[Column]) -> Option<String> {
         (Some(Type::Number), shape) => shape.is_number() && !is_year(&column.name),
         (kind, shape) => kind == Some(Type::Boolean) && shape == Shape::Boolean,
     };
-    let name = shown(&columns.iter().find(looks_like_data)?.name);
+    let name = quote_truncated(&columns.iter().find(looks_like_data)?.name);
     Some(format!("line {} was used as the header, but {name} looks like data; use header=none if it is", header.line))
 }
 

@@ -55,7 +55,7 @@ impl<S> RequestLineFilter<S> {
     /// Starts to expect a request line if the previous request is complete.
     fn turn(&mut self) {
         let Phase::Body(came) = self.place else { return };
-        if self.connection.shown() == AuthLevel::Node {
+        if self.connection.auth_level() == AuthLevel::Node {
             self.place = Phase::Other;
         } else if self.connection.has_whole(self.heads, came) {
             self.place = Phase::First(Vec::new());
@@ -222,17 +222,17 @@ mod tests {
         let head = " HTTP/1.1\r\nHost: \"a\" <b>\r\n\r\n";
         let (raw, encoded) = (r#"/q?f={"a": {"$gt":1}}&s=<>"#, "/q?f={%22a%22:%20{%22$gt%22:1}}&s=%3C%3E");
         read(&mut lines, &mut far, &format!("GET {raw}{head}"), &format!("GET {encoded}{head}")).await;
-        drop(connection.asks(Some(0)));
+        drop(connection.begin_request(Some(0)));
         // A body that looks like a request line is not encoded.
         let post = "POST /d HTTP/1.1\r\nContent-Length: 21\r\n\r\nGET /\"x\" HTTP/1.1\r\n\r\n";
         read(&mut lines, &mut far, post, post).await;
-        drop(connection.asks(Some(21)));
+        drop(connection.begin_request(Some(21)));
         read(&mut lines, &mut far, &format!("GET {raw}{head}"), &format!("GET {encoded}{head}")).await;
         // Bytes pass through unchanged while a request is in progress, and after a body of unknown length.
-        let asking = connection.asks(Some(0));
+        let asking = connection.begin_request(Some(0));
         read(&mut lines, &mut far, post, post).await;
         drop(asking);
-        drop(connection.asks(None));
+        drop(connection.begin_request(None));
         read(&mut lines, &mut far, post, post).await;
     }
 

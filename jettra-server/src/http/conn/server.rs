@@ -78,10 +78,10 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                 if request.version() == Version::HTTP_2 {
                     own.carries_streams();
                 }
-                own.is_of_old(request.version() == Version::HTTP_10);
+                own.set_http_10(request.version() == Version::HTTP_10);
                 // No request follows an upgrade. An unknown length keeps the request line filter from expecting one.
                 let length = request.body().size_hint().exact().filter(|_| !request.headers().contains_key(UPGRADE));
-                let asking = own.asks(length);
+                let asking = own.begin_request(length);
                 // A TCP load balancer can move a client to another node only when the client reconnects.
                 let closes = request.version() == Version::HTTP_11
                     && !request.uri().path().starts_with("/raft/")

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jettra_client::wire::{BulkSaved, Saved};
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
@@ -176,7 +176,7 @@ async fn get(app: &Arc<App>, request: &Request) -> Result<Response> {
     let ((db, col), id) = (request.query.namespace()?, id(request, model(app, request).await)?);
     let lookup = documents::get(&app.service, &request.context, (db.clone(), col.clone()), id).await?;
     found(lookup, || {
-        format!("there is no document {} in {db}/{col}", shown(request.query.get("id").unwrap_or_default()))
+        format!("there is no document {} in {db}/{col}", quote_truncated(request.query.get("id").unwrap_or_default()))
     })
 }
 

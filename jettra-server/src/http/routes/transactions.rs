@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -24,7 +24,8 @@ pub(super) const ROUTES: &[Route] = &[
 async fn begin(app: &Arc<App>, request: &Request) -> Result<Response> {
     let previous = request.query.get("retry");
     if let Some(invalid) = previous.filter(|id| uuid::Uuid::parse_str(id).is_err()) {
-        let message = format!("retry: {} is not a transaction id: pass the txID of the failed attempt", shown(invalid));
+        let message =
+            format!("retry: {} is not a transaction id: pass the txID of the failed attempt", quote_truncated(invalid));
         return Err(Error::bad_request(message));
     }
 

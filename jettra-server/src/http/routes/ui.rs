@@ -8,7 +8,7 @@ use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 use rust_embed::Embed;
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -39,8 +39,9 @@ async fn page(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn file(_: &Arc<App>, request: &Request) -> Result<Response> {
     let path = request.path.strip_prefix("/ui/").unwrap_or_default();
     let found = Files::get(path).zip(content_type(path));
-    let (found, content_type) = found
-        .ok_or_else(|| Error::new(ErrorCode::Unsupported, format!("the web UI has no file {}: open /", shown(path))))?;
+    let (found, content_type) = found.ok_or_else(|| {
+        Error::new(ErrorCode::Unsupported, format!("the web UI has no file {}: open /", quote_truncated(path)))
+    })?;
     let body = match found.data {
         std::borrow::Cow::Borrowed(bytes) => Bytes::from_static(bytes),
         std::borrow::Cow::Owned(bytes) => bytes.into(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jettra_client::wire::Position;
 
 use crate::document::CollectionName;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::request::Request;
@@ -33,6 +33,6 @@ async fn watch(app: &Arc<App>, request: &Request) -> Result<Response> {
 fn resume_after(request: &Request) -> Result<Option<(&'static str, Position)>> {
     let header = request.header("last-event-id")?.map(|text| ("Last-Event-ID", text));
     let Some((name, text)) = header.or(request.query.get("from").map(|text| ("from", text))) else { return Ok(None) };
-    let invalid = |e| Error::bad_request(format!("{name}: {} is not a position: {e}", shown(text)));
+    let invalid = |e| Error::bad_request(format!("{name}: {} is not a position: {e}", quote_truncated(text)));
     Ok(Some((name, text.parse().map_err(invalid)?)))
 }

@@ -73,7 +73,7 @@ impl SealedHead {
         let opened = app.service.cluster.sessions.admit(&self.header, &self.path, head).map_err(refused)?;
         *self.by.lock() = Some(opened.0.clone());
         if let Some(connection) = &self.connection {
-            connection.shows(AuthLevel::Node);
+            connection.raise_auth_level(AuthLevel::Node);
         }
         end_if_removed(app, opened.0.from)?;
         Ok(opened)
@@ -115,7 +115,7 @@ pub(super) async fn enter(
             let response = response::error(e, &app.service.environment().random);
             let Some(by) = by else {
                 // An unauthenticated client must not be able to fill the log.
-                app.service.cluster.sessions.refused.tell(move |times| {
+                app.service.cluster.sessions.refused.log(move |times| {
                     let from = peer.map(|peer| peer.to_string()).unwrap_or_default();
                     tracing::info!(times, from, code = reason.as_str(), why, "rejected unauthenticated node calls");
                 });
@@ -160,13 +160,13 @@ async fn answer_call(
         let head = SealedHead { header, path, connection, by: by.clone() };
         return handler(app.clone(), Incoming { head, stream }).await.map(Reply::Whole);
     }
-    let is_known = connection.as_ref().is_some_and(|connection| connection.shown() == AuthLevel::Node);
+    let is_known = connection.as_ref().is_some_and(|connection| connection.auth_level() == AuthLevel::Node);
     let mut read = read_members(app, call.bound, &parts.headers, body, is_known).await?;
     let sealed = std::mem::take(&mut read.bytes);
     let (admitted, body) = app.service.cluster.sessions.admit(&header, &path, sealed).map_err(refused)?;
     *by.lock() = Some(admitted.clone());
     if let Some(connection) = &connection {
-        connection.shows(AuthLevel::Node);
+        connection.raise_auth_level(AuthLevel::Node);
     }
     end_if_removed(app, admitted.from)?;
     match call.handler {

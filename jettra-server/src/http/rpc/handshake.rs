@@ -17,7 +17,7 @@ use crate::peers::{
 
 /// How long a handshake waits for a starting node to learn its membership. Such a node listens for one second before it
 /// creates a cluster.
-const WHOSE: Duration = Duration::from_millis(1_500);
+const MEMBERSHIP_WAIT: Duration = Duration::from_millis(1_500);
 
 /// `identity`: returns this node's version and a nonce, without storing any state.
 pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<Vec<u8>> {
@@ -43,7 +43,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
     if request.to == 0 && !request.cluster.is_empty() {
         // A node that has just started may be about to begin a cluster of its own. Empty callers take part in
         // that decision, so they must not wait for it.
-        cluster.local.wait_for_membership(WHOSE).await;
+        cluster.local.wait_for_membership(MEMBERSHIP_WAIT).await;
     }
     let Some(secrets) = cluster.local.identity.secrets() else {
         client.is_same_user(app).await?;
@@ -112,7 +112,7 @@ async fn proved<'a>(
     let checked = sessions.check(secrets, request);
     match checked {
         Ok(_) => lane.give_back(),
-        Err(_) => sessions.guessed.tell(move |times| {
+        Err(_) => sessions.guessed.log(move |times| {
             tracing::warn!(times, from = %peer, "rejected handshakes with a different cluster secret");
         }),
     }

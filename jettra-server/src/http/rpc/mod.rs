@@ -31,7 +31,7 @@ use serde::de::DeserializeOwned;
 
 use self::entry::Unauthenticated;
 use crate::auth::{Basis, Permission, check_one_host, check_page};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
 use crate::http::conn::info::ConnectionInfo;
@@ -175,7 +175,7 @@ fn wrong_method(allowed: &str) -> HttpResponse {
 }
 
 fn unknown_call(name: &str) -> Error {
-    let message = format!("this version does not support the call {}", shown(name));
+    let message = format!("this version does not support the call {}", quote_truncated(name));
     crate::peers::not_let_in("unknown_call", Error::new(ErrorCode::Unsupported, message))
 }
 

@@ -150,7 +150,8 @@ pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
     if state.has_collection(&db, &name) {
         if state.check_stored(&db, &name).is_ok() {
             let indexes = state.indexes(&db, &name);
-            let secondary = indexes.iter().filter(|(index, _)| index.is_kept() && !index.definition.is_built_in());
+            let secondary =
+                indexes.iter().filter(|(index, _)| index.is_maintained() && !index.definition.is_built_in());
             reply.body.count("nIndexesWas", secondary.count() as u64 + 1);
         }
         reply.body.string("ns", &format!("{db}.{name}"));

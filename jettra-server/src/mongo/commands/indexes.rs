@@ -143,7 +143,7 @@ pub(super) async fn existing(
     Ok(list
         .indexes
         .iter()
-        .filter(|(index, _)| index.is_kept() && index.definition.vector().is_none())
+        .filter(|(index, _)| index.is_maintained() && index.definition.vector().is_none())
         .map(|(index, _)| IndexDefinition::clone(&index.definition))
         .collect())
 }

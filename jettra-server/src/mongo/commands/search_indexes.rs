@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::report_rows::run_later_stages;
 use crate::document::index::special::vector::FIELDS;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
@@ -39,7 +39,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
 
         let mut others = existing.iter().map(|(index, _)| &*index.definition).chain(&wanted);
         if others.any(|other| other.name == new.name && *other != new) {
-            let name = shown(&new.name);
+            let name = quote_truncated(&new.name);
             let message = format!("the index {name} already exists with another definition: update or drop it");
             return Err(fail(Cause::INDEX_EXISTS, message));
         }
@@ -114,7 +114,7 @@ fn definition(owner: &Fields<'_>, name: &str, model: ValueModel) -> Result<Index
         let message = format!(
             "a search index of the type {} is not supported by JettraDB: use {TYPE}, or a text index and $text in \
              place of $search",
-            shown(kind)
+            quote_truncated(kind)
         );
         return Err(fail(Cause::NOT_SUPPORTED, message));
     }
@@ -146,7 +146,7 @@ async fn target(request: &Request<'_>) -> Result<(Namespace, String)> {
 async fn find(request: &Request<'_>, namespace: &Namespace, selector: &Selector) -> Result<(u64, String)> {
     let all = indexes::list(request.service, &request.context, namespace).await?.indexes;
     let Some((index, _)) = all.iter().find(|(index, _)| selector.matches(index.id.0, &index.definition)) else {
-        let wanted = shown(selector.name.as_deref().or(selector.id.as_deref()).unwrap_or_default());
+        let wanted = quote_truncated(selector.name.as_deref().or(selector.id.as_deref()).unwrap_or_default());
         return Err(fail(Cause::INDEX_NOT_FOUND, format!("{} has no search index {wanted}", namespace.1)));
     };
     Ok((index.id.0, index.definition.name.clone()))

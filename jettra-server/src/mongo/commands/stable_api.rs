@@ -37,7 +37,7 @@ pub async fn validate_metadata(request: &Request<'_>) -> Result<Reply> {
         for col in collections {
             for (index, _) in state.indexes(&db, &col) {
                 let definition = &index.definition;
-                if !index.is_kept() || !(definition.sparse || definition.text().is_some()) {
+                if !index.is_maintained() || !(definition.sparse || definition.text().is_some()) {
                     continue;
                 }
                 if errors.len() == MAX_REPORTED_INDEXES {

@@ -78,7 +78,7 @@ async fn describe(service: &Service, context: &Context, namespace: &Namespace, o
         "scaleFactor": scale,
     });
     let indexes = service.cluster.state()?.indexes(&namespace.0, &namespace.1);
-    let building = indexes.iter().filter(|(index, _)| index.is_kept() && !index.is_ready());
+    let building = indexes.iter().filter(|(index, _)| index.is_maintained() && !index.is_ready());
     stats["indexBuilds"] = building.map(|(index, _)| index.definition.name.as_str()).collect();
 
     if let Some(cap) = cap {

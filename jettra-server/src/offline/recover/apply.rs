@@ -164,7 +164,7 @@ fn make(chosen: &Candidate, purpose: Purpose) -> Result<(), String> {
                 None
             }
             Err(e) if e.is_damage() => return Err(unrecoverable(chosen, &e.to_string())),
-            Err(e) => return Err(e.fault().told(chosen.dir.path())),
+            Err(e) => return Err(e.fault().with_hint(chosen.dir.path())),
         },
         Err(_) => None,
     };
@@ -219,7 +219,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|e| format!("cannot start threads: {e}: raise the process limit (ulimit -u)"))?;
-    runtime.block_on(offline::begin_anew(&state, &dir.join("log"), &beginning))?;
+    runtime.block_on(offline::bootstrap_recovered(&state, &dir.join("log"), &beginning))?;
     drop(state);
     point_state_to(&dir.join("state"), 1, &SystemDisk).map_err(|e| e.to_string())?;
 

@@ -318,7 +318,7 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     let last = state.applied().index.unwrap_or(0);
     let at = Position { term: 1, index: crate::offline::recover::behind(last)? };
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
-    crate::sys::files::keep_all(&workshop).and_then(|()| move_in(&workshop, dir)).map_err(failed)?;
+    crate::sys::files::sync_tree(&workshop).and_then(|()| move_in(&workshop, dir)).map_err(failed)?;
     crate::sys::stdio::say!(
         "{} now contains a new cluster with one member: {} at revision {} ({})\nnext: start the node with \
          --data-dir {} and {}; to add nodes, also pass --distributed and register nodes with empty data directories",

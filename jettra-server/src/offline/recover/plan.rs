@@ -51,12 +51,14 @@ impl Candidate {
         })?;
         let log = dir.join("log");
         let survey = Survey::of(&log, true).map_err(|e| format!("{} cannot be read: {e}", log.display()))?;
-        let state =
-            match StateStore::look(&dir.join("state"), &Options { cache_bytes: CACHE_BYTES, ..Options::default() }) {
-                Ok(Some(store)) if store.state().applied().index.is_some() => Ok(store),
-                Ok(_) => Err(format!("there is no state in {}", dir.join("state").display())),
-                Err(e) => Err(e.to_string()),
-            };
+        let state = match StateStore::open_for_inspection(
+            &dir.join("state"),
+            &Options { cache_bytes: CACHE_BYTES, ..Options::default() },
+        ) {
+            Ok(Some(store)) if store.state().applied().index.is_some() => Ok(store),
+            Ok(_) => Err(format!("there is no state in {}", dir.join("state").display())),
+            Err(e) => Err(e.to_string()),
+        };
         let applied = state.as_ref().ok().and_then(|store| applied_position(&store.state()));
         let committed = survey.committed.max(applied);
         let (contradiction, has_arrived) = match &state {
@@ -137,7 +139,7 @@ fn existing_identity(dir: &DataDir) -> Result<Identity, String> {
         ));
     }
     let read = Identity::load_or_create(dir.path(), None, &Environment::system());
-    read.map_err(|e| FatalError::new(Kind::of(&e), e.to_string()).told(dir.path()))
+    read.map_err(|e| FatalError::new(Kind::of(&e), e.to_string()).with_hint(dir.path()))
 }
 
 fn applied_position(state: &State) -> Option<Position> {

@@ -112,7 +112,7 @@ fn create(args: &SalvageArgs) -> Result<Report, String> {
     let ends = replicas.iter().filter_map(|replica| replica.log.last_position()).map(|end| end.index);
     let at = Position { term: 1, index: behind(ends.chain(state.applied().index).max().unwrap_or(0))? };
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;
-    files::keep_all(&workshop).and_then(|()| move_in(&workshop, &args.into)).map_err(failed)?;
+    files::sync_tree(&workshop).and_then(|()| move_in(&workshop, &args.into)).map_err(failed)?;
     Ok(report)
 }
 

@@ -17,7 +17,7 @@ use crate::error::Result;
 use crate::query::logical::{Demand, Input, Operator, Pipeline, Plan, Scan, Stage};
 use crate::query::memory::{Budget, RowMemory, ShapeMemory};
 use crate::query::optimize::{optimize, window_order};
-use crate::query::source::{Held, Items, Source};
+use crate::query::source::{Items, MemoryCollection, Source};
 
 /// Operators call each other, so the stack is checked after this many of them.
 const STAGES_PER_STACK_CHECK: usize = 16;
@@ -46,7 +46,8 @@ pub(in crate::query) fn results(plan: Plan, executor: &Executor, has_metadata: b
 /// Runs a pipeline on documents that are not stored, such as events. All collections appear empty.
 pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget) -> Result<Vec<Bytes>> {
     let model = pipeline.model;
-    let collections = Arc::new(Sources(move |_: &str| Ok(Arc::new(Held::new([], model)) as Arc<dyn Source>)));
+    let collections =
+        Arc::new(Sources(move |_: &str| Ok(Arc::new(MemoryCollection::new([], model)) as Arc<dyn Source>)));
     let plan = Plan { input: Input::Documents(documents.into()), pipeline: pipeline.clone() };
     run(plan, &Executor::new(collections, budget))?.collect()
 }

@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::query::logical::{Pipeline, Plan};
 use crate::query::memory::tests::{assert_unused, small_pool};
 use crate::query::memory::{Budget, Pool, SpillFile};
-use crate::query::source::{Held, Source};
+use crate::query::source::{MemoryCollection, Source};
 
 const MODEL: ValueModel = ValueModel::Json;
 const LOOKUP: &str = r#"{"$lookup":{"from":"children","localField":"n","foreignField":"even","as":"a.b"}}"#;
@@ -27,7 +27,7 @@ fn start(collection: &str, stages: &str, budget: Budget) -> Result<Resumable> {
             let json = format!(r#"{{"_id":"{n:03}","n":{n},"even":{},"p":"{}"}}"#, n % 2 * 2, "x".repeat(padding));
             (format!("{n:03}"), Bytes::from(json))
         };
-        Ok(Arc::new(Held::new((0..count).map(document), MODEL)) as Arc<dyn Source>)
+        Ok(Arc::new(MemoryCollection::new((0..count).map(document), MODEL)) as Arc<dyn Source>)
     });
     let plan = Plan::aggregate(collection, Pipeline::parse(format!("[{stages}]").as_bytes(), MODEL)?);
     Resumable::start(plan, &Executor::new(Arc::new(collections), budget), None)

@@ -6,8 +6,8 @@
 use crate::document::expression::{Expression, is_variable};
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
-use crate::document::names::shown;
-use crate::document::parsing::context::Place;
+use crate::document::names::quote_truncated;
+use crate::document::parsing::context::ParseContext;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
@@ -29,7 +29,7 @@ pub(super) fn check_name(name: &str) -> Result<()> {
         return Ok(());
     }
     let rule = "a lowercase letter followed by letters, digits or _, other than this and value";
-    Err(Error::bad_request(format!("invalid variable name {}: use {rule}", shown(name))))
+    Err(Error::bad_request(format!("invalid variable name {}: use {rule}", quote_truncated(name))))
 }
 
 /// The stages with the values of the variables.
@@ -247,7 +247,7 @@ impl Variables {
 
         for (name, json) in definitions.members() {
             check_name(&name)?;
-            let at = at.get_or_insert_with(|| Place::query(ParseMode { model, notations }).below("let"));
+            let at = at.get_or_insert_with(|| ParseContext::query(ParseMode { model, notations }).below("let"));
             let mut bound = json.to_vec();
             if json.windows(2).any(|bytes| bytes == b"$$") {
                 // Binding searches all earlier variables.

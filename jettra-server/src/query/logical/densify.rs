@@ -9,7 +9,7 @@ use crate::document::date::literal;
 use crate::document::expression::{Expression, Unit};
 use crate::document::number::Number;
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::projection::reshape::Shape;
 use crate::document::sort::{Sort, SortPart};
@@ -47,7 +47,7 @@ enum Step {
 }
 
 impl Densify {
-    pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Densify> {
+    pub(super) fn parse(json: Value<'_>, at: &ParseContext) -> Result<Densify> {
         check_members(json, &["field", "partitionByFields", "range"], at)?;
         let (Some(field), Some(range)) = (json.member("field"), json.member("range")) else {
             return Err(at.error("$densify needs field and range"));
@@ -121,7 +121,7 @@ impl Densify {
 }
 
 impl Step {
-    fn parse(step: Value<'_>, unit: Option<Value<'_>>, at: &Place) -> Result<Step> {
+    fn parse(step: Value<'_>, unit: Option<Value<'_>>, at: &ParseContext) -> Result<Step> {
         let here = at.below("step");
         let is_positive = |number: Number<'_>| !(number.is_nan() || number.is_zero() || number.is_negative());
         if step.kind() != Kind::Number || !is_positive(Number::of(&step)) {
@@ -152,7 +152,7 @@ impl Step {
 }
 
 impl Bounds {
-    fn parse(json: Value<'_>, step: Step, at: &Place) -> Result<Bounds> {
+    fn parse(json: Value<'_>, step: Step, at: &ParseContext) -> Result<Bounds> {
         match &*json.text() {
             "full" => return Ok(Bounds::Full),
             "partition" => return Ok(Bounds::Partition),

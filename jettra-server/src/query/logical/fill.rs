@@ -7,13 +7,13 @@ use super::partition_fields;
 use super::plan::Operator;
 use super::window::Window;
 use crate::document::json::push_string;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::projection::reshape::Shape;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
-pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+pub(super) fn parse(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     check_members(json, &["partitionBy", "partitionByFields", "sortBy", "output"], at)?;
     let Some(output) = json.member("output").filter(|output| output.is_object()) else {
         return Err(at.error("$fill needs an output such as {\"price\":{\"method\":\"locf\"}}"));
@@ -43,7 +43,7 @@ struct Fields {
 }
 
 impl Fields {
-    fn parse(output: Value<'_>, at: &Place) -> Result<Fields> {
+    fn parse(output: Value<'_>, at: &ParseContext) -> Result<Fields> {
         let mut fields = Fields { methods: Vec::new(), values: Vec::new() };
         let mut methods = ObjectWriter::new(&mut fields.methods);
         let mut values = ObjectWriter::new(&mut fields.values);
@@ -81,7 +81,7 @@ fn write_call(out: &mut Vec<u8>, operator: &str, operand: &[u8]) {
     call.end();
 }
 
-fn window_operand(json: Value<'_>, output: &[u8], at: &Place) -> Result<Vec<u8>> {
+fn window_operand(json: Value<'_>, output: &[u8], at: &ParseContext) -> Result<Vec<u8>> {
     let given = |name: &str| json.member(name).filter(|value| !value.is_null());
     let paths = partition_fields::parse(json, at)?;
     let mut operand = Vec::new();

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::plan::Operator;
 use crate::document::expression::{Expression, is_true};
-use crate::document::filter::{Filter, Place, SearchForm, quoted};
+use crate::document::filter::{Filter, ParseContext, SearchForm, quoted};
 use crate::document::geo::near::{Near, non_negative};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::projection::metadata::Meta;
 use crate::document::projection::reshape::Shape;
@@ -14,7 +14,7 @@ use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
-pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+pub(super) fn parse(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let center = json.member("near").ok_or_else(|| at.error("$geoNear requires the option near"))?;
     let is_spherical = json.member("spherical").is_some_and(is_true);
     let mut near = Near::around(at.model.value(&constant(center, b"[0,0]", at)?), is_spherical)?;
@@ -28,14 +28,18 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
             ("minDistance", _) => near.min_distance = number()?,
             ("maxDistance", _) => near.max_distance = number()?,
             ("distanceMultiplier", _) => near.multiplier = number()?,
-            ("query", _) => query = Filter::parse_beside(&value, at)?,
+            ("query", _) => query = Filter::parse_in_context(&value, at)?,
             ("key", Kind::String) => near.path = Some(Path::parse(&value.text(), at.model)?),
             // The location would overwrite it.
             ("distanceField", Kind::String) if json.member("includeLocs").map(Value::text) == Some(value.text()) => {}
             ("distanceField", Kind::String) => add(Meta::Distance),
             ("includeLocs", Kind::String) => add(Meta::Point),
             _ => {
-                return Err(at.error(format!("$geoNear does not take the option {}: {}", shown(&name), quoted(value))));
+                return Err(at.error(format!(
+                    "$geoNear does not take the option {}: {}",
+                    quote_truncated(&name),
+                    quoted(value)
+                )));
             }
         }
     }
@@ -51,7 +55,7 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 }
 
 /// Evaluates an operand, which may contain the values of variables. `example` replaces it while those are unknown.
-fn constant(json: Value<'_>, example: &[u8], at: &Place) -> Result<Vec<u8>> {
+fn constant(json: Value<'_>, example: &[u8], at: &ParseContext) -> Result<Vec<u8>> {
     let expression = Expression::parse(json, at)?;
     if at.has_placeholders {
         return Ok(example.to_vec());

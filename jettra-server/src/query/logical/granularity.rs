@@ -2,7 +2,7 @@
 
 use crate::document::ValueModel;
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -34,7 +34,7 @@ pub struct Granularity {
 }
 
 impl Granularity {
-    pub fn parse(name: Value<'_>, at: &Place) -> Result<Granularity> {
+    pub fn parse(name: Value<'_>, at: &ParseContext) -> Result<Granularity> {
         let every = |series: &[u16], step| series.iter().copied().step_by(step).collect::<Vec<_>>();
         let mut factors = match &*name.text() {
             "POWERSOF2" => return Ok(Granularity { factors: vec![1], base: 2 }),

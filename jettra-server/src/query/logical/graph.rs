@@ -1,8 +1,8 @@
 //! The operands of `$graphLookup`.
 
 use crate::document::expression::Expression;
-use crate::document::filter::{Filter, Place, quoted};
-use crate::document::names::shown;
+use crate::document::filter::{Filter, ParseContext, quoted};
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::projection::reshape::Shape;
 use crate::document::value::{Kind, Value};
@@ -28,9 +28,10 @@ pub struct GraphLookup {
 }
 
 impl GraphLookup {
-    pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<GraphLookup> {
+    pub(super) fn parse(json: Value<'_>, at: &ParseContext) -> Result<GraphLookup> {
         if let Some((other, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
-            let message = format!("$graphLookup has no argument {}; it takes {}", shown(&other), NAMES.join(", "));
+            let message =
+                format!("$graphLookup has no argument {}; it takes {}", quote_truncated(&other), NAMES.join(", "));
             return Err(at.below(&other).error(message));
         }
         let required = |name: &str| json.member(name).ok_or_else(|| at.error(format!("$graphLookup needs {name}")));
@@ -50,8 +51,8 @@ impl GraphLookup {
                 .filter(|depth| *depth >= 0)
                 .ok_or_else(|| wrong("maxDepth", "a non-negative integer", depth))
         })?;
-        let foreign = Place { has_text_ids: at.model.is_json(), ..at.below(RESTRICTION) };
-        let restriction = Filter::parse_beside(json.member(RESTRICTION).map_or(b"{}", Value::bytes), &foreign);
+        let foreign = ParseContext { has_text_ids: at.model.is_json(), ..at.below(RESTRICTION) };
+        let restriction = Filter::parse_in_context(json.member(RESTRICTION).map_or(b"{}", Value::bytes), &foreign);
         Ok(GraphLookup {
             from: text("from")?.into(),
             start: Expression::parse(required("startWith")?, &at.below("startWith"))?,

@@ -6,8 +6,8 @@ use super::accumulator::Accumulator;
 use super::demand::Demand;
 use crate::document::date::literal;
 use crate::document::expression::{Evaluated, Expression};
-use crate::document::filter::{Place, quoted};
-use crate::document::names::shown;
+use crate::document::filter::{ParseContext, quoted};
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::path::field_set::FieldSet;
 use crate::document::value::{Kind, Value};
@@ -58,7 +58,7 @@ impl Group {
     }
 
     /// That of `$group`.
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<Group> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<Group> {
         let Some(key) = json.member("_id") else {
             return Err(at.error("a group needs an _id: an expression, or null for one group of all"));
         };
@@ -67,18 +67,18 @@ impl Group {
     }
 
     /// The grouping of `$sortByCount`: one group with a `count` for each value of an expression.
-    pub fn counted(json: Value<'_>, at: &Place) -> Result<Group> {
+    pub fn counted(json: Value<'_>, at: &ParseContext) -> Result<Group> {
         Ok(Group::documents(Expression::parse(json, at)?, None, fields(at.model.value(COUNT), at)?))
     }
 
     /// The grouping of `$bucket`.
-    pub fn bucket(json: Value<'_>, at: &Place) -> Result<Group> {
+    pub fn bucket(json: Value<'_>, at: &ParseContext) -> Result<Group> {
         if let Some((other, _)) =
             json.members().find(|(name, _)| !["groupBy", "boundaries", "default", "output"].contains(&&**name))
         {
             return Err(at.below(&other).error(format!(
                 "$bucket has no argument {}; it takes groupBy, boundaries, default, output",
-                shown(&other)
+                quote_truncated(&other)
             )));
         }
         let key = json.member("groupBy").ok_or_else(|| at.error("$bucket needs groupBy"))?;
@@ -102,11 +102,12 @@ impl Group {
     }
 
     /// The key and the output of `$bucketAuto`.
-    pub fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Group> {
+    pub fn auto_buckets(json: Value<'_>, at: &ParseContext) -> Result<Group> {
         const NAMES: [&str; 4] = ["groupBy", "buckets", "output", "granularity"];
 
         if let Some((other, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
-            let message = format!("$bucketAuto has no argument {}; it takes {}", shown(&other), NAMES.join(", "));
+            let message =
+                format!("$bucketAuto has no argument {}; it takes {}", quote_truncated(&other), NAMES.join(", "));
             return Err(at.below(&other).error(message));
         }
         let key = json.member("groupBy").filter(|key| key.is_object() || key.text().starts_with('$'));
@@ -165,7 +166,7 @@ impl Group {
 
 impl Buckets {
     fn check(&self, model: ValueModel, collation: &Collation) -> Result<()> {
-        let (at, bounds) = (Place::of(&self.at, model), self.bounds.iter().map(|bound| model.value(bound)));
+        let (at, bounds) = (ParseContext::of(&self.at, model), self.bounds.iter().map(|bound| model.value(bound)));
         if bounds.len() < 2
             || !bounds.is_sorted_by(|a, b| a.kind().is_comparable(b.kind()) && collation.compare(*a, *b).is_lt())
         {
@@ -194,7 +195,7 @@ impl Buckets {
 /// The output of `$sortByCount`, and the default output of a bucket.
 const COUNT: &[u8] = br#"{"count":{"$sum":1}}"#;
 
-fn fields(json: Value<'_>, at: &Place) -> Result<Fields> {
+fn fields(json: Value<'_>, at: &ParseContext) -> Result<Fields> {
     if json.kind() != Kind::Object {
         return Err(at.error(format!(
             "expected an object such as {{\"total\":{{\"$sum\":\"$amount\"}}}}, not {}",
@@ -206,7 +207,7 @@ fn fields(json: Value<'_>, at: &Place) -> Result<Fields> {
         if name.contains('.') || name.starts_with('$') {
             return Err(here.error(format!(
                 "{} is not a valid field of a group: its name cannot contain dots or start with $",
-                shown(&name)
+                quote_truncated(&name)
             )));
         }
         Ok((Box::<str>::from(name), Accumulator::parse(accumulator, &here)?))

@@ -3,8 +3,8 @@
 use super::bind;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
-use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
-use crate::document::names::shown;
+use crate::document::filter::{Condition, Filter, Operand, ParseContext, Test, quoted, sorted};
+use crate::document::names::quote_truncated;
 use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
 use crate::document::projection::reshape::Shape;
@@ -50,16 +50,16 @@ pub struct Equality {
 /// The pipeline for the foreign documents, before its variables are bound.
 #[derive(Debug, Clone)]
 pub struct Template {
-    pub at: Place,
+    pub at: ParseContext,
     pub json: Box<[u8]>,
 }
 
 impl LookupOperands {
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<LookupOperands> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<LookupOperands> {
         if let Some((other, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
             return Err(at.below(&other).error(format!(
                 "$lookup has no argument {}; it takes {}",
-                shown(&other),
+                quote_truncated(&other),
                 NAMES.join(", ")
             )));
         }
@@ -89,7 +89,7 @@ impl LookupOperands {
         });
         let variables: Box<[(Box<str>, Expression)]> = variables.collect::<Result<_>>()?;
         let template = json.member("pipeline").map(|json| Template {
-            at: Place { has_text_ids: at.model.is_json(), ..at.below("pipeline") },
+            at: ParseContext { has_text_ids: at.model.is_json(), ..at.below("pipeline") },
             json: json.into(),
         });
         if on.is_none() && template.is_none() {

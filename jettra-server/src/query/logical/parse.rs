@@ -24,10 +24,10 @@ use super::view_level;
 use super::window::Window;
 use crate::document::ParseMode;
 use crate::document::expression::Expression;
-use crate::document::filter::{Filter, Place, quoted};
+use crate::document::filter::{Filter, ParseContext, quoted};
 use crate::document::index::fault::IndexFault;
 use crate::document::json;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::parsing::limits::OPERATOR_PARTS;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::parsing::table::{self, Entry, entry};
@@ -48,7 +48,7 @@ const MAX_DEPTH: usize = 20;
 const MAX_STAGES: usize = 1_000;
 
 /// How a stage is parsed, and whether an operand leaves `_id` as it is stored.
-type Definition = (fn(Value<'_>, &Place) -> Result<Vec<Operator>>, fn(Value<'_>) -> bool);
+type Definition = (fn(Value<'_>, &ParseContext) -> Result<Vec<Operator>>, fn(Value<'_>) -> bool);
 
 static STAGES: &[Entry<Definition>] = &[
     entry(
@@ -144,7 +144,7 @@ static STAGES: &[Entry<Definition>] = &[
     ),
 ];
 
-type ParseTarget = fn(Value<'_>, &Place) -> Result<Target>;
+type ParseTarget = fn(Value<'_>, &ParseContext) -> Result<Target>;
 
 /// The stages that end a pipeline by writing its result.
 static TARGETS: &[Entry<ParseTarget>] = &[
@@ -188,7 +188,7 @@ impl Pipeline {
         }
         let json = json::compact_data(text, mode.model, Semantics::Latest)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        stages_from(mode.model.value(&json), first, &Place::query(mode))
+        stages_from(mode.model.value(&json), first, &ParseContext::query(mode))
     }
 
     /// Parses the checked, compact stages of a view.
@@ -206,12 +206,13 @@ impl Pipeline {
 
     /// Checks that a member at feature level `level` can parse the stages of a view.
     pub fn check_level(json: Value<'_>, level: u64) -> Result<()> {
-        pipeline(json, &Place { semantics: Semantics::Level(level), ..Place::query(json.model()) }).map(drop)
+        pipeline(json, &ParseContext { semantics: Semantics::Level(level), ..ParseContext::query(json.model()) })
+            .map(drop)
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.
     pub fn parse_update(text: &[u8], mode: ParseMode) -> Result<UpdatePipeline> {
-        let parsed = UpdatePipeline::parse(text, &Place::query(mode));
+        let parsed = UpdatePipeline::parse(text, &ParseContext::query(mode));
         if parsed.is_ok() {
             return parsed;
         }
@@ -234,11 +235,11 @@ impl Pipeline {
     }
 }
 
-fn pipeline(json: Value<'_>, at: &Place) -> Result<Pipeline> {
+fn pipeline(json: Value<'_>, at: &ParseContext) -> Result<Pipeline> {
     stages_from(json, 0, at)
 }
 
-fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
+fn stages_from(json: Value<'_>, first: usize, at: &ParseContext) -> Result<Pipeline> {
     if json.kind() != Kind::Array {
         return Err(
             at.error(format!("a pipeline is an array of stages such as [{{\"$match\":{{…}}}}], not {}", quoted(json)))
@@ -264,7 +265,7 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
                 quoted(json)
             )));
         };
-        let here = Place { has_text_ids, ..here.below(&name) };
+        let here = ParseContext { has_text_ids, ..here.below(&name) };
         if let Some(parse) = table::find(TARGETS, &name) {
             if at.depth > 0 || first > 0 || n + 1 < all.elements().count() {
                 let message = format!("{name} must be the last stage of the outermost pipeline on a collection");
@@ -311,7 +312,7 @@ fn check_search(stage: &str, operators: &[Operator], is_first: bool) -> Result<(
 }
 
 /// Parses the pipeline of a `$lookup` with the values of its variables.
-pub fn bound_pipeline(template: &Template, variables: &[Variable<'_>], at: &Place) -> Result<Pipeline> {
+pub fn bound_pipeline(template: &Template, variables: &[Variable<'_>], at: &ParseContext) -> Result<Pipeline> {
     pipeline(at.model.value(&bind::pipeline(at.model.value(&template.json), variables)?), at)
 }
 
@@ -344,35 +345,35 @@ fn keeps_ids(pipeline: Value<'_>) -> bool {
     stages.all(|(name, operand)| table::find(STAGES, &name).is_some_and(|stage| (stage.value.1)(operand)))
 }
 
-fn filter(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
-    Ok(vec![Operator::Match(Arc::new(Filter::parse_beside(&json, at).map_err(|error| placed(&error, at))?))])
+fn filter(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Match(Arc::new(Filter::parse_in_context(&json, at).map_err(|error| placed(&error, at))?))])
 }
 
-fn project(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn project(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Shape(Arc::new(Shape::project(json, at)?))])
 }
 
-fn add_fields(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn add_fields(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Shape(Arc::new(Shape::add_fields(json, at)?))])
 }
 
-fn unset(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn unset(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Shape(Arc::new(Shape::unset(json, at)?))])
 }
 
-fn group(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn group(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Group(Arc::new(Group::parse(json, at)?))])
 }
 
-fn window(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn window(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Window(Arc::new(Window::parse(json, at)?))])
 }
 
-fn bucket(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn bucket(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Group(Arc::new(Group::bucket(json, at)?)), sort_by(Sort::parse("_id", at.model)?)])
 }
 
-fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn auto_buckets(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let group = Group::auto_buckets(json, at)?;
     let buckets = json.member("buckets").ok_or_else(|| at.error("$bucketAuto needs the number of buckets"))?;
     let count = whole("buckets", buckets, 1, &at.below("buckets"))?;
@@ -380,13 +381,13 @@ fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::AutoBuckets(Arc::new(group), Division { count, granularity: granularity.transpose()? })])
 }
 
-fn densify(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn densify(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let densify = Densify::parse(json, at)?;
     let sort = (!densify.has_text_dates()).then(|| sort_by(densify.sort()));
     Ok(sort.into_iter().chain([Operator::Densify(Arc::new(densify))]).collect())
 }
 
-fn documents(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn documents(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Documents(Arc::new(Expression::parse(json, at)?))])
 }
 
@@ -394,23 +395,23 @@ fn sort_by(sort: Sort) -> Operator {
     Operator::Sort { key: SortKey::Paths(sort), limit: None }
 }
 
-fn sort_by_count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn sort_by_count(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Group(Arc::new(Group::counted(json, at)?)), sort_by(Sort::parse("count:desc", at.model)?)])
 }
 
-fn limit(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn limit(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Limit(whole("$limit", json, 1, at)?)])
 }
 
-fn skip(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn skip(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Skip(whole("$skip", json, 0, at)?)])
 }
 
-fn unwind(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn unwind(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Unwind(Arc::new(Unwind::parse(json, at)?))])
 }
 
-fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn lookup(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     // The stage keeps a copy of its text.
     at.count_parts(json.len() / 32)?;
     let operands = LookupOperands::parse(json, at)?;
@@ -418,7 +419,7 @@ fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let pipeline = match &operands.template {
         Some(template) => {
             let has_placeholders = at.has_placeholders || !nulls.is_empty();
-            bound_pipeline(template, &nulls, &Place { has_placeholders, ..template.at.clone() })?
+            bound_pipeline(template, &nulls, &ParseContext { has_placeholders, ..template.at.clone() })?
         }
         None => Pipeline::empty(at.model),
     };
@@ -428,15 +429,15 @@ fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Lookup(Arc::new(Lookup { operands, pipeline }))])
 }
 
-fn graph_lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn graph_lookup(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::GraphLookup(Arc::new(GraphLookup::parse(json, at)?))])
 }
 
-fn redact(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn redact(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Redact(Arc::new(Expression::parse_nested(json, at)?))])
 }
 
-fn union(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn union(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     if let Some(stages) = json.member("pipeline").filter(|_| json.members().count() == 1) {
         let pipeline = pipeline(stages, &at.below("pipeline"))?;
         if pipeline.has_own_documents() {
@@ -449,11 +450,11 @@ fn union(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         return Err(at.error(format!("$unionWith takes {forms}, not {}", quoted(json))));
     }
     let stages = json.member("pipeline").unwrap_or(at.model.value(b"[]"));
-    let stages = pipeline(stages, &Place { has_text_ids: at.model.is_json(), ..at.below("pipeline") })?;
+    let stages = pipeline(stages, &ParseContext { has_text_ids: at.model.is_json(), ..at.below("pipeline") })?;
     Ok(vec![Operator::Union(Arc::new(Plan::aggregate(&name.text(), stages)))])
 }
 
-fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn facet(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     if json.kind() != Kind::Object || json == b"{}" {
         return Err(
             at.error(format!("$facet takes an object of pipelines such as {{\"count\":[…]}}, not {}", quoted(json)))
@@ -462,7 +463,9 @@ fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let facets = json.members().map(|(name, stages)| {
         let facet = pipeline(stages, &at.below(&name))?;
         match facet.stages.iter().find(|stage| matches!(stage.operator, Operator::Facet(_))) {
-            Some(inner) => Err(Place::of(inner.label.name(), at.model).error("$facet cannot be nested in $facet")),
+            Some(inner) => {
+                Err(ParseContext::of(inner.label.name(), at.model).error("$facet cannot be nested in $facet"))
+            }
             None if facet.is_report() => Err(at.below(&name).error("statistics cannot be read in $facet")),
             None if facet.has_own_documents() => Err(at.below(&name).error("$documents cannot be used in $facet")),
             None if stages.elements().any(|stage| stage.member("$vectorSearch").is_some()) => {
@@ -474,21 +477,21 @@ fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Facet(facets.collect::<Result<_>>()?)])
 }
 
-fn replace_with(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn replace_with(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Replace(Arc::new(Expression::parse(json, at)?))])
 }
 
-fn replace_root(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn replace_root(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Replace(Arc::new(parse_new_root(json, at)?))])
 }
 
-fn sort(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn sort(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let sort = Sort::of_json(json).map_err(|error| at.error(error.message()))?;
     sort.parts.iter().filter_map(Meta::of_sort).try_for_each(|meta| at.require(meta))?;
     if sort.parts.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![sort_by(sort)]) }
 }
 
-fn count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn count(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let name = json.text();
     if name.is_empty() || name.starts_with('$') || name.contains('.') {
         return Err(at.error(format!("$count takes a field name without dots or $, not {}", quoted(json))));
@@ -496,18 +499,18 @@ fn count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Count(name.into())])
 }
 
-fn unknown(name: &str, at: &Place) -> Error {
+fn unknown(name: &str, at: &ParseContext) -> Error {
     at.error(match nearest(name, table::names(STAGES).into_iter().chain(table::names(TARGETS))) {
         _ if let Some(advice) = vector_search::alternative(name) => format!("{name} is not supported: {advice}"),
         _ if name == "$listSearchIndexes" => format!("{name} must be the first stage of db.<collection>.aggregate()"),
-        Some(near) => format!("unknown stage {}; did you mean {near}?", shown(name)),
-        _ => format!("unknown stage {}; expected one of {}", shown(name), table::names(STAGES).join(" ")),
+        Some(near) => format!("unknown stage {}; did you mean {near}?", quote_truncated(name)),
+        _ => format!("unknown stage {}; expected one of {}", quote_truncated(name), table::names(STAGES).join(" ")),
     })
     .with_fault_id(crate::error::ValueFault::UnknownStage.id())
 }
 
 /// Prefixes the position of a filter's error with the position of the filter in the pipeline.
-fn placed(error: &Error, at: &Place) -> Error {
+fn placed(error: &Error, at: &ParseContext) -> Error {
     let placed = match error.location().filter(|inner| !inner.is_empty()) {
         Some(inner) => at.below(inner).error(error.message()),
         None => at.error(error.message()),
@@ -515,13 +518,13 @@ fn placed(error: &Error, at: &Place) -> Error {
     error.fault_id().into_iter().fold(placed, |placed, fault| placed.with_fault_id(fault))
 }
 
-fn whole(name: &str, json: Value<'_>, least: usize, at: &Place) -> Result<usize> {
+fn whole(name: &str, json: Value<'_>, least: usize, at: &ParseContext) -> Result<usize> {
     let whole = json.integer();
     let whole = whole.and_then(|whole| usize::try_from(whole).ok()).filter(|whole| *whole >= least);
     whole.ok_or_else(|| at.error(format!("{name} takes an integer of at least {least}, not {}", quoted(json))))
 }
 
-fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn sample(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let mut size = None;
     let mut seed = None;
     for (name, operand) in json.members() {
@@ -530,7 +533,11 @@ fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
             "size" if let Some(count @ 1..) = operand.coerced_integer() => size = usize::try_from(count).ok(),
             "size" => size = Some(whole("size", operand, 1, &here)?),
             "seed" => seed = Some(whole("seed", operand, 0, &here)? as u64),
-            _ => return Err(here.error(format!("$sample has no argument {}; it takes size and seed", shown(&name)))),
+            _ => {
+                return Err(
+                    here.error(format!("$sample has no argument {}; it takes size and seed", quote_truncated(&name)))
+                );
+            }
         }
     }
     let size =
@@ -538,7 +545,7 @@ fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Sort { key: SortKey::Random { seed }, limit: Some(size) }])
 }
 
-fn report(kind: ReportKind, json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+fn report(kind: ReportKind, json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     if !json.is_object() {
         return Err(at.error(format!("the stage takes an object of options, not {}", quoted(json))));
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::document::json::push_string;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::projection::reshape::Shape;
 use crate::document::sort;
@@ -11,10 +11,10 @@ use crate::document::value::{Kind, Value};
 use crate::error::Result;
 
 /// A sort by the partitions needs one more path.
-const MAX_FIELDS: usize = sort::MOST - 1;
+const MAX_FIELDS: usize = sort::MAX_SORT_PATHS - 1;
 
 /// Reads the argument from the operand of a stage. No two of the paths overlap.
-pub(super) fn parse(operand: Value<'_>, at: &Place) -> Result<Vec<Path>> {
+pub(super) fn parse(operand: Value<'_>, at: &ParseContext) -> Result<Vec<Path>> {
     let Some(list) = operand.member("partitionByFields").filter(|list| !list.is_null()) else { return Ok(Vec::new()) };
     let at = at.below("partitionByFields");
     if list.kind() != Kind::Array || list.elements().nth(MAX_FIELDS).is_some() {
@@ -33,7 +33,7 @@ pub(super) fn parse(operand: Value<'_>, at: &Place) -> Result<Vec<Path>> {
     Ok(paths)
 }
 
-pub(super) fn parse_path(json: Value<'_>, at: &Place) -> Result<Path> {
+pub(super) fn parse_path(json: Value<'_>, at: &ParseContext) -> Result<Path> {
     if json.kind() != Kind::String {
         return Err(at.error(format!("expected a path such as \"a.b\", not {}", quoted(json))));
     }
@@ -46,7 +46,7 @@ pub(super) fn contains(outer: &Path, inner: &Path) -> bool {
 }
 
 /// The expression that reduces a document to these paths, such as `{"a":{"b":"$a.b"}}`.
-pub(super) fn key_expression(paths: &[Path], at: &Place) -> Result<Bytes> {
+pub(super) fn key_expression(paths: &[Path], at: &ParseContext) -> Result<Bytes> {
     paths.iter().try_fold(Bytes::from_static(b"{}"), |object, path| {
         let mut reference = Vec::new();
         push_string(&mut reference, &format!("${}", path.text()));

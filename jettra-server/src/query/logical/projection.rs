@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
 use crate::document::extended::Typed;
-use crate::document::filter::Place;
+use crate::document::filter::ParseContext;
 use crate::document::path::field_set::FieldSet;
 use crate::document::path::set::PathSet;
 use crate::document::projection::QueryProjection;
@@ -91,7 +91,7 @@ impl FindProjection {
                 metadata: MetaSet::default(),
             });
         }
-        let at = Place::query(ParseMode { model: json.model(), notations }).below("$project");
+        let at = ParseContext::query(ParseMode { model: json.model(), notations }).below("$project");
         if json.members().any(|(_, choice)| choice.member("$meta").is_some()) {
             let [others, added] =
                 [false, true].map(|is_meta| members_where(json, |choice| choice.member("$meta").is_some() == is_meta));

@@ -2,8 +2,8 @@
 
 use super::bind::{self, Variable};
 use crate::document::expression::Expression;
-use crate::document::names::shown;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::names::quote_truncated;
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, CollectionName, DatabaseName, ParseMode, sort};
@@ -65,7 +65,7 @@ impl Collate for Merge {
 }
 
 impl Target {
-    pub(super) fn parse_out(json: Value<'_>, at: &Place) -> Result<Target> {
+    pub(super) fn parse_out(json: Value<'_>, at: &ParseContext) -> Result<Target> {
         let is_text = |value: Value<'_>| value.kind() == Kind::String;
         let name = json.member("coll").unwrap_or(json);
         let mut members = json.members().filter(|(_, value)| !value.is_null());
@@ -78,12 +78,12 @@ impl Target {
         Ok(Target { db, collection: CollectionName::parse(&name.text())?, merge: None })
     }
 
-    pub(super) fn parse_merge(json: Value<'_>, at: &Place) -> Result<Target> {
+    pub(super) fn parse_merge(json: Value<'_>, at: &ParseContext) -> Result<Target> {
         const ARGUMENTS: [&str; 5] = ["into", "on", "let", "whenMatched", "whenNotMatched"];
         if let Some((name, _)) = json.members().find(|(name, _)| !ARGUMENTS.contains(&&**name)) {
             return Err(at.error(format!(
                 "$merge has no argument {}; it takes {}",
-                shown(&name),
+                quote_truncated(&name),
                 ARGUMENTS.join(", ")
             )));
         }
@@ -111,16 +111,17 @@ fn given<'a>(json: Value<'a>, name: &str) -> Option<Value<'a>> {
     json.member(name).filter(|value| !value.is_null())
 }
 
-fn paths(json: Value<'_>, at: &Place) -> Result<Vec<Path>> {
-    let names = if json.kind() == Kind::Array { json.elements().take(sort::MOST + 1).collect() } else { vec![json] };
+fn paths(json: Value<'_>, at: &ParseContext) -> Result<Vec<Path>> {
+    let names =
+        if json.kind() == Kind::Array { json.elements().take(sort::MAX_SORT_PATHS + 1).collect() } else { vec![json] };
     let paths = names.iter().map(|name| Path::parse(&name.text(), at.model).ok()).collect::<Option<Vec<_>>>();
     paths
-        .filter(|paths| (1..=sort::MOST).contains(&paths.len()))
+        .filter(|paths| (1..=sort::MAX_SORT_PATHS).contains(&paths.len()))
         .filter(|paths| paths.iter().enumerate().all(|(n, path)| !paths[..n].contains(path)))
         .ok_or_else(|| at.error(format!("on takes a path or a list of distinct paths, not {}", quoted(json))))
 }
 
-fn when_matched(json: Value<'_>, at: &Place) -> Result<WhenMatched> {
+fn when_matched(json: Value<'_>, at: &ParseContext) -> Result<WhenMatched> {
     let mode = json.member("whenMatched");
     let definitions = given(json, "let");
     if let Some(stages) = mode.filter(|mode| mode.kind() == Kind::Array) {

@@ -1,8 +1,8 @@
 //! The `$unwind` stage, which produces one document for each element of an array.
 
 use crate::document::ValueModel;
-use crate::document::filter::{Place, quoted};
-use crate::document::names::shown;
+use crate::document::filter::{ParseContext, quoted};
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::path::field_set::FieldSet;
 use crate::document::projection::reshape::Shape;
@@ -33,8 +33,8 @@ impl Unwind {
         self.path.value(document)
     }
 
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<Unwind> {
-        let path_of = |json: Value<'_>, at: &Place| match json.text().strip_prefix('$') {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<Unwind> {
+        let path_of = |json: Value<'_>, at: &ParseContext| match json.text().strip_prefix('$') {
             Some(path) => Path::parse(path, at.model).map_err(|error| at.error(error.message())),
             None => Err(at.error(format!("$unwind takes a path such as \"$lines\", not {}", quoted(json)))),
         };
@@ -66,7 +66,9 @@ impl Unwind {
                 }
                 _ => {
                     let names = "path, includeArrayIndex, preserveNullAndEmptyArrays";
-                    return Err(here.error(format!("$unwind has no argument {}; it takes {names}", shown(&name))));
+                    return Err(
+                        here.error(format!("$unwind has no argument {}; it takes {names}", quote_truncated(&name)))
+                    );
                 }
             }
         }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::plan::Operator;
 use crate::document::expression::Expression;
-use crate::document::filter::{Filter, Place, SearchForm, quoted};
-use crate::document::names::shown;
+use crate::document::filter::{Filter, ParseContext, SearchForm, quoted};
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::document::vector::{self, ElementType, Ranking, VectorQuery};
 use crate::error::Result;
 
-pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+pub(super) fn parse(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     for (name, value) in json.members().filter(|(_, value)| !value.is_null()) {
         check_option(&name, value, at)?;
     }
@@ -25,7 +25,7 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let query = VectorQuery { index, path, vector, element_type, ranking: Ranking::Score, condition: None };
     let limit = required("limit")?.integer().and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
 
-    let filter = given("filter").map_or(Ok(Filter::all(at.model)), |filter| Filter::parse_beside(&filter, at))?;
+    let filter = given("filter").map_or(Ok(Filter::all(at.model)), |filter| Filter::parse_in_context(&filter, at))?;
     if filter.has_search() {
         return Err(at.error("the filter of $vectorSearch cannot contain $text or $near: use $unionWith or $geoWithin"));
     }
@@ -34,7 +34,7 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 }
 
 /// Every search is exact, so `exact` and `numCandidates` are only checked.
-fn check_option(name: &str, value: Value<'_>, at: &Place) -> Result<()> {
+fn check_option(name: &str, value: Value<'_>, at: &ParseContext) -> Result<()> {
     let (is_valid, wanted) = match name {
         "queryVector" => return Ok(()),
         "index" | "path" => (value.kind() == Kind::String, "a string"),
@@ -44,13 +44,13 @@ fn check_option(name: &str, value: Value<'_>, at: &Place) -> Result<()> {
         "query" | "model" => {
             return Err(at.error(format!("{name} (autoEmbed) is not supported: pass the embedding as queryVector")));
         }
-        _ => return Err(at.error(format!("$vectorSearch does not take the option {}", shown(name)))),
+        _ => return Err(at.error(format!("$vectorSearch does not take the option {}", quote_truncated(name)))),
     };
     if is_valid { Ok(()) } else { Err(at.below(name).error(format!("{name} must be {wanted}, not {}", quoted(value)))) }
 }
 
 /// A variable of `let` arrives as an expression, and has no value yet when its `$lookup` is parsed.
-fn query_vector(json: Value<'_>, at: &Place) -> Result<(Vec<f64>, ElementType)> {
+fn query_vector(json: Value<'_>, at: &ParseContext) -> Result<(Vec<f64>, ElementType)> {
     let mut components = Vec::new();
     let Err(mut defect) = vector::read(json, &mut components) else { return Ok((components, ElementType::of(json))) };
 

@@ -1,6 +1,6 @@
 //! The stages that members below [`feature::VIEW_SYNTAX`] can read. Expressions and filters check their own level.
 
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::value::Kind;
 use crate::document::{Value, json};
 use crate::error::Result;
@@ -15,7 +15,7 @@ const LEVEL_9: [&str; 24] = [
 ];
 
 /// Rejects the stage at `position` of a pipeline if the semantics of `at` are too old for it.
-pub(super) fn check(name: &str, operand: Value<'_>, position: usize, at: &Place) -> Result<()> {
+pub(super) fn check(name: &str, operand: Value<'_>, position: usize, at: &ParseContext) -> Result<()> {
     if at.semantics.has(feature::VIEW_SYNTAX) || is_released(name, operand, position) {
         return Ok(());
     }

@@ -11,7 +11,7 @@ use super::{key_alternatives, special_path};
 use crate::document::filter::Test;
 use crate::document::index::PRIMARY;
 use crate::document::index::multikey::Multikey;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::sort::NaturalOrder;
 use crate::error::{Error, Result};
@@ -152,12 +152,12 @@ impl<'a> Planner<'a> {
             let known = known.chain([PRIMARY]).collect::<Vec<_>>().join(", ");
             return Err(Error::bad_request(format!(
                 "hint: there is no index {}; the indexes are {known}",
-                shown(hint)
+                quote_truncated(hint)
             )));
         };
         let paths = self.with_request(|request| index_paths(request, index));
         if paths.is_empty() {
-            let (name, reason) = (shown(hint), self.why_unusable(index));
+            let (name, reason) = (quote_truncated(hint), self.why_unusable(index));
             return Err(Error::bad_request(format!("hint: the index {name} cannot serve this query: {reason}")));
         }
         Ok(Some(paths))

@@ -6,7 +6,7 @@ use super::range::Range;
 use crate::document::Collation;
 use crate::document::filter::{Condition, Filter, Test, implies, needs_one_of};
 use crate::document::index::contents::Contents;
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::sort::{Sort, SortPart};
 use crate::document::value::order_key;
 use crate::query::source::Index;
@@ -321,10 +321,10 @@ impl Seek {
             }
         }
         for (from, to) in &mut ranges {
-            are_exact &= from.len().max(to.as_ref().map_or(0, Vec::len)) <= KEPT;
-            from.truncate(KEPT);
-            if let Some(long) = to.take_if(|to| to.len() > KEPT) {
-                *to = after_prefix(&long[..KEPT]);
+            are_exact &= from.len().max(to.as_ref().map_or(0, Vec::len)) <= KEY_PREFIX_BYTES;
+            from.truncate(KEY_PREFIX_BYTES);
+            if let Some(long) = to.take_if(|to| to.len() > KEY_PREFIX_BYTES) {
+                *to = after_prefix(&long[..KEY_PREFIX_BYTES]);
             }
         }
         ranges.sort();
@@ -342,7 +342,7 @@ impl Seek {
 
 /// Stops one byte after the part that an index keeps of a long key.
 fn concat(prefix: &[u8], value: &[u8]) -> Vec<u8> {
-    [prefix, &value[..value.len().min(KEPT + 1 - prefix.len())]].concat()
+    [prefix, &value[..value.len().min(KEY_PREFIX_BYTES + 1 - prefix.len())]].concat()
 }
 
 /// Ranges of values in the encoding and order of an index.

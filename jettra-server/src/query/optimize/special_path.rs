@@ -12,7 +12,7 @@ use crate::document::IndexDefinition;
 use crate::document::filter::{Condition, Filter, SearchForm, Test};
 use crate::document::geo::region::Region;
 use crate::document::index::contents::Contents;
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::index::multikey::Multikey;
 use crate::document::index::special::Layout;
 use crate::document::index::special::geo::GeoIndex;
@@ -99,7 +99,7 @@ fn wildcard(request: Request<'_>, index: &Index, layout: &WildcardIndex, path: &
         // The index has no entries for missing fields, nulls, objects and arrays.
         let to = to.as_mut().filter(|to| (*from >= numbers && **to <= objects) || *from >= after_arrays)?;
         (*from, *to) = ([&prefix[..], from].concat(), [&prefix[..], to].concat());
-        if from.len().max(to.len()) > KEPT {
+        if from.len().max(to.len()) > KEY_PREFIX_BYTES {
             return None;
         }
     }

@@ -3,7 +3,7 @@
 use super::access::{IndexAccess, IndexOrder, KeyRange, KeyTest, Ties};
 use super::key_alternatives;
 use crate::document::Filter;
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::index::key_conditions::{END, KeyCondition, KeyConditions, bound_past};
 use crate::document::index::key_walk::{KeyReader, KeyWalk};
 use crate::document::sort::NaturalOrder;
@@ -125,7 +125,7 @@ impl KeyReader for Trial<'_, '_> {
         self.charge(1)?;
         match self.open.next() {
             None => Ok(None),
-            Some(Ok(entry)) if entry.key.len() < KEPT => Ok(Some(entry.key.to_vec())),
+            Some(Ok(entry)) if entry.key.len() < KEY_PREFIX_BYTES => Ok(Some(entry.key.to_vec())),
             Some(_) => Err(Unsuitable),
         }
     }

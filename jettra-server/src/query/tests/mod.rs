@@ -118,7 +118,9 @@ fn in_order<T: Send + 'static>(items: Vec<T>, order: Order) -> Items<T> {
 impl Source for Memory {
     fn count_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, _: &Budget) -> Result<Option<u64>> {
         let entries = self.entries(index, from, to, Order::Ascending);
-        Ok(entries.map(|entry| (entry.unwrap().key.len() < crate::document::index::key::KEPT).then_some(1_u64)).sum())
+        Ok(entries
+            .map(|entry| (entry.unwrap().key.len() < crate::document::index::key::KEY_PREFIX_BYTES).then_some(1_u64))
+            .sum())
     }
 
     fn model(&self) -> ValueModel {

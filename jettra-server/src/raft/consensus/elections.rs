@@ -54,7 +54,7 @@ impl Consensus {
             return;
         }
 
-        self.takeover_log.tell(|times| {
+        self.takeover_log.log(|times| {
             tracing::warn!(times, "this node is paused but is the only electable node: taking leadership temporarily");
         });
         if let Err(e) = self.raft.trigger().elect(true).await {

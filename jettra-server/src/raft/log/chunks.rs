@@ -38,7 +38,7 @@ impl Chunks {
         if !self.awaited.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 error = %e,
-                limit = ?fd_limit::PATIENCE,
+                limit = ?fd_limit::OPEN_TIMEOUT,
                 "the log needs a new file and none can be opened: writes wait, and the node exits if no file descriptor becomes free within the limit"
             );
         }

@@ -140,7 +140,7 @@ fn complete_group(group: Vec<Waiting>, shared: &Arc<Shared>, started: Instant, r
     let result = shared.note(result);
     #[cfg(test)]
     shared.dies_once();
-    tell(group, shared, &result);
+    complete_appends(group, shared, &result);
 
     let mut writer = shared.writer.lock();
     writer.is_flushing = false;
@@ -152,7 +152,7 @@ fn complete_group(group: Vec<Waiting>, shared: &Arc<Shared>, started: Instant, r
     // A failed fsync may have dropped its pages, so a later one would prove nothing.
     let failed = if next.is_err() { std::mem::take(&mut writer.waiting) } else { Vec::new() };
     drop(writer);
-    tell(failed, shared, &next);
+    complete_appends(failed, shared, &next);
     on_panic.done();
 }
 
@@ -165,10 +165,10 @@ fn fail_waiters(shared: &Shared) {
         writer.is_flushing = false;
         std::mem::take(&mut writer.waiting)
     };
-    tell(left, shared, &Err(gone()));
+    complete_appends(left, shared, &Err(gone()));
 }
 
-pub(super) fn tell(group: Vec<Waiting>, shared: &Shared, result: &io::Result<()>) {
+pub(super) fn complete_appends(group: Vec<Waiting>, shared: &Shared, result: &io::Result<()>) {
     if let (Ok(()), Some(last)) = (result, group.last()) {
         shared.durable.send_if_modified(|durable| {
             // After a truncation the epoch differs, and the synced entries may no longer be in the log.

@@ -13,7 +13,7 @@ impl LogStore {
     }
 
     pub(super) fn acknowledge_at_once(&self, waiting: Waiting) -> io::Result<()> {
-        group::tell(vec![waiting], &self.shared, &Ok(()));
+        group::complete_appends(vec![waiting], &self.shared, &Ok(()));
         Ok(())
     }
 }

@@ -121,7 +121,7 @@ impl LogStore {
 /// be in the middle of being written.
 #[allow(clippy::disallowed_methods, reason = "the log's files are not simulated")]
 fn entries_in(path: &Path, first: u64) -> io::Result<BTreeMap<u64, Entry>> {
-    let bytes = crate::sys::fd_limit::patiently(|| std::fs::read(path))?;
+    let bytes = crate::sys::fd_limit::retry_open(|| std::fs::read(path))?;
     let (mut rest, mut entries) = (&bytes[..], BTreeMap::new());
     while let Ok(record) = Record::decode(&mut rest) {
         match record {

@@ -174,7 +174,7 @@ pub(super) fn indexes(state: &State, only: Option<&str>) -> Vec<(Namespace, Arc<
     let mut found = Vec::new();
     for db in databases.filter_map(|db| DatabaseName::parse(&db.name).ok()) {
         for col in state.list_collections(&db) {
-            let indexes = state.indexes(&db, &col).into_iter().filter(|(index, _)| index.is_kept());
+            let indexes = state.indexes(&db, &col).into_iter().filter(|(index, _)| index.is_maintained());
             found.extend(indexes.map(|(index, _)| ((db.clone(), col.clone()), index)));
         }
     }

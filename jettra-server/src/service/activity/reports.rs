@@ -10,7 +10,7 @@ use jettra_client::wire::{
 use super::node::{self, KillResult, Request};
 use super::{contention_log, slow_log};
 use crate::document::index::PRIMARY;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::query::Budget;
@@ -51,8 +51,10 @@ pub async fn operations(service: &Service, context: &Context, db: Option<&Databa
 /// `unavailable` if its node does not respond.
 pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool> {
     let Some((node, Ok(number))) = id.rsplit_once(':').map(|(node, number)| (node, number.parse())) else {
-        let message =
-            format!("invalid operation id {}: use an id from the list of operations, such as node1:42", shown(id));
+        let message = format!(
+            "invalid operation id {}: use an id from the list of operations, such as node1:42",
+            quote_truncated(id)
+        );
         return Err(Error::bad_request(message));
     };
     let user = context.principal.name.clone();
@@ -67,7 +69,7 @@ pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool
         }
         KillResult::OtherUser { db } if is_visible(context, &db) => Err(Error::forbidden(format!(
             "operation {} belongs to another user: ask an administrator to kill it",
-            shown(id)
+            quote_truncated(id)
         ))),
         KillResult::OtherUser { .. } | KillResult::NotRunning => Ok(false),
     }

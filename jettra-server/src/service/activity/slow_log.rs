@@ -77,7 +77,7 @@ impl Entry {
             let exists = state
                 .indexes(&db, &col)
                 .iter()
-                .any(|(index, _)| index.is_kept() && advice.is_covered_by(&index.definition, &default));
+                .any(|(index, _)| index.is_maintained() && advice.is_covered_by(&index.definition, &default));
             let mut suggestion = SuggestedIndex::default();
             (suggestion.collection, suggestion.keys) = (col.to_string(), advice.index.keys.clone());
             suggestion.collation =

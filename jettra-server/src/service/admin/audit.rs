@@ -4,7 +4,7 @@ use jettra_client::wire::AuditPage;
 
 use crate::document::ValueModel;
 use crate::document::date::Moment;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::service::access::ADMINISTER;
 use crate::service::{Context, Service};
@@ -64,7 +64,8 @@ pub async fn page(
     }
     let is_id = |id: &str| id.len() == ID_DIGITS && id.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
     if let Some(after) = scan.after.as_deref().filter(|after| !is_id(after)) {
-        let message = format!("after: {} is not the id of an entry: use next of the previous page", shown(after));
+        let message =
+            format!("after: {} is not the id of an entry: use next of the previous page", quote_truncated(after));
         return Err(Error::bad_request(message));
     }
 
@@ -96,7 +97,7 @@ pub fn parse_time(name: &str, text: &str, now_ms: u64) -> Result<u64> {
     let age = humantime::parse_duration(text).map_err(|_| {
         Error::bad_request(format!(
             "{name}: {} is not a time such as 2026-12-17T21:44:00Z, an age such as 10m, or milliseconds since 1970",
-            shown(text)
+            quote_truncated(text)
         ))
     })?;
     Ok(now_ms.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))

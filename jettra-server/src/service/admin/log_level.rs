@@ -3,7 +3,7 @@
 use jettra_client::wire::LogLevel;
 
 use crate::config::check_log_level;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::service::access::{ADMINISTER, MONITOR};
 use crate::service::context::Context;
@@ -43,7 +43,7 @@ fn validate(level: &str) -> Result<()> {
         return Err(Error::bad_request(format!("level is longer than {MAX_LEVEL_BYTES} bytes: use fewer directives")));
     }
     check_log_level(level)
-        .map_err(|valid| Error::bad_request(format!("level is {}, but must be {valid}", shown(level))))
+        .map_err(|valid| Error::bad_request(format!("level is {}, but must be {valid}", quote_truncated(level))))
 }
 
 fn control(service: &Service) -> Result<&LogControl> {

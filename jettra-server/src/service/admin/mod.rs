@@ -27,7 +27,7 @@ use super::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, STOP_NODES};
 use super::context::Context;
 use super::shared::{Service, internal};
 use crate::cluster::{ClusterCall, ClusterRequest};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::state::{Op, Settings};
 
@@ -87,10 +87,13 @@ pub async fn check_safe_to_stop(service: &Service, context: &Context, node: &str
     }
     let reason = verdict["reason"].as_str().unwrap_or("the cluster would lose its quorum").to_owned();
     let next = verdict["next"].as_str().unwrap_or_default().to_owned();
-    Err(Error::new(ErrorCode::QuorumAtRisk, format!("{} is not safe to stop: {reason}; next: {next}", shown(node)))
-        .with("before", verdict["before"].take())
-        .with("after", verdict["after"].take())
-        .with("next", next))
+    Err(Error::new(
+        ErrorCode::QuorumAtRisk,
+        format!("{} is not safe to stop: {reason}; next: {next}", quote_truncated(node)),
+    )
+    .with("before", verdict["before"].take())
+    .with("after", verdict["after"].take())
+    .with("next", next))
 }
 
 /// The replicated settings, with the log index that they reflect.

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use crate::backup::bucket::Bucket;
 use crate::cluster::schedule_changes::{DEFAULT_KEEP, acknowledgement, keep_omission};
 use crate::cluster::{Call, Consistency};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::access::{ADMINISTER, LIST_BACKUPS};
@@ -109,7 +109,7 @@ async fn parse(change: &BackupScheduleChange, timeout: Duration) -> Result<Map<S
         check_bucket(url, timeout).await.map_err(|problem| {
             Error::bad_request(format!(
                 "to: {}: {problem}; use \"dir\" to keep backups in the BackupDir of the node that writes them",
-                shown(url)
+                quote_truncated(url)
             ))
         })?;
     }
@@ -132,7 +132,7 @@ fn parse_interval(text: &str) -> Result<u64> {
     }
     let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
     every.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0).ok_or_else(|| {
-        Error::bad_request(format!("every: {} is not a duration like \"6h\", \"30m\" or \"1d\"", shown(text)))
+        Error::bad_request(format!("every: {} is not a duration like \"6h\", \"30m\" or \"1d\"", quote_truncated(text)))
     })
 }
 

@@ -30,10 +30,10 @@ pub struct QuerySlots {
 pub struct Slot {
     slots: Arc<QuerySlots>,
     long_from: Instant,
-    held: Mutex<Held>,
+    held: Mutex<SlotState>,
 }
 
-enum Held {
+enum SlotState {
     Starting { _slot: OwnedSemaphorePermit, quota: QuotaPermit },
     Long { _slot: OwnedSemaphorePermit, _memory: Charge },
 }
@@ -57,7 +57,7 @@ impl QuerySlots {
             return Err(Error::busy("too many queries are running: try again in a moment"));
         };
 
-        let held = Mutex::new(Held::Starting { _slot: permit, quota: None });
+        let held = Mutex::new(SlotState::Starting { _slot: permit, quota: None });
         Ok(Slot { slots: self.clone(), long_from: Instant::now() + LONG, held })
     }
 
@@ -74,7 +74,7 @@ impl QuerySlots {
 impl Slot {
     /// Releases a user's quota together with the starting slot.
     pub fn attach(&self, permit: QuotaPermit) {
-        if let Held::Starting { quota, .. } = &mut *self.held.lock() {
+        if let SlotState::Starting { quota, .. } = &mut *self.held.lock() {
             *quota = permit;
         }
     }
@@ -87,11 +87,11 @@ impl Slot {
 
     pub fn make_long(&self) {
         let mut held = self.held.lock();
-        if matches!(*held, Held::Starting { .. })
+        if matches!(*held, SlotState::Starting { .. })
             && let Ok(slot) = self.slots.long.clone().try_acquire_owned()
             && let Some(memory) = self.slots.memory.try_acquire(Class::LongQuery, QUERY_BYTES)
         {
-            *held = Held::Long { _slot: slot, _memory: memory };
+            *held = SlotState::Long { _slot: slot, _memory: memory };
         }
     }
 }

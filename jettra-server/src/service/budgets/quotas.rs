@@ -36,13 +36,13 @@ impl Quotas {
         // One user may take three quarters of a limit, which leaves capacity for others.
         let most_of = |all: usize| (all / 4 * 3).max(1);
         Quotas {
-            queries: Quota { is_for_admins: true, ..Quota::new(limits::SCANS_OF_ONE, "queries") },
+            queries: Quota { is_for_admins: true, ..Quota::new(limits::SCANS_PER_USER, "queries") },
             bodies: Quota::new(most_of(config.max_in_flight_bytes / 1024), "KiB of requests"),
-            unauthenticated: Quota::new(limits::STRANGERS_KIB / 4, "KiB of requests"),
+            unauthenticated: Quota::new(limits::UNAUTHENTICATED_KIB / 4, "KiB of requests"),
             responses: Quota::new(most_of(config.max_answer_bytes / 1024), "KiB of responses"),
             connections: Quota::new(most_of(config.max_connections), "connections"),
             watchers: Quota::new(most_of(limits::WATCHERS.min(config.max_connections / 2)), "watchers"),
-            ui_streams: Quota::new(most_of(limits::PAGES), "web UI streams"),
+            ui_streams: Quota::new(most_of(limits::UI_STREAMS), "web UI streams"),
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::raft::Committed;
 use crate::service::catalog::rules;
 use crate::service::job::slice_size;
 use crate::service::{Context, Namespace, Service, documents};
-use crate::state::{Action, Answer, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
+use crate::state::{Action, CommandResult, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
 
 /// An insert that has not been proposed yet.
 pub(in crate::service) struct Insert {
@@ -114,16 +114,16 @@ impl<'a> Inserter<'a> {
         let Committed { outcome: Outcome { rev, replayed, result }, index, .. } = committed;
         let unexpected = || documents::unexpected_result(replayed);
         let single = |outcome: Outcome| match outcome.result? {
-            Answer::Written(mut results) => results.pop().ok_or_else(unexpected),
+            CommandResult::Written(mut results) => results.pop().ok_or_else(unexpected),
             _ => Err(unexpected()),
         };
 
         match result? {
-            Answer::Written(results) if !results.is_empty() => whole_step(step, results, index),
-            Answer::Sequence(outcomes) if (1..=step.len()).contains(&outcomes.len()) => {
+            CommandResult::Written(results) if !results.is_empty() => whole_step(step, results, index),
+            CommandResult::Sequence(outcomes) if (1..=step.len()).contains(&outcomes.len()) => {
                 Ok(Inserted { results: outcomes.into_iter().map(single).collect(), is_split: true, index })
             }
-            Answer::Inserted { count, step_len, ids } if step_len == step.len() as u64 => {
+            CommandResult::Inserted { count, step_len, ids } if step_len == step.len() as u64 => {
                 debug_assert!((1..=step_len).contains(&count));
                 let mut ids = ids.into_iter();
                 let results = step.iter().take(count as usize).map(|Insert { document, .. }| {
@@ -132,7 +132,7 @@ impl<'a> Inserter<'a> {
                 });
                 Ok(Inserted { results: results.collect(), is_split: false, index })
             }
-            Answer::Sequence(_) | Answer::Inserted { .. } => Err(other_steps()),
+            CommandResult::Sequence(_) | CommandResult::Inserted { .. } => Err(other_steps()),
             _ => Err(unexpected()),
         }
     }

@@ -13,13 +13,13 @@ use crate::cluster::redaction::visible_index;
 use crate::dialect::command::Indexes;
 use crate::document::date::literal;
 use crate::document::index::pattern::{KeyPattern, KeyType};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::access;
 use crate::service::context::{Context, Namespace};
 use crate::service::shared::Service;
-use crate::state::{Answer, Command, Index, IndexBy, IndexState, Op, RequestKey};
+use crate::state::{Command, CommandResult, Index, IndexBy, IndexState, Op, RequestKey};
 use crate::{feature, limits};
 
 /// The interval at which a request checks the progress of its index build.
@@ -171,7 +171,7 @@ pub async fn create_within(
         if let Some(existing) = existing.filter(|index| is_untyped_form(&index.definition, &definition)) {
             definition = IndexDefinition::clone(&existing.definition);
         }
-        if definition.expire_after.is_some() && (is_dry_run || existing.is_none_or(|index| !index.is_kept())) {
+        if definition.expire_after.is_some() && (is_dry_run || existing.is_none_or(|index| !index.is_maintained())) {
             let place = (db.clone(), col.clone());
             let report = ExpiryReport::scan(service, place, definition.clone(), context.call.left()).await?;
             report.check()?;
@@ -279,7 +279,7 @@ pub async fn drop(
     };
     let by = (service.cluster.state()?.feature_level() >= feature::INDEX_NAMES).then_some(by);
     let committed = service.propose(context, Op::DeleteIndex { db, col, name, by }).await?;
-    let existed = !matches!(committed.outcome.into_result()?, Answer::Done { changed: false });
+    let existed = !matches!(committed.outcome.into_result()?, CommandResult::Done { changed: false });
     Ok((existed, committed.index))
 }
 
@@ -297,8 +297,8 @@ pub(in crate::service) async fn name_by_keys(
     let mut matches = indexes.iter().filter(|(index, _)| index.definition.has_pattern(keys));
     match (matches.next(), matches.next()) {
         (Some((index, _)), None) => Ok(index.definition.name.clone()),
-        (None, _) => Err(Error::not_found(format!("{db}/{col} has no index on {}", shown(&wanted)))),
-        _ => Err(Error::conflict(format!("several indexes are on {}: drop them by name", shown(&wanted)))),
+        (None, _) => Err(Error::not_found(format!("{db}/{col} has no index on {}", quote_truncated(&wanted)))),
+        _ => Err(Error::conflict(format!("several indexes are on {}: drop them by name", quote_truncated(&wanted)))),
     }
 }
 

@@ -5,14 +5,14 @@ use bytes::Bytes;
 use crate::document::json::push_string;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::{DatabaseName, DocumentId};
-use crate::query::{Database, Held};
+use crate::query::{Database, MemoryCollection};
 use crate::state::Pin;
 
 pub const NAME: &str = "system.views";
 
 pub(in crate::service) fn add_to(database: Database, db: DatabaseName, pin: Pin) -> Database {
     let model = database.model();
-    database.with_computed(NAME, move || Held::new(documents(&db, &pin), model))
+    database.with_computed(NAME, move || MemoryCollection::new(documents(&db, &pin), model))
 }
 
 /// The definition of each view, with its stored id.

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::document::Collation;
 use crate::document::path::Path;
-use crate::document::validation::rule::{Rule, RuleCache, Rules, Work};
+use crate::document::validation::rule::{Rule, RuleBudget, RuleCache, Rules};
 use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName, Filter, ValueModel};
 use crate::error::{Error, Result};
@@ -98,7 +98,7 @@ fn violations(view: &View, budget: &Budget, rules: &[Rules], broken: &mut Vec<Vi
         for found in view.executor.scan(&Scan::new(name, all.clone()))? {
             let found = found?;
             for (rule, taken) in of.iter().zip(&mut taken) {
-                let checked = match rule.check(&found.body, &mut Work::bounded()) {
+                let checked = match rule.check(&found.body, &mut RuleBudget::bounded()) {
                     Ok(()) => match rule.unique() {
                         Some(path) => repeated(budget, path, (&found.id, &found.body), taken)?,
                         None => missing(view, rule, &found.body)?,

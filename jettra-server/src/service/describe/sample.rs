@@ -152,7 +152,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::query::Held;
+    use crate::query::MemoryCollection;
 
     #[test]
     fn large_documents_get_a_smaller_sample() {
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn a_sample_without_a_scan_covers_the_range_of_ids() {
         let ids = (0..5_000).map(|n| format!("order-{n:04}")).chain(["config".to_owned()]);
-        let source = Held::new(ids.map(|id| (id, Bytes::new())).collect::<Vec<_>>(), ValueModel::Json);
+        let source = MemoryCollection::new(ids.map(|id| (id, Bytes::new())).collect::<Vec<_>>(), ValueModel::Json);
         let ids = spread_ids(&source, 200, &Budget::standalone(|| Ok(()))).unwrap();
 
         assert_eq!(ids.len(), 200);

@@ -20,7 +20,7 @@ use crate::query::logical::{Merge, Pipeline, WhenMatched};
 use crate::query::source::Items;
 use crate::service::job::StepSize;
 use crate::service::shared::internal;
-use crate::state::{Answer, Condition, Op, Outcome, RequestKey, State, Write};
+use crate::state::{CommandResult, Condition, Op, Outcome, RequestKey, State, Write};
 
 /// One attempt of a `$merge`.
 pub(super) struct Attempt<'a> {
@@ -207,7 +207,7 @@ impl Attempt<'_> {
 
 fn written(outcome: Outcome) -> Result<Progress> {
     match outcome.into_result()? {
-        Answer::Amended { matched, document, .. } => {
+        CommandResult::Amended { matched, document, .. } => {
             Ok(Progress::Written { count: matched as usize, digest: document })
         }
         _ => Err(internal("a batch of $merge returned a result of the wrong kind")),

@@ -59,7 +59,7 @@ pub(super) fn swap_in(
     // Only the replacement belongs in the audit log.
     writer.call.is_step = true;
     let replaced = writer.propose(create, None).and_then(|created| {
-        for index in target.indexes().iter().filter(|index| has_indexes && index.is_kept()) {
+        for index in target.indexes().iter().filter(|index| has_indexes && index.is_maintained()) {
             let definition = Box::new((*index.definition).clone());
             writer.propose(Op::CreateIndex { db: db.clone(), col: staging.clone(), definition }, None)?;
         }

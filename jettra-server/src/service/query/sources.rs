@@ -7,7 +7,7 @@ use crate::document::DatabaseName;
 use crate::planted::inject;
 use crate::query::logical::Pipeline;
 use crate::service::budgets::parsing::ParseCost;
-use crate::state::{Pin, ReadSet};
+use crate::state::{Pin, ReadFootprint};
 
 /// A query on more collections and views waits for all entries.
 const MAX_SOURCES: usize = 64;
@@ -24,7 +24,7 @@ pub fn named_by(operation: &Operation<'_>) -> Option<Vec<String>> {
 }
 
 /// The read set of a query on `names`, with views resolved at the revision `at`.
-pub fn resolve(at: &Pin, db: &DatabaseName, mut names: Vec<String>) -> Option<ReadSet> {
+pub fn resolve(at: &Pin, db: &DatabaseName, mut names: Vec<String>) -> Option<ReadFootprint> {
     let mut resolved = BTreeSet::new();
     while let Some(name) = names.pop() {
         let options = at.collection_options(db, &name);
@@ -45,5 +45,5 @@ pub fn resolve(at: &Pin, db: &DatabaseName, mut names: Vec<String>) -> Option<Re
             return None;
         }
     }
-    ReadSet::of_collections(at, db, resolved)
+    ReadFootprint::of_collections(at, db, resolved)
 }

@@ -21,7 +21,7 @@ use crate::query::exec::Executor;
 use crate::query::logical::{Plan, Scan};
 use crate::query::source::{Items, Source};
 use crate::query::views::Reporter;
-use crate::query::{self, Budget, Database, Held};
+use crate::query::{self, Budget, Database, MemoryCollection};
 use crate::service::access::{self, Grant};
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
@@ -533,5 +533,5 @@ fn overlaid(
         let body = overlay.get(&id).cloned().unwrap_or(doc.body);
         Ok((id, body))
     });
-    Ok(Arc::new(Held::new(documents.collect::<Result<Vec<_>>>()?, model)))
+    Ok(Arc::new(MemoryCollection::new(documents.collect::<Result<Vec<_>>>()?, model)))
 }

@@ -15,9 +15,9 @@ use crate::backup::source::Source;
 use crate::backup::start::{Recovery, Target};
 use crate::backup::timeline::Timeline;
 use crate::document::DatabaseName;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
-use crate::state::{Halt, Saved, State, Wanted, When};
+use crate::state::{Halt, RestoreSelection, Saved, State, When};
 
 /// How long a request to the bucket is retried during an outage.
 const RETRY_TIME: Duration = Duration::from_secs(30);
@@ -47,8 +47,8 @@ impl Job<'_> {
         let (mut backup, recovery) = start(&source, choice, live, options.at).map_err(request_error)?;
         backup.unlock(&options.identities).map_err(request_error)?;
 
-        let wanted =
-            extractor.extract(&mut backup, &recovery, &Wanted::default(), |past| select(past, &from, options))?;
+        let wanted = extractor
+            .extract(&mut backup, &recovery, &RestoreSelection::default(), |past| select(past, &from, options))?;
         let cluster = backup.manifest.cluster.clone();
         extractor.extract(&mut backup, &recovery, &wanted, |past| {
             let mut records = past.backup(&past.pin(), Some(&from)).map_err(unreadable)?;
@@ -74,7 +74,7 @@ impl Job<'_> {
         }
         Err(Error::bad_request(format!(
             "archive: {} is neither s3://bucket/folder nor the absolute path of a directory on {}",
-            shown(folder),
+            quote_truncated(folder),
             cluster.name()
         )))
     }
@@ -102,16 +102,16 @@ fn start<'a>(
 }
 
 /// The requested collections in a state that has only a catalog.
-fn select(past: &State, from: &DatabaseName, options: &RestoreOptions) -> Result<Wanted> {
+fn select(past: &State, from: &DatabaseName, options: &RestoreOptions) -> Result<RestoreSelection> {
     let mut catalog = SourceCatalog::default();
     for record in past.backup(&past.pin(), Some(from)).map_err(unreadable)? {
         catalog.take(record.and_then(|(key, value)| Saved::of(&key, &value)).map_err(unreadable)?, from.as_str());
     }
 
     let missing = match &options.collection {
-        _ if catalog.database_id().is_none() => format!("there was no database {}", shown(from.as_str())),
+        _ if catalog.database_id().is_none() => format!("there was no database {}", quote_truncated(from.as_str())),
         Some((col, _)) if !catalog.has_collection(col.as_str()) => {
-            format!("{} had no collection {}", shown(from.as_str()), shown(col.as_str()))
+            format!("{} had no collection {}", quote_truncated(from.as_str()), quote_truncated(col.as_str()))
         }
         _ => return Ok(catalog.wanted(options)),
     };

@@ -9,12 +9,12 @@ use jettra_client::wire::Retention;
 use super::options::{RestoreOptions, Restored};
 use super::target::Target;
 use crate::cluster::Call;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::shared::Service;
-use crate::state::{CollectionId, Saved, State, Wanted, made_at};
+use crate::state::{CollectionId, RestoreSelection, Saved, State, created_revision};
 
 /// The names that one message lists.
 pub(super) const MAX_NAMES: usize = 10;
@@ -92,7 +92,7 @@ impl SourceCatalog {
             Saved::Collection { id: CollectionId(id), .. }
             | Saved::Options { id: CollectionId(id), .. }
             | Saved::Index { id, .. }
-                if self.is_later(made_at(id)) => {}
+                if self.is_later(created_revision(id)) => {}
             Saved::Collection { id, named_at, database, name } => {
                 self.collections.insert(id, Collection { database, name, named_at });
             }
@@ -124,9 +124,9 @@ impl SourceCatalog {
     }
 
     /// The collections whose documents are requested.
-    pub fn wanted(&self, options: &RestoreOptions) -> Wanted {
+    pub fn wanted(&self, options: &RestoreOptions) -> RestoreSelection {
         let wanted = self.own().filter(|(_, name)| options.selects(name) && !options.skip.contains(*name));
-        Wanted { collections: wanted.map(|(id, _)| id).collect() }
+        RestoreSelection { collections: wanted.map(|(id, _)| id).collect() }
     }
 
     /// Fails if `obstacle` gives a reason why the documents of any requested collection cannot be restored.
@@ -135,8 +135,9 @@ impl SourceCatalog {
         options: &RestoreOptions,
         obstacle: impl Fn(CollectionId) -> Option<&'static str>,
     ) -> Result<()> {
-        let describe =
-            |id| Some(format!("the collection {} because {}", shown(&self.collections[&id].name), obstacle(id)?));
+        let describe = |id| {
+            Some(format!("the collection {} because {}", quote_truncated(&self.collections[&id].name), obstacle(id)?))
+        };
         let blocked: Vec<String> = self.wanted(options).collections.into_iter().filter_map(describe).collect();
         if blocked.is_empty() {
             return Ok(());
@@ -159,7 +160,8 @@ impl SourceCatalog {
             let others = self.other_databases.join(", ");
             let hint =
                 self.rev.map_or("", |_| "; if it was dropped or renamed after that point, use an earlier backup");
-            let message = format!("the backup contains no database {}; it contains {others}{hint}", shown(from));
+            let message =
+                format!("the backup contains no database {}; it contains {others}{hint}", quote_truncated(from));
             return Err(Error::not_found(message));
         };
         self.check_named_before("database", from, named_at)?;
@@ -184,19 +186,19 @@ impl SourceCatalog {
         }
         Err(Error::not_found(format!(
             "at: the {kind} {} was created, recreated, renamed or restored after that point: use an earlier backup",
-            shown(name)
+            quote_truncated(name)
         )))
     }
 
     /// The collections to create, including the skipped ones.
     fn select(&self, options: &RestoreOptions, from: &str) -> Result<BTreeMap<CollectionId, CollectionName>> {
         let names: Vec<&str> = self.own().map(|(_, name)| name).collect();
-        let lacks = |name: &str| format!("has no collection {}; it has {}", shown(name), names.join(", "));
+        let lacks = |name: &str| format!("has no collection {}; it has {}", quote_truncated(name), names.join(", "));
         if let Some((name, _)) = options.collection.as_ref().filter(|(name, _)| !names.contains(&name.as_str())) {
-            return Err(Error::not_found(format!("{} of the backup {}", shown(from), lacks(name.as_str()))));
+            return Err(Error::not_found(format!("{} of the backup {}", quote_truncated(from), lacks(name.as_str()))));
         }
         if let Some(name) = options.skip.difference(&self.dropped).find(|name| !names.contains(&name.as_str())) {
-            return Err(Error::not_found(format!("skip: at that point, {} {}", shown(from), lacks(name))));
+            return Err(Error::not_found(format!("skip: at that point, {} {}", quote_truncated(from), lacks(name))));
         }
 
         let mut selected = BTreeMap::new();
@@ -224,7 +226,7 @@ impl SourceCatalog {
                 None => target.collection(col)?,
             }
             if options.is_some_and(|own| self.is_later(own.changed_at)) {
-                changed.push(shown(col.as_str()));
+                changed.push(quote_truncated(col.as_str()));
             }
             if let Some(retention) = self.retention.get(id) {
                 target.set_retention(col, *retention)?;

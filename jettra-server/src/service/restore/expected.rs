@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::document::names::{STANDARD_COLLECTIONS, shown};
+use crate::document::names::{STANDARD_COLLECTIONS, quote_truncated};
 use crate::document::{CollectionName, IndexDefinition};
 use crate::state::{Index, StagingContents, Stats};
 
@@ -88,10 +88,10 @@ impl Expected {
 impl Collection {
     fn index_difference(&self, actual: &[std::sync::Arc<Index>]) -> Option<String> {
         if let Some(missing) = self.indexes.iter().find(|own| actual.iter().all(|index| *index.definition != **own)) {
-            return Some(format!("index {} is missing", shown(&missing.name)));
+            return Some(format!("index {} is missing", quote_truncated(&missing.name)));
         }
         let extra = actual.iter().find(|index| !self.indexes.contains(&index.definition))?;
-        Some(format!("index {} was added", shown(&extra.definition.name)))
+        Some(format!("index {} was added", quote_truncated(&extra.definition.name)))
     }
 
     fn difference(&self, actual: Stats, expires: bool) -> Option<String> {

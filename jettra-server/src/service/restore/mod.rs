@@ -37,12 +37,12 @@ use self::target::Target;
 pub(super) use self::window::from_window;
 use crate::backup::file::Backup;
 use crate::cluster::{Call, redaction};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::legacy::walk::OldBackup;
 use crate::service::shared::Service;
-use crate::state::{InsertPosition, Past, RULES, Saved, State, Wanted, When};
+use crate::state::{InsertPosition, Past, RULES, RestoreSelection, Saved, State, When};
 
 /// The place from which a restore reads.
 pub(super) enum Origin {
@@ -124,7 +124,7 @@ impl Job<'_> {
         let from = options.from.clone().or_else(|| held.clone()).unwrap_or_else(|| options.db.to_string());
         if let Some(held) = held.filter(|held| *held != from) {
             // The backup's catalog lists all databases, including those whose documents it does not contain.
-            let message = format!("the backup contains no database {}; it contains {held}", shown(&from));
+            let message = format!("the backup contains no database {}; it contains {held}", quote_truncated(&from));
             return Err(Error::not_found(message));
         }
 
@@ -222,7 +222,7 @@ fn earlier(
                 if let Some((key, value)) = past.system_record(key, value)? {
                     catalog.take(Saved::of(&key, &value)?, from);
                 }
-                past.note(key, value, &Wanted::default())
+                past.note(key, value, &RestoreSelection::default())
             }
         }
     });
@@ -252,7 +252,7 @@ fn earlier(
 /// Fails if a requested collection was dropped after the restore point, whether or not its name is in use again.
 fn check_nothing_dropped(mut dropped: BTreeSet<&str>, options: &RestoreOptions, from: &str) -> Result<()> {
     dropped.retain(|name| options.selects(name) && !options.skip.contains(*name));
-    let names = dropped.iter().take(MAX_NAMES).copied().map(shown).collect::<Vec<_>>().join(", ");
+    let names = dropped.iter().take(MAX_NAMES).copied().map(quote_truncated).collect::<Vec<_>>().join(", ");
     let subject = match dropped.len() {
         0 => return Ok(()),
         1 => format!("the collection {names} was"),
@@ -262,7 +262,7 @@ fn check_nothing_dropped(mut dropped: BTreeSet<&str>, options: &RestoreOptions, 
     Err(Error::not_found(format!(
         "at: {subject} dropped from {} after that point: use a backup from before the drop, or restore the other \
          collections with skip",
-        shown(from)
+        quote_truncated(from)
     )))
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::auth::{ALL_DATABASES, Permission, Principal};
 use crate::document::date::Moment;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{RequestKey, When};
@@ -133,7 +133,10 @@ impl RestoreOptions {
 pub fn parse_point_in_time(text: &str) -> Result<When> {
     let time = || Some(When::Time(u64::try_from(parse_time(text)?.ms()).ok()?));
     text.parse().ok().map(When::Rev).or_else(time).ok_or_else(|| {
-        Error::bad_request(format!("at: {} is neither a revision nor a time such as 2026-12-17T21:44:00Z", shown(text)))
+        Error::bad_request(format!(
+            "at: {} is neither a revision nor a time such as 2026-12-17T21:44:00Z",
+            quote_truncated(text)
+        ))
     })
 }
 

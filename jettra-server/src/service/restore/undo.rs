@@ -9,7 +9,7 @@ use crate::auth::Principal;
 use crate::backup::file::moment;
 use crate::cluster::Consistency;
 use crate::document::DatabaseName;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::service::access::{self, ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, INSERT};
 use crate::service::context::Context;
@@ -75,7 +75,7 @@ pub async fn undo(
 /// The destination of the request, if the user may write there.
 fn target(principal: &Principal, request: &Undo) -> Result<RestoreOptions> {
     if staging_name(&request.name).is_some() {
-        let name = shown(&request.name);
+        let name = quote_truncated(&request.name);
         return Err(Error::bad_request(format!(
             "as: {name} would be dropped as an abandoned restore: choose another name"
         )));
@@ -115,13 +115,13 @@ fn point(at: &PastPoint, now_ms: u64) -> Result<When> {
     match parse_point_in_time(text).ok().or_else(|| Some(When::Time(now_ms.saturating_sub(age()?)))) {
         Some(When::Time(ms)) if ms > now_ms => Err(Error::bad_request(format!(
             "at: {} is in the future: the cluster's time is {}",
-            shown(text),
+            quote_truncated(text),
             moment(now_ms)
         ))),
         Some(when) => Ok(when),
         None => Err(Error::bad_request(format!(
             "at: {} is not a revision, a time such as 2026-12-17T21:44:00Z or an age such as 10m",
-            shown(text)
+            quote_truncated(text)
         ))),
     }
 }

@@ -9,7 +9,7 @@ use crate::feature;
 use crate::service::documents::unexpected_result;
 use crate::service::job::slice_size;
 use crate::service::{Context, Namespace, Service};
-use crate::state::{Access, Answer, Command, Edit, Modify, Op, is_operation_error};
+use crate::state::{Access, Command, CommandResult, Edit, Modify, Op, is_operation_error};
 
 /// The statements of one entry.
 const MAX_STATEMENTS: usize = 1_000;
@@ -86,8 +86,8 @@ impl UpdateSequence {
         let count = commands.len();
         let progress = match service.propose(&context, Op::Sequence { commands, is_ordered }).await {
             Ok(committed) => match committed.outcome.into_result()? {
-                Answer::Sequence(outcomes) if outcomes.is_empty() => Progress::Stalled { is_declined: true },
-                Answer::Sequence(outcomes) => Progress::Applied(
+                CommandResult::Sequence(outcomes) if outcomes.is_empty() => Progress::Stalled { is_declined: true },
+                CommandResult::Sequence(outcomes) => Progress::Applied(
                     outcomes.into_iter().map(|outcome| UpdateResult::of_outcome(outcome, committed.index)).collect(),
                 ),
                 _ => return Err(unexpected_result(false)),

@@ -61,7 +61,7 @@ impl UpdateResult {
     /// The result in the outcome of an `amend` or a `modify`, which reflects the log up to `index`.
     pub(in crate::service) fn of_outcome(outcome: state::Outcome, index: u64) -> Result<Self> {
         let (rev, is_replayed) = (outcome.rev, outcome.replayed);
-        let state::Answer::Amended { matched, mut written, document } = outcome.into_result()? else {
+        let state::CommandResult::Amended { matched, mut written, document } = outcome.into_result()? else {
             return Err(unexpected_result(is_replayed));
         };
         // The result of a check has the document's earlier revision.

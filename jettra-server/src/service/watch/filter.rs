@@ -2,7 +2,7 @@
 
 use jettra_client::wire::ErrorCode;
 
-use crate::document::filter::Place;
+use crate::document::filter::ParseContext;
 use crate::document::{Filter, Notations, ValueModel};
 use crate::error::Result;
 
@@ -16,8 +16,9 @@ impl WatchFilter {
     /// Parses a filter that must be valid in `model`.
     pub fn parse(text: &str, model: ValueModel, notations: Notations) -> Result<WatchFilter> {
         // The feed evaluates the filters of all watchers, outside the memory pool, so they have the smaller limits.
-        let place = |model: ValueModel| Place { has_text_ids: model.is_json(), notations, ..Place::root(model) };
-        let parse = |other: ValueModel| match Filter::parse_beside(text.as_bytes(), &place(other)) {
+        let place =
+            |model: ValueModel| ParseContext { has_text_ids: model.is_json(), notations, ..ParseContext::root(model) };
+        let parse = |other: ValueModel| match Filter::parse_in_context(text.as_bytes(), &place(other)) {
             Err(error) if other == model => Err(error),
             parsed => Ok(parsed.ok()),
         };

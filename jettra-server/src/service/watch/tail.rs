@@ -9,7 +9,7 @@ use jettra_client::wire::Position;
 use tokio::time::Instant;
 
 use super::changes::Poller;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{CollectionFault, Error, Result};
 use crate::query::Cursor;
 use crate::query::logical::Scan;
@@ -42,7 +42,9 @@ impl TailPosition {
         let parts = text.split_once('.');
         let position =
             parts.and_then(|(order, after)| Some(Self { order: order.parse().ok()?, after: after.parse().ok()? }));
-        position.ok_or_else(|| Error::bad_request(format!("after: {} is not the position of a response", shown(text))))
+        position.ok_or_else(|| {
+            Error::bad_request(format!("after: {} is not the position of a response", quote_truncated(text)))
+        })
     }
 }
 

@@ -93,7 +93,7 @@ impl Watcher {
             End::Lagging => {
                 let (user, position) = (self.grant.user().to_owned(), self.position.to_string());
                 // Rate-limit the log, because the client may reconnect immediately and lag again.
-                self.disconnect_log.tell(move |times| {
+                self.disconnect_log.log(move |times| {
                     tracing::info!(times, user, position, "disconnected a watcher that reads too slowly");
                 });
                 outbox.cut(Bytes::from_static(self.format.lagging));

@@ -9,7 +9,7 @@ use crate::document::filter::MeteredFilter;
 use crate::document::{CollectionName, DatabaseName, Filter, ValueModel};
 use crate::error::{Cause, Error};
 use crate::state::command::{Search, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope};
+use crate::state::model::{ApplyError, Change, CommandResult, Envelope};
 use crate::state::stage::Stage;
 use bytes::Bytes;
 
@@ -19,7 +19,7 @@ pub(super) fn amend(
     to_write: &[Write],
     search: Option<&Search>,
     returned: Option<&Bytes>,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     if let (Some(search), Some(first)) = (search, to_write.first()) {
         let filter = parse_filter(stage, search, &first.db);
         let found = to_write.iter().map(|write| write.action.id().to_string()).collect();
@@ -27,7 +27,7 @@ pub(super) fn amend(
         check_no_phantoms(stage, &first.db, &first.col, search.since, found, may_match)?;
     }
     writes(stage, to_write).map(|answer| match answer {
-        Answer::Written(written) => Answer::Amended {
+        CommandResult::Written(written) => CommandResult::Amended {
             matched,
             written,
             document: returned.map(|json| String::from_utf8_lossy(json).into_owned()),
@@ -56,7 +56,7 @@ pub(super) fn check_no_phantoms(
     since: u64,
     mut known: BTreeSet<String>,
     may_match: impl Fn(&Envelope) -> bool,
-) -> Result<(), AnswerOrHalt> {
+) -> Result<(), ApplyError> {
     let db = db.as_str();
     let col = col.as_str();
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(()) };
@@ -88,7 +88,7 @@ fn may_match(stage: &Stage<'_>, filter: &MeteredFilter, document: &Envelope) -> 
     charge_read(stage, Some(document)).and_then(|()| filter.matches(body, &stage.budget)).unwrap_or(true)
 }
 
-fn phantom_conflict(db: &str, col: &str, rev: u64) -> AnswerOrHalt {
+fn phantom_conflict(db: &str, col: &str, rev: u64) -> ApplyError {
     let message = format!(
         "others have written documents to {db}/{col} that this is about, too: nothing was written; do it again"
     );

@@ -5,12 +5,12 @@ use crate::document::ValueModel;
 use crate::document::options::Cap;
 use crate::document::value::size::BYTE_STEPS;
 use crate::state::model::catalog::options::{Usage, id_key, id_prefix, position_in, position_key, positioned};
-use crate::state::model::{AnswerOrHalt, Halt, Lives, StoredOptions};
+use crate::state::model::{ApplyError, EntrySpans, Halt, StoredOptions};
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// Steps for the seeks and the entries of one write.
 const WRITE_STEPS: u64 = 16 * LOOKUP_STEPS;
@@ -86,7 +86,7 @@ fn first_with_prefix(stage: &Stage<'_>, order: CollectionId, prefix: &[u8]) -> R
 fn first_live(stage: &Stage<'_>, order: CollectionId, from: &[u8], to: &[u8]) -> Result<Option<Vec<u8>>> {
     let (mut from, to) = (keys::entry(order, from, ""), keys::entry(order, to, ""));
     while let Some((place, value)) = stage.first(&from, &to, Order::Ascending)? {
-        if Lives::decode(&value)?.is_alive() {
+        if EntrySpans::decode(&value)?.is_alive() {
             return Ok(Some(place));
         }
         from = place;

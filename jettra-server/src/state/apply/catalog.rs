@@ -12,23 +12,23 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, CatalogDoc, Change, Database, DropDoc, Dropped, Halt, Note, RULES, Staging, Stats, id_text,
-    made_at, named_at, parse_id, staging_name, system,
+    ApplyError, CatalogDoc, Change, CommandResult, Database, DropDoc, Dropped, Halt, Note, RULES, Staging, Stats,
+    created_revision, id_text, named_at, parse_id, staging_name, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
-const UNCHANGED: Answer = Answer::Done { changed: false };
-const CHANGED: Answer = Answer::Done { changed: true };
+const UNCHANGED: CommandResult = CommandResult::Done { changed: false };
+const CHANGED: CommandResult = CommandResult::Done { changed: true };
 
 pub(super) fn create_database(
     stage: &mut Stage<'_>,
     name: &DatabaseName,
     engine: Option<&str>,
     model: ValueModel,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     check_database(stage, name)?;
     if stage.core.catalog.database(name.as_str()).is_some() {
         return Ok(UNCHANGED);
@@ -41,7 +41,7 @@ pub(super) fn alter_database(
     stage: &mut Stage<'_>,
     name: &DatabaseName,
     insertion_order: Option<bool>,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     check_database(stage, name)?;
     let Some(old) = stage.core.catalog.database(name.as_str()) else {
         return Err(Error::not_found(format!("database {name} does not exist: create it first")).into());
@@ -57,7 +57,7 @@ pub(super) fn alter_database(
     Ok(CHANGED)
 }
 
-pub(super) fn delete_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {
+pub(super) fn delete_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<CommandResult> {
     check_database(stage, name)?;
     let Some(id) = stage.core.catalog.database(name.as_str()).map(|database| database.id) else { return Ok(UNCHANGED) };
     drop_database(stage, name)?;
@@ -65,7 +65,7 @@ pub(super) fn delete_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Res
     Ok(CHANGED)
 }
 
-fn drop_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {
+fn drop_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<CommandResult> {
     let Some(database) = Arc::make_mut(&mut stage.core.catalog).remove_database(name.as_str()) else {
         return Ok(UNCHANGED);
     };
@@ -86,7 +86,7 @@ pub(super) fn rename_database(
     from: &DatabaseName,
     to: &DatabaseName,
     replaces: bool,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     check_database(stage, from)?;
     check_database_name(stage, to, stage.core.catalog.model(from.as_str()).unwrap_or(ValueModel::Json))?;
     let is_restored = replaces && from != to && stage.core.catalog.database(from.as_str()).is_some();
@@ -125,7 +125,7 @@ pub(super) fn finish_restore(
     staging: &Staging,
     fingerprint: &str,
     only_new: bool,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     let contents = staging.contents(&stage.core.catalog, |collection| stage.stats(collection));
     if contents.is_none_or(|contents| contents.fingerprint() != fingerprint) {
         return Err(staging.changed("after its verification").into());
@@ -139,7 +139,11 @@ pub(super) fn finish_restore(
     }
 }
 
-pub(super) fn create_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<Answer> {
+pub(super) fn create_collection(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    name: &CollectionName,
+) -> Result<CommandResult> {
     check_new_name(stage, db, name)?;
     if stage.core.catalog.collection(db.as_str(), name.as_str()).is_some() {
         return Ok(UNCHANGED);
@@ -148,7 +152,11 @@ pub(super) fn create_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: 
     Ok(CHANGED)
 }
 
-pub(super) fn delete_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<Answer> {
+pub(super) fn delete_collection(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    name: &CollectionName,
+) -> Result<CommandResult> {
     check_database(stage, db)?;
     rules::check_drop(stage, db.as_str(), name.as_str(), None)?;
     match Arc::make_mut(&mut stage.core.catalog).remove_collection(db.as_str(), name.as_str()) {
@@ -166,7 +174,7 @@ pub(super) fn rename_collection(
     db: &DatabaseName,
     from: &CollectionName,
     to: &CollectionName,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     check_new_name(stage, db, to)?;
     window_lock::check_rename(stage, to)?;
     let database = stage.core.catalog.database(db.as_str());
@@ -216,7 +224,7 @@ fn record_drop(
     let record = DropDoc {
         database,
         name: name.to_string(),
-        created_rev: made_at(collection.0),
+        created_rev: created_revision(collection.0),
         named_rev: entry.rev,
         named_ms: entry.time_ms,
     };

@@ -9,7 +9,7 @@ use super::{history, journal, json, rule_changes, users};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, Halt, SETTINGS_DOC,
+    ApplyError, CLUSTER_DOC, ClusterDoc, ClusterIdentity, CommandResult, FEATURE_DOC, FeatureDoc, Halt, SETTINGS_DOC,
     Settings, SettingsDoc, system,
 };
 use crate::state::stage::Stage;
@@ -20,10 +20,10 @@ pub(super) fn initialize(
     token_key: &[u8],
     settings: &Settings,
     feature_level: u64,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     if let Some(cluster) = &stage.core.cluster {
         if cluster.cluster_id == cluster_id {
-            return Ok(Answer::Done { changed: false });
+            return Ok(CommandResult::Done { changed: false });
         }
         let message = format!("the cluster has the id {} already; nothing is to be done", cluster.cluster_id);
         return Err(Error::conflict(message).into());
@@ -32,18 +32,18 @@ pub(super) fn initialize(
     journal::created(stage, cluster_id)?;
     write_settings(stage, settings)?;
     set_feature_level(stage, feature_level)?;
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
-pub(super) fn rotate_token_key(stage: &mut Stage<'_>, token_key: &[u8]) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn rotate_token_key(stage: &mut Stage<'_>, token_key: &[u8]) -> Result<CommandResult, ApplyError> {
     let cluster = stage.core.cluster.clone();
     let cluster = cluster.ok_or_else(|| Error::conflict("the cluster is being set up: try again in a moment"))?;
     write_identity(stage, &cluster.cluster_id, token_key)?;
     users::rewrite_all(stage)?;
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
-fn write_identity(stage: &mut Stage<'_>, cluster_id: &str, token_key: &[u8]) -> Result<(), AnswerOrHalt> {
+fn write_identity(stage: &mut Stage<'_>, cluster_id: &str, token_key: &[u8]) -> Result<(), ApplyError> {
     let doc = ClusterDoc {
         id: CLUSTER_DOC.to_owned(),
         cluster_id: cluster_id.to_owned(),
@@ -58,13 +58,13 @@ fn write_identity(stage: &mut Stage<'_>, cluster_id: &str, token_key: &[u8]) -> 
 pub(in crate::state) fn change_settings(
     stage: &mut Stage<'_>,
     changes: &Map<String, Value>,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let settings = stage.core.settings.with(changes)?;
     set_settings(stage, &settings)
 }
 
 /// Removes the backup schedule from a restored state. It records no event, since the new cluster never had one.
-pub(in crate::state) fn clear_backup_schedule(stage: &mut Stage<'_>) -> Result<(), AnswerOrHalt> {
+pub(in crate::state) fn clear_backup_schedule(stage: &mut Stage<'_>) -> Result<(), ApplyError> {
     let settings = Settings {
         backup_every_ms: 0,
         backup_keep: 0,
@@ -76,16 +76,16 @@ pub(in crate::state) fn clear_backup_schedule(stage: &mut Stage<'_>) -> Result<(
     write_settings(stage, &settings)
 }
 
-pub(super) fn raise_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn raise_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<CommandResult, ApplyError> {
     let changed = set_feature_level(stage, level)?;
     if changed {
         journal::upgraded(stage, level)?;
     }
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
 /// Raises the level and returns whether it changed. A version that does not support the level halts.
-fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, AnswerOrHalt> {
+fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, ApplyError> {
     feature::check(level, "the cluster").map_err(|what| Halt::Level { what })?;
     if level <= stage.core.feature_level {
         return Ok(false);
@@ -105,19 +105,19 @@ fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, AnswerOr
     Ok(true)
 }
 
-fn set_settings(stage: &mut Stage<'_>, settings: &Settings) -> Result<Answer, AnswerOrHalt> {
+fn set_settings(stage: &mut Stage<'_>, settings: &Settings) -> Result<CommandResult, ApplyError> {
     let written = stage.live(system::SETTINGS, SETTINGS_DOC)?.is_some();
     if written && *stage.core.settings == *settings {
-        return Ok(Answer::Done { changed: false });
+        return Ok(CommandResult::Done { changed: false });
     }
     let before = stage.core.settings.clone();
     history::prepare_for_settings(stage, settings)?;
     write_settings(stage, settings)?;
     journal::settings(stage, &before, settings)?;
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
-fn write_settings(stage: &mut Stage<'_>, settings: &Settings) -> Result<(), AnswerOrHalt> {
+fn write_settings(stage: &mut Stage<'_>, settings: &Settings) -> Result<(), ApplyError> {
     let doc = SettingsDoc { id: SETTINGS_DOC.to_owned(), settings: settings.clone() };
     stage.save(system::SETTINGS, SETTINGS_DOC, json(&doc)?)?;
     stage.core.settings = Arc::new(settings.clone());

@@ -17,13 +17,13 @@ use super::rules::{self, References};
 use super::size_limits::{self, rule_sizes};
 use crate::document::budget::steps::{MAX_STEPS, Shape};
 use crate::document::extended::id::{self, for_client};
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::value::size::{self, DocumentLimit};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Action, Version, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope, Halt, RULES, WriteResult};
+use crate::state::model::{ApplyError, Change, CommandResult, Envelope, Halt, RULES, WriteResult};
 use crate::state::stage::Stage;
 use crate::state::stage::WRITE_BYTES;
 use crate::storage::keys::CollectionId;
@@ -50,7 +50,7 @@ struct Totals {
 }
 
 /// Applies the writes in order. The first error fails all of them.
-pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn writes(stage: &mut Stage<'_>, writes: &[Write]) -> Result<CommandResult, ApplyError> {
     writes_showing_ids(stage, writes, ValueModel::Json)
 }
 
@@ -59,19 +59,23 @@ pub(super) fn writes_showing_ids(
     stage: &mut Stage<'_>,
     writes: &[Write],
     id_model: ValueModel,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let mut results = Vec::with_capacity(writes.len());
     let superseded = superseded(stage, writes.iter().map(|write| (&write.db, &write.col, write.action.id())));
     in_order(stage, writes.iter(), id_model, &superseded, |result| results.push(result))?;
-    Ok(Answer::Written(results))
+    Ok(CommandResult::Written(results))
 }
 
 /// Applies one of the writes of an entry as a command of its own; see [`superseded`].
-pub(super) fn single_write(stage: &mut Stage<'_>, write: &Write, is_superseded: bool) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn single_write(
+    stage: &mut Stage<'_>,
+    write: &Write,
+    is_superseded: bool,
+) -> Result<CommandResult, ApplyError> {
     let mut results = Vec::with_capacity(1);
     let superseded = BTreeSet::from_iter(is_superseded.then_some(0));
     in_order(stage, std::iter::once(write), ValueModel::Json, &superseded, |result| results.push(result))?;
-    Ok(Answer::Written(results))
+    Ok(CommandResult::Written(results))
 }
 
 /// Saves the documents of an import atomically.
@@ -80,7 +84,7 @@ pub(super) fn load(
     db: &DatabaseName,
     col: &CollectionName,
     documents: &[IdentifiedDocument],
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let save = |document| Write { db: db.clone(), col: col.clone(), action: Action::Save(document), condition: None };
     let mut replaced = 0;
     let superseded = superseded(stage, documents.iter().map(|document| (db, col, &document.id)));
@@ -88,7 +92,7 @@ pub(super) fn load(
         replaced += u64::from(result.existed)
     })?;
     let counts = stage.core.feature_level >= feature::LOAD_COUNTS;
-    Ok(if counts { Answer::Loaded { replaced } } else { Answer::Done { changed: true } })
+    Ok(if counts { CommandResult::Loaded { replaced } } else { CommandResult::Done { changed: true } })
 }
 
 /// The positions of the writes to `bson` databases whose document the command names again later. The history keeps one
@@ -114,14 +118,14 @@ fn in_order(
     id_model: ValueModel,
     superseded: &BTreeSet<usize>,
     mut tell: impl FnMut(WriteResult),
-) -> Result<(), AnswerOrHalt> {
+) -> Result<(), ApplyError> {
     let (mut totals, are_many) = (Totals::default(), writes.len() > 1);
     let (mut claims, mut references) = (UniqueClaims::default(), References::new(stage));
     let rules_before = Arc::clone(&stage.core.rules);
     for (n, write) in writes.enumerate() {
         match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut totals) {
             Ok(result) => tell(result),
-            Err(AnswerOrHalt::Answer(error)) if are_many => {
+            Err(ApplyError::Answer(error)) if are_many => {
                 let error = if n > 0 { stage.memory.split_instead(error) } else { error };
                 return Err(error.with_operation(n as u64).into());
             }
@@ -138,7 +142,7 @@ fn in_order(
 }
 
 /// Deletes the oldest documents of capped collections that exceed a limit.
-fn evict(stage: &mut Stage<'_>, totals: &Totals, references: &mut References) -> Result<(), AnswerOrHalt> {
+fn evict(stage: &mut Stage<'_>, totals: &Totals, references: &mut References) -> Result<(), ApplyError> {
     let (mut count, mut bytes) = (0, 0);
     for (&collection, (db, col)) in &totals.grown {
         while count < MAX_EVICTIONS
@@ -164,14 +168,14 @@ fn apply_options(
     collection: CollectionId,
     (old, new): (Option<&[u8]>, &[u8]),
     totals: &mut Totals,
-) -> Result<(), AnswerOrHalt> {
+) -> Result<(), ApplyError> {
     let Some(stored) = stage.core.catalog.options(collection) else { return Ok(()) };
     if !stage.bypasses_validation
         && stored.options.validate(old, new, stage.present_ms(), &stage.budget)?
         && !totals.has_warned
     {
         totals.has_warned = true;
-        let id = shown_in(write.action.id().as_str(), stored.options.model);
+        let id = quote_for_model(write.action.id().as_str(), stored.options.model);
         tracing::warn!(db = write.db.as_str(), col = write.col.as_str(), id, "a document failed validation");
     }
     if stored.options.cap.is_some() && old.is_none() {
@@ -187,7 +191,7 @@ pub(super) fn delete(
     id: &str,
     is_expired: bool,
     claims: &mut UniqueClaims,
-) -> Result<Option<usize>, AnswerOrHalt> {
+) -> Result<Option<usize>, ApplyError> {
     let Some(old) = stage.live(collection, id)? else { return Ok(None) };
     stage.memory.add(WRITE_BYTES + old.body().map_or(0, Bytes::len));
     let owner = Owner { id, position: stage.insert_position(collection, Some(&old)) };
@@ -217,7 +221,7 @@ fn one(
     (n, is_superseded): (usize, bool),
     (claims, references): (&mut UniqueClaims, &mut References),
     totals: &mut Totals,
-) -> Result<WriteResult, AnswerOrHalt> {
+) -> Result<WriteResult, ApplyError> {
     let id = write.action.id();
     if write.db.is_system() {
         return Err(Error::forbidden("the documents of _system are changed by cluster commands only").into());
@@ -386,12 +390,12 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
 }
 
 fn absent(id: &DocumentId, model: ValueModel) -> Error {
-    Error::not_found(format!("there is no document {}; save it first", shown_in(id.as_str(), model)))
+    Error::not_found(format!("there is no document {}; save it first", quote_for_model(id.as_str(), model)))
 }
 
 fn no_version(id: &DocumentId, version: Version, model: ValueModel) -> Error {
     Error::not_found(format!(
         "document {} has no version {version}; take one of those that GET /api/versions lists",
-        shown_in(id.as_str(), model)
+        quote_for_model(id.as_str(), model)
     ))
 }

@@ -6,7 +6,7 @@ use super::documents::delete;
 use super::indexes::{BACKGROUND_STEPS, UniqueClaims, correct_legacy_expiry};
 use crate::document::budget::steps::StepBudget;
 use crate::feature;
-use crate::state::model::{Answer, AnswerOrHalt, ExpiryIndex, Halt, Lives};
+use crate::state::model::{ApplyError, CommandResult, EntrySpans, ExpiryIndex, Halt};
 use crate::state::stage::{Stage, expiry_key};
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
@@ -17,7 +17,7 @@ const MAX_DOCUMENTS: u64 = 1_000;
 const MAX_BYTES: usize = 16 << 20;
 
 /// `expire`: deletes documents that have expired by its cutoff, in each index the earliest first.
-pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<CommandResult, ApplyError> {
     let max_documents = max_documents.clamp(1, MAX_DOCUMENTS) as usize;
     let (mut deleted, mut bytes) = (0, 0);
     // A rejection would stop expiry for good, so the steps only decide how many documents this command takes.
@@ -41,7 +41,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
             let Some((last, _)) = chunk.last() else { break };
             from = Bound::Excluded(last.clone());
             for (place, value) in &chunk {
-                let lives = Lives::decode(value)?;
+                let lives = EntrySpans::decode(value)?;
                 reached.clone_from(place);
                 // Dead entries exist only on replicas with pins, so they must not count.
                 if !lives.is_alive() {
@@ -75,7 +75,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
     for (index, key) in visited {
         stage.expiry_cursors.seek(index, key);
     }
-    Ok(Answer::Done { changed: deleted > 0 })
+    Ok(CommandResult::Done { changed: deleted > 0 })
 }
 
 /// The latest deadline that the command expires: its own time, because a wrong clock may have advanced cluster time.

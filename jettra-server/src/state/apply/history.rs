@@ -8,18 +8,18 @@ use super::{json, window_lock};
 use crate::error::Error;
 use crate::state::command::HistoryOp;
 use crate::state::model::{
-    Answer, AnswerOrHalt, DEFAULT_POLICY, Dropped, InheritedLimits, Note, Policy, Settings, Stats, id_text,
+    ApplyError, CommandResult, DEFAULT_POLICY, Dropped, InheritedLimits, Note, Policy, Settings, Stats, id_text,
     staging_name, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// The dropped collections that one `advance` releases.
 const MAX_RELEASES: usize = 1_000;
 
-pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<Answer> {
+pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<CommandResult> {
     match op {
         HistoryOp::Advance => release_expired(stage)?,
         HistoryOp::Shorten if stage.core.settings.is_window_locked() => release_expired(stage)?,
@@ -32,7 +32,7 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<Answer> {
         HistoryOp::SetRetention { db, col, retention } => return set_retention(stage, db, col, *retention),
         HistoryOp::Purge { db, col } => purge(stage, db.as_deref(), col.as_deref())?,
     }
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
 fn change_policy(stage: &mut Stage<'_>, id: CollectionId, change: impl FnOnce(&mut Policy)) -> Result<()> {
@@ -79,7 +79,7 @@ pub(super) fn prepare_for_settings(stage: &mut Stage<'_>, new: &Settings) -> Res
     ids.into_iter().try_for_each(|id| close_limits(stage, id, new))
 }
 
-fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retention) -> Result<Answer> {
+fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retention) -> Result<CommandResult> {
     let id = stage.core.catalog.collection(db, col).filter(|id| !system::is_system(*id));
     let id = id.ok_or_else(|| Error::not_found(format!("database {db} has no collection {col}: create it first")))?;
     let changed = stage.core.policies.of(id).own != retention;
@@ -93,7 +93,7 @@ fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retentio
         close_limits(stage, id, &settings)?;
         change_policy(stage, id, |policy| policy.set_own(retention, &settings))?;
     }
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
 /// Retains the documents of a collection that has just left the catalog, or releases them if they cannot be restored.

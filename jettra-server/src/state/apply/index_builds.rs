@@ -11,14 +11,14 @@ use super::indexes::{
 };
 use crate::document::budget::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::extended::id::for_client;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::feature;
-use crate::state::model::{Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState, stored_key};
+use crate::state::model::{ApplyError, CommandResult, Envelope, Halt, Index, IndexState, stored_key};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// The size of one build step, during which other writes wait.
 const STEP: ChunkLimit = ChunkLimit { pairs: 4_000, bytes: 2 << 20 };
@@ -45,7 +45,7 @@ pub(super) fn build(
     collection: CollectionId,
     id: CollectionId,
     max_documents: u64,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     let limit = ChunkLimit { pairs: max_documents.clamp(1, STEP.pairs as u64) as usize, ..STEP };
 
     // Special indexes are much slower to build, and would hold up the others.
@@ -61,11 +61,16 @@ pub(super) fn build(
 }
 
 /// Advances one build, if it is still in progress.
-pub(super) fn build_alone(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
+pub(super) fn build_alone(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<CommandResult> {
     step_alone(stage, collection, id, STEP)
 }
 
-fn step_alone(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId, limit: ChunkLimit) -> Result<Answer> {
+fn step_alone(
+    stage: &mut Stage<'_>,
+    collection: CollectionId,
+    id: CollectionId,
+    limit: ChunkLimit,
+) -> Result<CommandResult> {
     let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
     match index.backfill.as_ref().zip(index.due) {
         Some((after, due)) => backfill(stage, &index, after, due, limit),
@@ -75,7 +80,12 @@ fn step_alone(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId,
 
 /// Reads the next documents of the build that is furthest behind, and gives each build those that it has not passed. The
 /// builds divide the limits of one step among them.
-fn step(stage: &mut Stage<'_>, collection: CollectionId, builds: &[Arc<Index>], limit: ChunkLimit) -> Result<Answer> {
+fn step(
+    stage: &mut Stage<'_>,
+    collection: CollectionId,
+    builds: &[Arc<Index>],
+    limit: ChunkLimit,
+) -> Result<CommandResult> {
     let Some((from, _)) = builds.iter().filter_map(|index| progress(index)).min() else { return Ok(UNCHANGED) };
     let limit = ChunkLimit { pairs: (limit.pairs / builds.len()).max(1), bytes: limit.bytes / builds.len() };
     let (documents, last) = next_documents(stage, collection, from, limit)?;
@@ -138,7 +148,7 @@ fn add_documents(stage: &mut Stage<'_>, share: &Share<'_>, parts: &[Part<'_>], m
     let model = definition.model;
     let level = stage.core.feature_level;
     if let Some(id) = &share.unaffordable {
-        let why = format!("indexing document {} exceeds the work limit of one write", shown_in(id, model));
+        let why = format!("indexing document {} exceeds the work limit of one write", quote_for_model(id, model));
         return fail_at(stage, share.index, why, id);
     }
 
@@ -152,7 +162,7 @@ fn add_documents(stage: &mut Stage<'_>, share: &Share<'_>, parts: &[Part<'_>], m
         let keys = match definition.keys_at(body, level) {
             Ok(keys) => keys,
             Err(error) => {
-                let why = format!("document {} cannot be in it: {}", shown_in(id, model), error.message());
+                let why = format!("document {} cannot be in it: {}", quote_for_model(id, model), error.message());
                 return fail_at(stage, share.index, why, id);
             }
         };
@@ -192,7 +202,7 @@ fn add_entries(
     let position = stage.insert_position(index.collection, Some(envelope));
     for key in keys {
         // A document that was written since the index was created may have its entries already.
-        if envelope.rev < index.made_at() {
+        if envelope.rev < index.created_revision() {
             stage.enter_first(index.id, &stored_key(key, position), id);
         } else {
             stage.enter(index.id, &stored_key(key, position), id)?;
@@ -225,7 +235,13 @@ fn fail_at(stage: &mut Stage<'_>, index: &Index, why: String, id: &str) -> Resul
 }
 
 /// Gives the documents after an id their expiry entries.
-fn backfill(stage: &mut Stage<'_>, index: &Index, after: &str, due: CollectionId, limit: ChunkLimit) -> Result<Answer> {
+fn backfill(
+    stage: &mut Stage<'_>,
+    index: &Index,
+    after: &str,
+    due: CollectionId,
+    limit: ChunkLimit,
+) -> Result<CommandResult> {
     let (mut documents, mut last) = next_documents(stage, index.collection, after, limit)?;
     let count = affordable(stage, index, &documents, &shape_bounds(&documents), BACKGROUND_STEPS).unwrap_or(1);
     if count < documents.len() {

@@ -122,7 +122,7 @@ impl<'a> Task<'a> {
 
     fn add_entries(&self, part: &mut Part<'a>, keys: &KeyList, id: &'a str, envelope: &Envelope) -> Range<usize> {
         let first = part.entries.len();
-        let may_exist = envelope.rev >= self.index.made_at();
+        let may_exist = envelope.rev >= self.index.created_revision();
 
         for key in keys.iter() {
             let start = part.places.len();

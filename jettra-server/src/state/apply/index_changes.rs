@@ -4,21 +4,22 @@ use std::sync::Arc;
 
 use super::namespaces::next_id;
 use super::{indexes, rules, schema_events, size_limits};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
 use crate::error::{CollectionFault, Error};
 use crate::state::command::IndexChange;
-use crate::state::model::{AnswerOrHalt, Index, Note, Stats};
+use crate::state::model::{ApplyError, Index, Note, Stats};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
 /// Drops `old`, and gives its name to the unique index `name`.
-fn replace(stage: &mut Stage<'_>, old: &Index, name: &str) -> Result<(), AnswerOrHalt> {
+fn replace(stage: &mut Stage<'_>, old: &Index, name: &str) -> Result<(), ApplyError> {
     let all = stage.core.catalog.indexes(old.collection);
     let wanted = old.definition.as_unique(name);
     let Some(new) = all.iter().find(|index| index.is_ready() && index.id != old.id && *index.definition == wanted)
     else {
-        let message = format!("the index {} changed during its conversion: try again", shown(&old.definition.name));
+        let message =
+            format!("the index {} changed during its conversion: try again", quote_truncated(&old.definition.name));
         return Err(CollectionFault::IndexNotFound.error(message).into());
     };
 
@@ -36,10 +37,11 @@ pub(super) fn alter(
     (db, col): (&DatabaseName, &CollectionName),
     collection: CollectionId,
     change: &IndexChange,
-) -> Result<bool, AnswerOrHalt> {
+) -> Result<bool, ApplyError> {
     let all = stage.core.catalog.indexes(collection);
     let old = all.iter().find(|index| index.is_ready() && index.definition.name == change.name).ok_or_else(|| {
-        CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {} that is ready", shown(&change.name)))
+        CollectionFault::IndexNotFound
+            .error(format!("{db}/{col} has no index {} that is ready", quote_truncated(&change.name)))
     })?;
     if let Some(name) = &change.replacement {
         schema_events::index(stage, db, col, "dropIndexes", &old.definition.as_unique(name));
@@ -79,7 +81,9 @@ pub(super) fn alter(
 /// A vector index has no entries, so any part of its definition can change.
 fn with_vector_fields(old: &IndexDefinition, text: &str) -> Result<IndexDefinition, Error> {
     if old.vector().is_none() {
-        return Err(CollectionFault::IndexNotFound.error(format!("{} is not a vector index", shown(&old.name))));
+        return Err(
+            CollectionFault::IndexNotFound.error(format!("{} is not a vector index", quote_truncated(&old.name)))
+        );
     }
 
     let fields = json::compact(text.as_bytes(), old.model)

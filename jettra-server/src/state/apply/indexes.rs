@@ -11,19 +11,19 @@ use crate::document::index::duplicate_key::unique_violation;
 use crate::document::index::fault::IndexFault;
 use crate::document::index::key::difference;
 use crate::document::index::multikey::Multikey;
-use crate::document::names::{shown, shown_in};
+use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error};
 use crate::feature;
 use crate::state::command::IndexBy;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Envelope, Index, IndexState, InsertPosition, Lives, Note, RULES, Stats, id_text, stored_key,
-    system,
+    ApplyError, CommandResult, EntrySpans, Envelope, Index, IndexState, InsertPosition, Note, RULES, Stats, id_text,
+    stored_key, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::{self, CollectionId};
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// Steps after which a build step or an expiry takes no further document.
 pub(super) const BACKGROUND_STEPS: u64 = MAX_STEPS / 32;
@@ -32,8 +32,8 @@ const ENTRY_STEPS: u64 = 1_000;
 /// The limit per collection, excluding the primary key.
 const MAX_INDEXES: usize = 64;
 
-pub(super) const UNCHANGED: Answer = Answer::Done { changed: false };
-pub(super) const CHANGED: Answer = Answer::Done { changed: true };
+pub(super) const UNCHANGED: CommandResult = CommandResult::Done { changed: false };
+pub(super) const CHANGED: CommandResult = CommandResult::Done { changed: true };
 
 /// `create_index`: does nothing if an identical index exists, and restarts a failed one.
 pub(super) fn create(
@@ -41,7 +41,7 @@ pub(super) fn create(
     db: &DatabaseName,
     col: &CollectionName,
     definition: &IndexDefinition,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     if col.as_str() == RULES && definition.expire_after.is_some() {
         return Err(
             Error::bad_request("rules do not end by themselves: make the index without expireAfterSeconds").into()
@@ -54,11 +54,11 @@ pub(super) fn create(
         return Err(model.mismatch(db.as_str()).into());
     }
     let indexes = stage.core.catalog.indexes(collection);
-    let mut others = indexes.iter().filter(|other| other.is_kept() && other.definition.name != definition.name);
+    let mut others = indexes.iter().filter(|other| other.is_maintained() && other.definition.name != definition.name);
     if definition.text().is_some()
         && let Some(other) = others.find(|other| other.definition.text().is_some())
     {
-        let name = shown(&other.definition.name);
+        let name = quote_truncated(&other.definition.name);
         let message = format!("a collection can have only one text index: drop the index {name} first");
         return Err(Error::conflict(message).with_fault_id(IndexFault::SecondTextIndex.id()).into());
     }
@@ -72,14 +72,14 @@ pub(super) fn create(
         }
 
         if *known.definition != wanted {
-            let name = shown(&definition.name);
+            let name = quote_truncated(&definition.name);
             let message =
                 format!("there is an index {name} with another definition: drop it first, or choose another name");
             let error = Error::conflict(message).because(Cause::IndexConflict, definition.name.clone());
             let are_text = definition.text().and(known.definition.text()).is_some();
             return Err(if are_text { error.with_fault_id(IndexFault::SecondTextIndex.id()) } else { error }.into());
         }
-        if known.is_kept() {
+        if known.is_maintained() {
             return Ok(UNCHANGED);
         }
         drop_index(stage, &known)?;
@@ -137,7 +137,7 @@ pub(super) fn delete_index(
     col: &CollectionName,
     name: &str,
     by: Option<IndexBy>,
-) -> Result<Answer> {
+) -> Result<CommandResult> {
     let Some(collection) = stage.core.catalog.collection(db.as_str(), col.as_str()) else { return Ok(UNCHANGED) };
     let indexes = stage.core.catalog.indexes(collection);
     let called = |by: IndexBy| -> Vec<_> {
@@ -161,7 +161,7 @@ pub(super) fn delete_index(
         drop_index(stage, index)?;
         schema_events::index(stage, db, col, "dropIndexes", &index.definition);
     }
-    Ok(Answer::Done { changed: !named.is_empty() })
+    Ok(CommandResult::Done { changed: !named.is_empty() })
 }
 
 pub(super) fn drop_all(stage: &mut Stage<'_>, collection: CollectionId) -> Result<()> {
@@ -248,7 +248,7 @@ pub(super) fn update_entries(
 
     // The work limit takes precedence over the error of any index.
     let versions = [old, new].map(|version| version.map(|document| (document, Shape::of(document))));
-    let kept = indexes.iter().filter(|index| index.is_kept());
+    let kept = indexes.iter().filter(|index| index.is_maintained());
     let changes = kept.clone().map(|index| charge_update(stage, index, versions)).collect::<Result<Vec<_>>>()?;
 
     for (index, may_change) in kept.zip(changes) {
@@ -464,7 +464,7 @@ impl UniqueClaims {
     pub fn check(self, stage: &mut Stage<'_>, is_batch: bool, id_model: ValueModel) -> Result<()> {
         for Claim { index, key, position, id, write } in self.all {
             let Some(now) = stage.core.catalog.index(index.collection, index.id).cloned() else { continue };
-            if !now.is_kept() || !has_live_entry(stage, &now, &key, Owner { id: &id, position })? {
+            if !now.is_maintained() || !has_live_entry(stage, &now, &key, Owner { id: &id, position })? {
                 continue;
             }
             let Some(other) = stage.other_holder(index.id, &key, &id)? else { continue };
@@ -484,12 +484,12 @@ impl UniqueClaims {
 /// Whether the document still has this index key. A later write of the same command may have changed it.
 fn has_live_entry(stage: &Stage<'_>, index: &Index, key: &[u8], owner: Owner<'_>) -> Result<bool> {
     let entry = keys::entry(index.id, &stored_key(key, owner.position), owner.id);
-    let lives = stage.get(&entry)?.map(|bytes| Lives::decode(&bytes)).transpose()?;
+    let lives = stage.get(&entry)?.map(|bytes| EntrySpans::decode(&bytes)).transpose()?;
     Ok(lives.is_some_and(|lives| lives.is_alive()))
 }
 
 pub(super) fn fail(stage: &mut Stage<'_>, index: &Index, ids: Vec<String>, model: ValueModel) -> Result<()> {
-    let named: Vec<String> = ids.iter().map(|id| shown_in(id, model)).collect();
+    let named: Vec<String> = ids.iter().map(|id| quote_for_model(id, model)).collect();
     let why = format!("documents have the same {}: {}", index.definition.field(), named.join(", "));
     let ids = ids.iter().map(|id| for_client(id, None, model).into_owned()).collect();
     forget_entries(stage, index);

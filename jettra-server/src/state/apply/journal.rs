@@ -8,8 +8,8 @@ use super::json;
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NEW_TIMELINE, NewEvent, Settings, event_id,
-    system,
+    ApplyError, CommandResult, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NEW_TIMELINE, NewEvent, Settings,
+    event_id, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::Order;
@@ -23,7 +23,7 @@ const MAX_TRIMMED: u32 = 256;
 const RESERVED_FIELDS: [&str; 6] = ["rev", "time", "kind", "node", "by", "message"];
 
 /// `cluster_event`: records an event that a node has observed.
-pub(super) fn command(stage: &mut Stage<'_>, event: &NewEvent) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn command(stage: &mut Stage<'_>, event: &NewEvent) -> Result<CommandResult, ApplyError> {
     if let Some(field) = RESERVED_FIELDS.iter().find(|field| event.details.contains_key(**field)) {
         return Err(
             Error::bad_request(format!("an event has a field {field} of its own; name the detail otherwise")).into()
@@ -43,11 +43,11 @@ pub(super) fn command(stage: &mut Stage<'_>, event: &NewEvent) -> Result<Answer,
     {
         stage.meta.chain.timeline = timeline;
     }
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
 /// Writes an event and evicts the oldest ones beyond the limits.
-pub(super) fn write(stage: &mut Stage<'_>, event: NewEvent) -> Result<(), AnswerOrHalt> {
+pub(super) fn write(stage: &mut Stage<'_>, event: NewEvent) -> Result<(), ApplyError> {
     let NewEvent { kind, node, by, message, details } = event;
     let id = event_id(stage.rev, stage.next_event());
     let event = ClusterEvent { rev: stage.rev, time: stage.now_ms(), kind, node, by, message, details };
@@ -58,7 +58,7 @@ pub(super) fn write(stage: &mut Stage<'_>, event: NewEvent) -> Result<(), Answer
 }
 
 /// Stores the record of a dropped collection.
-pub(super) fn dropped(stage: &mut Stage<'_>, record: &DropDoc) -> Result<(), AnswerOrHalt> {
+pub(super) fn dropped(stage: &mut Stage<'_>, record: &DropDoc) -> Result<(), ApplyError> {
     let id = event_id(stage.rev, stage.next_event());
     stage.save(system::DROPS, &id, json(record)?)?;
     Ok(trim(stage, system::DROPS, &Bounds { count: MAX_DROPS, bytes: u64::MAX, ms: u64::MAX })?)
@@ -104,13 +104,13 @@ fn oldest(stage: &mut Stage<'_>, collection: CollectionId) -> Result<Option<(Str
     }
 }
 
-pub(super) fn created(stage: &mut Stage<'_>, cluster_id: &str) -> Result<(), AnswerOrHalt> {
+pub(super) fn created(stage: &mut Stage<'_>, cluster_id: &str) -> Result<(), ApplyError> {
     let message = format!("the cluster {cluster_id} began");
     write(stage, NewEvent::new(EventKind::Created, message).with("clusterId", cluster_id))
 }
 
 /// Records the settings that have changed.
-pub(super) fn settings(stage: &mut Stage<'_>, before: &Settings, after: &Settings) -> Result<(), AnswerOrHalt> {
+pub(super) fn settings(stage: &mut Stage<'_>, before: &Settings, after: &Settings) -> Result<(), ApplyError> {
     let fields = |settings: &Settings| match serde_json::to_value(settings) {
         Ok(Value::Object(fields)) => fields,
         _ => Map::new(),
@@ -121,14 +121,14 @@ pub(super) fn settings(stage: &mut Stage<'_>, before: &Settings, after: &Setting
         changed.entry(name).or_insert_with(|| if before[name].is_string() { "".into() } else { 0.into() });
     }
     changed.retain(|name, value| before.get(name) != Some(value));
-    let changed = Settings::told(changed);
+    let changed = Settings::for_report(changed);
     let said: Vec<String> = changed.iter().map(|(name, value)| format!("{name} to {value}")).collect();
     let message = format!("settings were changed: {}", said.join(", "));
     write(stage, NewEvent::new(EventKind::Settings, message).with("changed", changed))
 }
 
 /// Records the events that a change of a member's document implies.
-pub(super) fn member(stage: &mut Stage<'_>, before: Option<&MemberDoc>, after: &MemberDoc) -> Result<(), AnswerOrHalt> {
+pub(super) fn member(stage: &mut Stage<'_>, before: Option<&MemberDoc>, after: &MemberDoc) -> Result<(), ApplyError> {
     let (id, url) = (&after.id, &after.url);
     let mut events: Vec<NewEvent> = Vec::new();
     let mut tell = |kind, message: String| events.push(NewEvent::new(kind, message).node(id.as_str()));
@@ -181,15 +181,15 @@ pub(super) fn member(stage: &mut Stage<'_>, before: Option<&MemberDoc>, after: &
     events.into_iter().try_for_each(|event| write(stage, event))
 }
 
-pub(super) fn upgraded(stage: &mut Stage<'_>, level: u64) -> Result<(), AnswerOrHalt> {
+pub(super) fn upgraded(stage: &mut Stage<'_>, level: u64) -> Result<(), ApplyError> {
     let message = format!("the feature level is {level} from now on: versions that do not support it cannot take part");
     write(stage, NewEvent::new(EventKind::Upgraded, message).with("featureLevel", level))
 }
 
-pub(super) fn stopped(stage: &mut Stage<'_>, doc: &MemberDoc) -> Result<(), AnswerOrHalt> {
+pub(super) fn stopped(stage: &mut Stage<'_>, doc: &MemberDoc) -> Result<(), ApplyError> {
     write(stage, NewEvent::new(EventKind::Stopped, format!("{} was asked to stop", doc.id)).node(doc.id.as_str()))
 }
 
-pub(super) fn removed(stage: &mut Stage<'_>, id: &str) -> Result<(), AnswerOrHalt> {
+pub(super) fn removed(stage: &mut Stage<'_>, id: &str) -> Result<(), ApplyError> {
     write(stage, NewEvent::new(EventKind::Removed, format!("{id} is no member any more")).node(id))
 }

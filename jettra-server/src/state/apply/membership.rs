@@ -11,7 +11,7 @@ use crate::document::NodeName;
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::NodeChange;
-use crate::state::model::{Answer, AnswerOrHalt, Halt, MemberDoc, MemberInfo, Placement, system};
+use crate::state::model::{ApplyError, CommandResult, Halt, MemberDoc, MemberInfo, Placement, system};
 use crate::state::stage::Stage;
 
 /// Applies a Raft membership: writes the documents of its members and deletes those of former members.
@@ -20,10 +20,10 @@ pub(super) fn follow(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<()
 }
 
 /// Turns a rejection into a halt, for changes that cannot be rejected.
-pub(super) fn halted(stop: AnswerOrHalt) -> Halt {
+pub(super) fn halted(stop: ApplyError) -> Halt {
     match stop {
-        AnswerOrHalt::Halt(halt) => halt,
-        AnswerOrHalt::Answer(error) => Halt::damage(error.to_string()),
+        ApplyError::Halt(halt) => halt,
+        ApplyError::Answer(error) => Halt::damage(error.to_string()),
     }
 }
 
@@ -47,7 +47,7 @@ pub(in crate::state) fn only_members(stage: &mut Stage<'_>, members: &[MemberInf
     Ok(())
 }
 
-fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), AnswerOrHalt> {
+fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), ApplyError> {
     for member in members {
         let doc = match stage.core.members.get(member.name.as_str()) {
             Some(doc) if doc.raft_id == member.raft_id => {
@@ -88,7 +88,7 @@ pub(super) fn register(
     incarnation: &str,
     description: Option<&str>,
     replica: bool,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     if let Some(other) = stage.core.members.values().find(|doc| doc.url == url && doc.id != id.as_str()) {
         let message = format!("the URL {url} belongs to the member {}; give this node another one", other.id);
         return Err(Error::conflict(message).with("node", other.id.as_str()).into());
@@ -126,15 +126,15 @@ pub(super) fn register(
     };
     let raft_id = doc.raft_id;
     put(stage, doc)?;
-    Ok(Answer::Member { raft_id, existed })
+    Ok(CommandResult::Member { raft_id, existed })
 }
 
-pub(super) fn deregister(stage: &mut Stage<'_>, id: &NodeName) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn deregister(stage: &mut Stage<'_>, id: &NodeName) -> Result<CommandResult, ApplyError> {
     let changed = remove(stage, id.as_str())?;
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
-pub(super) fn stop(stage: &mut Stage<'_>, id: &NodeName) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn stop(stage: &mut Stage<'_>, id: &NodeName) -> Result<CommandResult, ApplyError> {
     let Some(mut doc) = stage.core.members.get(id.as_str()).cloned() else {
         return Err(Error::not_found(format!("there is no member {id}; GET /api/cluster lists them")).into());
     };
@@ -146,10 +146,10 @@ pub(super) fn stop(stage: &mut Stage<'_>, id: &NodeName) -> Result<Answer, Answe
         journal::stopped(stage, &doc)?;
         write(stage, MemberDoc { status: Status::Inactive, ..doc })?;
     }
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
-pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<CommandResult, ApplyError> {
     let mut changed = false;
     for change in nodes {
         let Some(mut doc) = stage.core.members.get(change.id.as_str()).cloned() else { continue };
@@ -175,11 +175,11 @@ pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Answ
         }
         changed |= put(stage, doc)?;
     }
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
 /// Writes a member's document and its events if it has changed, and returns whether it has.
-fn put(stage: &mut Stage<'_>, mut doc: MemberDoc) -> Result<bool, AnswerOrHalt> {
+fn put(stage: &mut Stage<'_>, mut doc: MemberDoc) -> Result<bool, ApplyError> {
     let cancellation = placement::clear_outdated_marks(&mut doc);
     if stage.core.members.get(&doc.id) == Some(&doc) {
         return Ok(false);
@@ -193,13 +193,13 @@ fn put(stage: &mut Stage<'_>, mut doc: MemberDoc) -> Result<bool, AnswerOrHalt> 
     Ok(true)
 }
 
-fn write(stage: &mut Stage<'_>, doc: MemberDoc) -> Result<(), AnswerOrHalt> {
+fn write(stage: &mut Stage<'_>, doc: MemberDoc) -> Result<(), ApplyError> {
     stage.save(system::CLUSTERNODES, &doc.id, json(&doc)?)?;
     Arc::make_mut(&mut stage.core.members).insert(doc.id.clone(), doc);
     Ok(())
 }
 
-fn remove(stage: &mut Stage<'_>, id: &str) -> Result<bool, AnswerOrHalt> {
+fn remove(stage: &mut Stage<'_>, id: &str) -> Result<bool, ApplyError> {
     if Arc::make_mut(&mut stage.core.members).remove(id).is_none() {
         return Ok(false);
     }

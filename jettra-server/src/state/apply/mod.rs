@@ -39,7 +39,7 @@ mod window_lock;
 use bytes::Bytes;
 
 use super::command::{Command, Head, Op};
-use super::model::{Answer, AnswerOrHalt, Envelope, Halt, Issued, Outcome, Payload, system};
+use super::model::{ApplyError, CommandResult, Envelope, Halt, Issued, Outcome, Payload, system};
 use super::stage::Stage;
 use crate::error::{Cause, Error};
 
@@ -68,13 +68,13 @@ pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) ->
             }
             #[cfg(feature = "planted-bugs")]
             crate::planted::inject!(ForgetARequest => stage.meta.forgotten_before = stage.rev);
-            Outcome::of(stage.rev, Ok(Answer::None))
+            Outcome::of(stage.rev, Ok(CommandResult::None))
         }
         Payload::Command(bytes) => command(stage, index, bytes)?,
         Payload::Membership { members, raw } => {
             membership::follow(stage, members)?;
             stage.meta.membership = Some(Bytes::copy_from_slice(raw));
-            Outcome::of(stage.rev, Ok(Answer::None))
+            Outcome::of(stage.rev, Ok(CommandResult::None))
         }
     })
 }
@@ -228,7 +228,7 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::ClusterEvent(event) => journal::command(stage, event),
         Op::DigestCheck => {
             stage.record_digests();
-            Ok(Answer::Done { changed: false })
+            Ok(CommandResult::Done { changed: false })
         }
         Op::SetUser { user, only_if_no_admin, expected } => users::set_user(stage, user, *only_if_no_admin, *expected),
         Op::SetVerifier { name, password_hash, verifier } => users::set_verifier(stage, name, password_hash, verifier),
@@ -244,19 +244,19 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
 }
 
 /// The outcome of the current command, whose writes are discarded if it has failed.
-fn conclude(stage: &mut Stage<'_>, result: Result<Answer, AnswerOrHalt>) -> Result<Outcome, Halt> {
+fn conclude(stage: &mut Stage<'_>, result: Result<CommandResult, ApplyError>) -> Result<Outcome, Halt> {
     let result = match result {
         Ok(answer) => Ok(answer),
-        Err(AnswerOrHalt::Answer(error)) => {
+        Err(ApplyError::Answer(error)) => {
             stage.discard();
             Err(size_limits::limit_error(error, stage.core.feature_level))
         }
-        Err(AnswerOrHalt::Halt(halt)) => return Err(halt),
+        Err(ApplyError::Halt(halt)) => return Err(halt),
     };
     Ok(Outcome::of(stage.rev, result))
 }
 
-fn json(doc: &impl serde::Serialize) -> Result<Bytes, AnswerOrHalt> {
+fn json(doc: &impl serde::Serialize) -> Result<Bytes, ApplyError> {
     let bytes = serde_json::to_vec(doc).map_err(|error| Error::internal(format!("cannot write JSON: {error}")))?;
     Ok(bytes.into())
 }

@@ -10,12 +10,12 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{CollectionFault, Error};
 use crate::feature;
 use crate::state::model::{
-    AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, Permission, SharedMap, StoredOptions, id_text, system,
+    ApplyError, CatalogDoc, DEFAULT_ENGINE, Database, Permission, SharedMap, StoredOptions, id_text, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// The id of a collection. Creates the collection and its database if they do not exist.
 pub(super) fn collection_for_writing(

@@ -7,14 +7,14 @@ use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel,
 use crate::error::{CollectionFault, Error};
 use crate::feature;
 use crate::state::command::{CollectionAction, IndexChange};
-use crate::state::model::{Answer, AnswerOrHalt, made_at};
+use crate::state::model::{ApplyError, CommandResult, created_revision};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 type Names<'a> = (&'a DatabaseName, &'a CollectionName);
 
-pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAction) -> Result<Answer> {
+pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAction) -> Result<CommandResult> {
     let (db, name) = names;
     check_database(stage, db)?;
     if name.is_reserved() {
@@ -28,7 +28,7 @@ pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAc
         }
         CollectionAction::Convert { from, created_at, digest, old_options } => {
             let from = CollectionName::of_the_log(from)?;
-            let copy = find(stage, (db, &from)).filter(|copy| made_at(copy.0) == *created_at);
+            let copy = find(stage, (db, &from)).filter(|copy| created_revision(copy.0) == *created_at);
             check_copy(stage, names, copy, (digest, old_options))?;
             replace(stage, names, &from, None)
         }
@@ -37,7 +37,7 @@ pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAc
         }
         CollectionAction::DropCopied { digest } => return drop_copied(stage, names, digest),
     }?;
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
 fn find(stage: &Stage<'_>, (db, name): Names<'_>) -> Option<CollectionId> {
@@ -127,7 +127,11 @@ fn replace(
         return Err(CollectionFault::Exists.error(format!("{name} is a view: drop it first")).into());
     }
     if let Some(created_at) = created_at {
-        check_output(stage, (db, name), find(stage, (db, from)).filter(|output| made_at(output.0) == created_at))?;
+        check_output(
+            stage,
+            (db, name),
+            find(stage, (db, from)).filter(|output| created_revision(output.0) == created_at),
+        )?;
     }
     window_lock::check_replacement(stage, db, name)?;
     catalog::delete_collection(stage, db, name)?;
@@ -145,13 +149,13 @@ fn install(
     if !drops_target && find(stage, (db, name)).is_some() {
         return Err(CollectionFault::Exists.error(format!("collection {db}.{name} already exists")).into());
     }
-    if find(stage, (db, from)).is_none_or(|copy| made_at(copy.0) != created_at) {
+    if find(stage, (db, from)).is_none_or(|copy| created_revision(copy.0) != created_at) {
         return Err(Error::conflict(format!("the temporary copy for {db}/{name} was dropped: try again")).into());
     }
     replace(stage, (db, name), from, None)
 }
 
-fn drop_copied(stage: &mut Stage<'_>, (db, name): Names<'_>, digest: &str) -> Result<Answer> {
+fn drop_copied(stage: &mut Stage<'_>, (db, name): Names<'_>, digest: &str) -> Result<CommandResult> {
     if find(stage, (db, name)).is_some_and(|source| stage.stats(source).mark() != digest) {
         let remedy = "stop its writers, and rename it again with dropTarget";
         return Err(Error::conflict(format!("{db}/{name} changed after it was copied, so it remains: {remedy}")).into());
@@ -197,5 +201,5 @@ fn check_copy(
 
 fn definitions(stage: &Stage<'_>, collection: CollectionId) -> Vec<Vec<u8>> {
     let indexes = stage.core.catalog.indexes(collection);
-    indexes.iter().filter(|index| index.is_kept()).map(|index| index.definition.to_json()).collect()
+    indexes.iter().filter(|index| index.is_maintained()).map(|index| index.definition.to_json()).collect()
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::journal;
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, MemberDoc, NewEvent, PlacementUpdate};
+use crate::state::model::{ApplyError, MemberDoc, NewEvent, PlacementUpdate};
 use crate::state::stage::Stage;
 use crate::state::view::Core;
 
@@ -33,7 +33,7 @@ pub(super) fn with_vote(mut doc: MemberDoc, is_voter: bool, core: &Core) -> Memb
 }
 
 /// Applies `update`, and records an event if it changes anything.
-pub(super) fn update(stage: &mut Stage<'_>, doc: &mut MemberDoc, update: &PlacementUpdate) -> Result<(), AnswerOrHalt> {
+pub(super) fn update(stage: &mut Stage<'_>, doc: &mut MemberDoc, update: &PlacementUpdate) -> Result<(), ApplyError> {
     let before = doc.placement.clone();
     doc.placement.update(update);
     if doc.placement == before {

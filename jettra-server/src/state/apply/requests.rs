@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::run_for;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, KeyRejection};
 use crate::feature;
 use crate::state::command::{Head, Op, RequestKey};
@@ -325,7 +325,7 @@ fn record_id(users: &Users, principal: &str, key: &str) -> Result<String, Error>
         if part.len() > MAX_PART_BYTES {
             return Err(Error::bad_request(format!(
                 "{} is longer than {MAX_PART_BYTES} bytes; shorten it",
-                shown(part)
+                quote_truncated(part)
             )));
         }
     }

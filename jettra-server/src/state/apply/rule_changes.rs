@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use super::indexes;
 use super::rules::{rules_of, ttl_conflict};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::validation::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::feature;
-use crate::state::model::{AllRules, AnswerOrHalt, Envelope, Halt, Index, RESTORING, RULES, made_at};
+use crate::state::model::{AllRules, ApplyError, Envelope, Halt, Index, RESTORING, RULES, created_revision};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 const STEP: ChunkLimit = ChunkLimit { pairs: 1_000, bytes: 1 << 20 };
 /// Steps to list the indexes of one rule.
@@ -56,7 +56,7 @@ pub(super) fn change(
             let field = needed.definition()?.field();
             let message = format!(
                 "a rule needs an index on {} of {db}/{col}, which has documents already: make it first (POST /api/index)",
-                shown(&field)
+                quote_truncated(&field)
             );
             return Err(Error::conflict(message).with("collection", col.as_str()).with("field", field).into());
         }
@@ -123,14 +123,14 @@ pub(super) fn create_missing_indexes(stage: &mut Stage<'_>) -> Result<()> {
         all.sort_by_key(|needed| !needed.is_unique());
         for needed in all {
             // An index that cannot be created must not block the upgrade; the doctor reports its rule.
-            if let Err(AnswerOrHalt::Halt(halt)) = create_missing_index(stage, &db, &needed) {
+            if let Err(ApplyError::Halt(halt)) = create_missing_index(stage, &db, &needed) {
                 return Err(halt.into());
             }
         }
     }
     for _ in 0..BUILD_STEPS {
         let mut builds = stage.core.catalog.builds().into_iter();
-        let Some((collection, index)) = builds.find(|(_, index)| made_at(index.0) == stage.rev) else { break };
+        let Some((collection, index)) = builds.find(|(_, index)| created_revision(index.0) == stage.rev) else { break };
         super::index_builds::build_alone(stage, collection, index)?;
     }
     Ok(())
@@ -144,7 +144,7 @@ fn create_missing_index(stage: &mut Stage<'_>, db: &DatabaseName, needed: &Neede
     // A unique index that is being built may still fail, so it does not count for a reference on the same path.
     let serves = |index: &Arc<Index>| {
         needed.is_served_by(&index.definition)
-            && (index.is_ready() || (index.is_kept() && index.definition.unique == needed.is_unique()))
+            && (index.is_ready() || (index.is_maintained() && index.definition.unique == needed.is_unique()))
     };
     if !existing.iter().any(serves) {
         let definition = needed.definition_beside(existing.iter().map(|index| &*index.definition))?;

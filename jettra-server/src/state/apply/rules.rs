@@ -10,17 +10,17 @@ use jettra_client::wire::ErrorCode;
 use super::{LOOKUP_STEPS, charge_read};
 use crate::document::ValueModel;
 use crate::document::budget::steps::{Shape, charge_path};
-use crate::document::names::{is_reserved, shown};
+use crate::document::names::{is_reserved, quote_truncated};
 use crate::document::path::Path;
-use crate::document::validation::rule::{Rules, SIMPLE, Work, document_with};
+use crate::document::validation::rule::{RuleBudget, Rules, SIMPLE, document_with};
 use crate::document::value::{Kind, Value};
 use crate::error::Error;
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, RESTORING, RULES};
+use crate::state::model::{ApplyError, RESTORING, RULES};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// Steps to pass over one rule that does not apply to a write, and to compare one referenced value.
 const RULE_STEPS: u64 = 8;
@@ -50,7 +50,8 @@ pub(super) fn check_rename(
         if !indexes.iter().any(|index| index.is_ready() && needed.is_served_by(&index.definition)) {
             let field = needed.definition()?.field();
             let what = if needed.is_unique() { "a unique index" } else { "an index" };
-            let message = format!("a rule of {db} needs {what} on {} of {to}: make it in {from} first", shown(&field));
+            let message =
+                format!("a rule of {db} needs {what} on {} of {to}: make it in {from} first", quote_truncated(&field));
             return Err(Error::conflict(message).with("collection", from).with("field", field).into());
         }
     }
@@ -67,7 +68,7 @@ pub(super) fn check_ttl_allowed(stage: &Stage<'_>, db: &str, col: &str, ends: bo
     Ok(())
 }
 
-pub(super) fn ttl_conflict(db: &str, col: &str) -> AnswerOrHalt {
+pub(super) fn ttl_conflict(db: &str, col: &str) -> ApplyError {
     let message = format!(
         "by a rule of {db} others refer to documents of {col}, which therefore cannot end by themselves: an index there has no expireAfterSeconds"
     );
@@ -94,8 +95,8 @@ pub(super) fn check_drop(stage: &Stage<'_>, db: &str, col: &str, index: Option<&
             None => rules.all().any(|(source, rule)| source != col && rule.target().is_some_and(|(to, _)| to == col)),
         };
         if is_needed {
-            let what =
-                index.map_or_else(|| "its documents".to_owned(), |field| format!("the index on {}", shown(field)));
+            let what = index
+                .map_or_else(|| "its documents".to_owned(), |field| format!("the index on {}", quote_truncated(field)));
             let message =
                 format!("a rule of {db} needs {what} of {col}: take the rule away first (collection {RULES})");
             return Err(Error::conflict(message).into());
@@ -110,7 +111,7 @@ pub(super) struct References {
     /// The position of the last write of each document that was written after the first reference.
     last: HashMap<(String, (String, String)), usize>,
     /// The remaining work budget of the rules.
-    work: Work,
+    work: RuleBudget,
 }
 
 struct Reference {
@@ -156,7 +157,7 @@ pub(super) fn check_write(
         let Some(old) = old else { continue };
         for (source, rule) in rules.all() {
             let Some((_, path)) = rule.target().filter(|(target, _)| *target == col) else { continue };
-            references.work.take_too(old.len() + new.map_or(0, <[u8]>::len), SIMPLE)?;
+            references.work.charge_fan_out(old.len() + new.map_or(0, <[u8]>::len), SIMPLE)?;
             for (document, shape) in [(Some(old), &old_shape), (new, &new_shape)] {
                 let Some(document) = document else { continue };
                 charge_path(
@@ -200,7 +201,7 @@ impl References {
         References {
             all: Vec::new(),
             last: HashMap::new(),
-            work: Work::within(stage.core.feature_level, stage.budget.clone()),
+            work: RuleBudget::within(stage.core.feature_level, stage.budget.clone()),
         }
     }
 
@@ -222,7 +223,7 @@ impl References {
             }
             let placed = |error: Error| if is_batch { error.with_operation(write as u64) } else { error };
             let has = |col: &str, path: &str| match has(stage, &db, col, path, &value) {
-                Err(AnswerOrHalt::Answer(error)) if stage.budget.available() == 0 => Err(placed(error).into()),
+                Err(ApplyError::Answer(error)) if stage.budget.available() == 0 => Err(placed(error).into()),
                 found => found,
             };
             let is_there = has(&target, &path)?;
@@ -231,7 +232,7 @@ impl References {
                     let value = ValueModel::Json.value(&value);
                     let value =
                         if value.kind() == Kind::String { value.text() } else { String::from_utf8_lossy(&value) };
-                    let value = self.work.told(&value);
+                    let value = self.work.truncate_for_error(&value);
                     let message = format!("Referential Integrity Error: {target} with {path}={value} does not exist.");
                     return Err(placed(Error::new(ErrorCode::ValidationFailed, message)).into());
                 }
@@ -277,8 +278,10 @@ fn has(stage: &Stage<'_>, db: &str, col: &str, path: &str, value: &[u8]) -> Resu
             && definition.collation().is_simple()
     });
     let Some(index) = index else {
-        let message =
-            format!("a rule of {db} needs an index on {} of {col}, and there is none that is ready", shown(path));
+        let message = format!(
+            "a rule of {db} needs an index on {} of {col}, and there is none that is ready",
+            quote_truncated(path)
+        );
         return Err(Error::unavailable(message).into());
     };
     for key in index.definition.keys_of(&document_with(path, value))? {

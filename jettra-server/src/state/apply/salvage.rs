@@ -2,7 +2,7 @@
 
 use super::membership::halted;
 use super::{capped, history, index_builds, indexes};
-use crate::state::model::{Answer, Halt, Index, IndexState};
+use crate::state::model::{CommandResult, Halt, Index, IndexState};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -35,6 +35,6 @@ pub fn restart_build(stage: &mut Stage<'_>, index: &Index) -> Result<(), Halt> {
 pub fn advance_build(stage: &mut Stage<'_>, index: &Index) -> Result<bool, Halt> {
     Ok(matches!(
         index_builds::build_alone(stage, index.collection, index.id).map_err(halted)?,
-        Answer::Done { changed: true }
+        CommandResult::Done { changed: true }
     ))
 }

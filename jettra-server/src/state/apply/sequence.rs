@@ -8,7 +8,7 @@ use crate::document::ValueModel;
 use crate::document::budget::steps;
 use crate::error::{Cause, Error, KeyRejection};
 use crate::state::command::{Command, Head, Write};
-use crate::state::model::{Answer, AnswerOrHalt, Halt, Outcome};
+use crate::state::model::{ApplyError, CommandResult, Halt, Outcome};
 use crate::state::stage::Stage;
 
 /// No further command starts after this many steps, because all other writes wait.
@@ -44,9 +44,9 @@ pub(super) fn sequence(
 }
 
 /// `unordered_batch`: applies the writes together, or each by itself if one of them is rejected.
-pub(super) fn unordered_batch(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn unordered_batch(stage: &mut Stage<'_>, writes: &[Write]) -> Result<CommandResult, ApplyError> {
     match documents::writes(stage, writes) {
-        Err(AnswerOrHalt::Answer(error)) if is_operation_error(&error) => stage.discard(),
+        Err(ApplyError::Answer(error)) if is_operation_error(&error) => stage.discard(),
         result => return result,
     }
 
@@ -65,13 +65,13 @@ pub(super) fn insert_slice(
     step_len: u64,
     skips_rejected: bool,
     returns_ids: bool,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let answer = if skips_rejected { unordered_batch(stage, writes) } else { documents::writes(stage, writes) }?;
-    let Answer::Written(results) = answer else { return Ok(answer) };
+    let CommandResult::Written(results) = answer else { return Ok(answer) };
 
     let count = results.len() as u64;
     let ids = if returns_ids { results.into_iter().map(|result| result.id).collect() } else { Vec::new() };
-    Ok(Answer::Inserted { count, step_len, ids })
+    Ok(CommandResult::Inserted { count, step_len, ids })
 }
 
 /// Runs the first of `count` commands, as far as the limits of one entry allow.
@@ -112,5 +112,5 @@ fn one_by_one(
             break;
         }
     }
-    Ok(Outcome::of(stage.rev, Ok(Answer::Sequence(outcomes))))
+    Ok(Outcome::of(stage.rev, Ok(CommandResult::Sequence(outcomes))))
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use super::json;
 use crate::document::DocumentId;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error};
 use crate::feature;
-use crate::state::command::{By, NewUser};
+use crate::state::command::{AuthContext, NewUser};
 use crate::state::model::ScramVerifier;
 use crate::state::model::{
-    Answer, AnswerOrHalt, BackupUser, Envelope, Halt, Issued, Permission, Roles, TokenDoc, User, UserDoc, system,
+    ApplyError, BackupUser, CommandResult, Envelope, Halt, Issued, Permission, Roles, TokenDoc, User, UserDoc, system,
 };
 use crate::state::stage::{Queue, Stage};
 
@@ -19,7 +19,7 @@ use crate::state::stage::{Queue, Stage};
 /// `UserChanged`.
 pub(in crate::state) fn check_caller(
     users: &BTreeMap<String, User>,
-    by: &By,
+    by: &AuthContext,
     token: impl Fn(&str) -> Result<Option<Envelope>, Halt>,
 ) -> Result<Result<(), Error>, Halt> {
     let is_same = match users.get(by.user.as_str()) {
@@ -29,7 +29,7 @@ pub(in crate::state) fn check_caller(
     };
     let changed = |what: String| Ok(Err(Error::unauthorized(what).because(Cause::UserChanged, true)));
     if !is_same {
-        return changed(format!("the user {} was changed meanwhile; log in again", shown(&by.user)));
+        return changed(format!("the user {} was changed meanwhile; log in again", quote_truncated(&by.user)));
     }
     if let Some(id) = &by.token
         && let Some(envelope) = token(id)?
@@ -41,7 +41,7 @@ pub(in crate::state) fn check_caller(
 }
 
 /// The value of [`Stage::caller`].
-pub(super) fn restricted_roles(stage: &Stage<'_>, by: Option<&By>) -> Option<Arc<Roles>> {
+pub(super) fn restricted_roles(stage: &Stage<'_>, by: Option<&AuthContext>) -> Option<Arc<Roles>> {
     let user = stage.core.users.get(by?.user.as_str())?;
     let is_restricted = stage.core.feature_level >= feature::USERS && !user.roles.is_admin();
     is_restricted.then(|| Arc::clone(&user.roles))
@@ -61,12 +61,12 @@ pub(super) fn set_user(
     user: &NewUser,
     only_if_no_admin: bool,
     expected: Option<u64>,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     DocumentId::parse(&user.name)?;
     if let Some(expected) = expected {
         match stage.core.users.get(&user.name).map_or(0, |known| known.changed) {
             now if now == expected => {}
-            0 => return Err(Error::not_found(format!("there is no user {}", shown(&user.name))).into()),
+            0 => return Err(Error::not_found(format!("there is no user {}", quote_truncated(&user.name))).into()),
             _ if expected == 0 => return Err(Error::conflict("User already exists").into()),
             now if stage.core.feature_level >= feature::DATABASE_ROLES => {
                 let error = Error::conflict("the user was changed concurrently: try again");
@@ -97,7 +97,7 @@ pub(super) fn set_user(
 }
 
 /// Writes a user's document, with the past that [`Stage::core`] has of that user. See [`UserDoc::changed_rev`].
-fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -> Result<Answer, AnswerOrHalt> {
+fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -> Result<CommandResult, ApplyError> {
     let mut doc = UserDoc { changed_rev, ..UserDoc::new(&user.name, &user.roles, &user.password_hash) };
     if let Some(known) = stage.core.users.get(&user.name) {
         doc.created = known.created;
@@ -116,7 +116,7 @@ fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -
 
     stage.save(system::USERS, &user.name, json(&doc)?)?;
     Arc::make_mut(&mut stage.core.users).insert(user.name.clone(), User::from_doc(doc, stage.rev));
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
 /// A verifier is stored apart from its user, so that adding one does not revoke the user's tokens.
@@ -125,13 +125,13 @@ pub(super) fn set_verifier(
     name: &str,
     password_hash: &str,
     verifier: &ScramVerifier,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let is_current = stage.core.users.get(name).is_some_and(|user| user.password_hash == password_hash);
     let changed = is_current && stage.core.settings.scram_verifiers != 0;
     if changed {
         stage.save(system::VERIFIERS, name, json(verifier)?)?;
     }
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
 /// Deletes all verifiers if the settings no longer allow them.
@@ -149,14 +149,14 @@ pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<BackupUser>
     for saved in users {
         match take_user(stage, saved) {
             Ok(()) => {}
-            Err(AnswerOrHalt::Answer(error)) => return Err(Halt::Misuse { what: error.to_string() }),
-            Err(AnswerOrHalt::Halt(halt)) => return Err(halt),
+            Err(ApplyError::Answer(error)) => return Err(Halt::Misuse { what: error.to_string() }),
+            Err(ApplyError::Halt(halt)) => return Err(halt),
         }
     }
     Ok(())
 }
 
-fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), AnswerOrHalt> {
+fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), ApplyError> {
     let BackupUser { user: UserDoc { name, role, password_hash, databases, roles, outlasted, .. }, scram } = saved;
     let user = NewUser::new(name, Roles::from_parts(role, databases, roles), password_hash);
     set_user(stage, &user, false, None)?;
@@ -177,37 +177,39 @@ fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), AnswerOrHal
 }
 
 /// Fails if `name` is the last administrator.
-fn keep_one_admin(stage: &Stage<'_>, name: &str) -> Result<(), AnswerOrHalt> {
+fn keep_one_admin(stage: &Stage<'_>, name: &str) -> Result<(), ApplyError> {
     let mut admins = stage.core.users.iter().filter(|(_, user)| user.roles.is_admin());
     match (admins.next(), admins.next()) {
         (Some((only, _)), None) if only == name => {
-            let message = format!("{} is the last administrator: make another one first", shown(name));
+            let message = format!("{} is the last administrator: make another one first", quote_truncated(name));
             Err(Error::conflict(message).into())
         }
         _ => Ok(()),
     }
 }
 
-pub(super) fn delete_user(stage: &mut Stage<'_>, name: &str) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn delete_user(stage: &mut Stage<'_>, name: &str) -> Result<CommandResult, ApplyError> {
     // The user may have received more roles since the node checked this.
     if let Some((caller, user)) = stage.caller.as_ref().zip(stage.core.users.get(name))
         && !caller.may_manage(&user.roles)
     {
-        return Err(Error::forbidden(format!("only an administrator can delete the user {}", shown(name))).into());
+        return Err(
+            Error::forbidden(format!("only an administrator can delete the user {}", quote_truncated(name))).into()
+        );
     }
     keep_one_admin(stage, name)?;
 
     let changed = stage.remove(system::USERS, name)?;
     stage.remove(system::VERIFIERS, name)?;
     Arc::make_mut(&mut stage.core.users).remove(name);
-    Ok(Answer::Done { changed })
+    Ok(CommandResult::Done { changed })
 }
 
 /// The dropped databases that are recorded for each user.
 const MAX_REVOKED: usize = 256;
 
 /// Revokes the access to a dropped database, and records that so that an undo can name the users.
-pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Result<(), AnswerOrHalt> {
+pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Result<(), ApplyError> {
     let revokes_all = stage.core.settings.drop_revokes_roles != 0;
     if stage.core.feature_level >= feature::REVOKED_ACCESS {
         let users = Arc::make_mut(&mut stage.core.users).values_mut();
@@ -228,7 +230,7 @@ pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Res
 }
 
 /// Marks the users who keep a role on a dropped database, so that they are still known once its name is used again.
-fn record_remaining_roles(stage: &mut Stage<'_>, db: &str) -> Result<(), AnswerOrHalt> {
+fn record_remaining_roles(stage: &mut Stage<'_>, db: &str) -> Result<(), ApplyError> {
     let mut marked = Vec::new();
     for (name, user) in Arc::make_mut(&mut stage.core.users) {
         if user.roles.bound_names().any(|own| own == db) && user.outlasted.insert(db.to_owned()) {
@@ -241,10 +243,7 @@ fn record_remaining_roles(stage: &mut Stage<'_>, db: &str) -> Result<(), AnswerO
 }
 
 /// Stores the users for whom `change` returns new roles.
-pub(super) fn change_roles(
-    stage: &mut Stage<'_>,
-    change: impl Fn(&Roles) -> Option<Roles>,
-) -> Result<(), AnswerOrHalt> {
+pub(super) fn change_roles(stage: &mut Stage<'_>, change: impl Fn(&Roles) -> Option<Roles>) -> Result<(), ApplyError> {
     if stage.core.feature_level < feature::USERS {
         return Ok(());
     }
@@ -258,7 +257,7 @@ pub(super) fn change_roles(
 }
 
 /// Gives every user a new revision, which invalidates streams and requests that were authenticated earlier.
-pub(super) fn rewrite_all(stage: &mut Stage<'_>) -> Result<(), AnswerOrHalt> {
+pub(super) fn rewrite_all(stage: &mut Stage<'_>) -> Result<(), ApplyError> {
     for (name, User { roles, password_hash, .. }) in BTreeMap::clone(&stage.core.users) {
         set_user(stage, &NewUser::new(name, roles, password_hash), false, None)?;
     }
@@ -276,17 +275,17 @@ pub(super) fn issue_token(
     user: &str,
     issued: Issued,
     expires_ms: u64,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let known = stage.live(system::TOKENS, id)?.as_ref().and_then(token_doc);
     if known.as_ref().is_some_and(|doc| doc.ended || doc.issued.is_some()) {
-        return Ok(Answer::Done { changed: false });
+        return Ok(CommandResult::Done { changed: false });
     }
     // Records younger than the lifetime of a token cannot have expired. Their age is unknown while cluster time stands still.
     let is_age_known = stage.present_ms() == stage.now_ms();
     let queue = token_queue(stage, if is_age_known { expires_ms.saturating_sub(issued.at_ms) } else { 0 });
     stage.sweep(&queue, has_token_expired)?;
     if known.is_none() && stage.stats(system::TOKENS).count >= queue.max_count - queue.max_count / RESERVE_DIVISOR {
-        return Ok(Answer::Done { changed: false });
+        return Ok(CommandResult::Done { changed: false });
     }
     let expires = known.map_or(expires_ms, |doc| doc.expires.max(expires_ms));
     let doc = TokenDoc { id: id.to_owned(), user: user.to_owned(), expires, ended: false, issued: Some(issued) };
@@ -298,7 +297,7 @@ pub(super) fn renew_token(
     id: &str,
     user: &str,
     expires_ms: u64,
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     let known = stage.live(system::TOKENS, id)?.as_ref().and_then(token_doc);
     if known.as_ref().is_some_and(|doc| doc.ended) {
         return Err(Error::conflict("the token has ended; log in again").into());
@@ -308,7 +307,12 @@ pub(super) fn renew_token(
     store_token(stage, doc, &token_queue(stage, 0))
 }
 
-pub(super) fn end_token(stage: &mut Stage<'_>, id: &str, user: &str, until_ms: u64) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn end_token(
+    stage: &mut Stage<'_>,
+    id: &str,
+    user: &str,
+    until_ms: u64,
+) -> Result<CommandResult, ApplyError> {
     let doc = TokenDoc { id: id.to_owned(), user: user.to_owned(), expires: until_ms, ended: true, issued: None };
     store_token(stage, doc, &token_queue(stage, 0))
 }
@@ -328,10 +332,10 @@ fn has_token_expired(token: &Envelope, now_ms: u64) -> bool {
     token_doc(token).is_none_or(|doc| doc.expires <= now_ms)
 }
 
-fn store_token(stage: &mut Stage<'_>, doc: TokenDoc, queue: &Queue) -> Result<Answer, AnswerOrHalt> {
+fn store_token(stage: &mut Stage<'_>, doc: TokenDoc, queue: &Queue) -> Result<CommandResult, ApplyError> {
     DocumentId::parse(&doc.id)?;
     if !stage.core.users.contains_key(&doc.user) {
-        return Err(Error::not_found(format!("there is no user {}", shown(&doc.user))).into());
+        return Err(Error::not_found(format!("there is no user {}", quote_truncated(&doc.user))).into());
     }
     let is_new = stage.live(system::TOKENS, &doc.id)?.is_none();
     stage.save(system::TOKENS, &doc.id, json(&doc)?)?;
@@ -339,5 +343,5 @@ fn store_token(stage: &mut Stage<'_>, doc: TokenDoc, queue: &Queue) -> Result<An
         stage.enqueue(queue, &doc.id)?;
     }
     stage.sweep(queue, has_token_expired)?;
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }

@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 use smallvec::SmallVec;
 
 use super::{
-    Action, By, COMMAND_FORMAT, Command, Condition, Head, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey, Search,
-    Version, Write,
+    Action, AuthContext, COMMAND_FORMAT, Command, Condition, Head, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey,
+    Search, Version, Write,
 };
 use super::{DeferredUpdate, Edit, Models, Modify};
 use crate::document::ValueModel;
@@ -96,8 +96,8 @@ fn roles(record: &Record<'_>) -> Result<Roles> {
     Ok(Roles::from_parts(user_role(&record.text("role")?)?, record.value("databases")?, grants))
 }
 
-fn by(record: &Record<'_>) -> Result<By> {
-    Ok(By {
+fn by(record: &Record<'_>) -> Result<AuthContext> {
+    Ok(AuthContext {
         user: record.text("user")?.into(),
         rev: record.number("rev")?,
         token: record.optional_text("token")?,

@@ -54,7 +54,7 @@ pub use models::Models;
 pub use modify::{Access, Edit, Extension, Image, Modify, Walk};
 pub use observed::{ObservedQuery, ObservedValues, ScanPosition};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
-pub use reads::{Range, Ranges, Reads, Seen};
+pub use reads::{Range, Ranges, ReadSet, Reads};
 pub use write::{Action, Condition, Version, Write};
 
 /// The format of commands that this version writes, and the only one it reads.
@@ -69,7 +69,7 @@ pub struct Head {
     /// The leader's clock at the proposal, in milliseconds since 1970; `None` until the command is stamped.
     pub time_ms: Option<u64>,
     /// The caller; `None` for internal commands.
-    pub by: Option<By>,
+    pub by: Option<AuthContext>,
     /// The value models for which the command was prepared, from [`crate::feature::CARRIED_MODELS`] on.
     pub models: Models,
     /// Whether validators do not apply to the command, from [`crate::feature::COLLECTION_OPTIONS`] on.
@@ -84,7 +84,8 @@ pub struct Head {
 /// The caller as the receiving node authenticated them. That node may lag, so the credentials are checked again when
 /// the command runs: see [`super::State::may`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct By {
+#[serde(rename = "By", expecting = "struct By")]
+pub struct AuthContext {
     pub user: SmolStr,
     /// The user's revision at the authentication; 0 in protected mode, which has no users.
     pub rev: u64,
@@ -96,11 +97,11 @@ pub struct By {
     pub authorization: Authorization,
 }
 
-impl By {
+impl AuthContext {
     /// The same credentials for a transaction or a stream, which ends with the revision of its user.
     #[must_use]
-    pub fn without_renewal(self) -> By {
-        By { authorization: Authorization::default(), ..self }
+    pub fn without_renewal(self) -> AuthContext {
+        AuthContext { authorization: Authorization::default(), ..self }
     }
 }
 
@@ -256,7 +257,7 @@ impl Command {
     }
 
     /// Encodes the command without a time, which the leader adds with [`stamp`].
-    pub fn encode_unstamped(&self, by: Option<&By>) -> Bytes {
+    pub fn encode_unstamped(&self, by: Option<&AuthContext>) -> Bytes {
         self.encode_with(&Head { by: by.cloned(), ..Head::default() })
     }
 

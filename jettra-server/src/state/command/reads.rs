@@ -10,7 +10,7 @@ use crate::document::{CollectionName, DatabaseName, ValueModel};
 pub struct Reads {
     pub db: DatabaseName,
     pub col: CollectionName,
-    pub seen: Seen,
+    pub seen: ReadSet,
 }
 
 /// A half-open range of ids or keys. `None` means no upper bound.
@@ -18,7 +18,8 @@ pub type Range<T> = (T, Option<T>);
 
 /// The documents, ranges and queries that were read in a collection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
+#[serde(rename = "Seen", expecting = "struct Seen")]
+pub struct ReadSet {
     /// The collection's fingerprint at the snapshot. If it is unchanged, the ranges need no check.
     pub mark: String,
     /// Document ids with their revisions; 0 for an absent document.
@@ -48,7 +49,7 @@ pub struct Seen {
     pub definitions: Vec<(Definition, String)>,
 }
 
-impl Seen {
+impl ReadSet {
     /// Whether it requires [`crate::feature::OBSERVED_READS`]. A commit with deferred updates has such a read set.
     pub(super) fn has_observations(&self) -> bool {
         !self.values.is_empty() || self.model.is_some() || self.count.is_some()

@@ -55,7 +55,7 @@ fn observed_commit() -> Op {
         last: ScanPosition::of("u1", &document, &sort),
     };
     let model = Some(ValueModel::Json);
-    let seen = Seen { values: vec![values], queries: vec![query], model, count: Some(4), ..Seen::default() };
+    let seen = ReadSet { values: vec![values], queries: vec![query], model, count: Some(4), ..ReadSet::default() };
 
     let time = UpdateTime::at(TIME, 7, 10);
     let context = StatementContext { time, environment, filter: Some(filter), max_bson_bytes: Some(1_000) };
@@ -222,12 +222,12 @@ fn commands() -> Vec<Command> {
                 reads: vec![Reads {
                     db: db(),
                     col: "users".parse().unwrap(),
-                    seen: Seen {
+                    seen: ReadSet {
                         mark: "00ff".into(),
                         documents: vec![("u1".into(), 6), ("u2".into(), 0)],
                         ids: vec![("a".into(), Some("b".into())), (String::new(), None)],
                         keys: vec![(131_072, ("10".into(), None))],
-                        ..Seen::default()
+                        ..ReadSet::default()
                     },
                 }],
                 writes: vec![write(save("u1"), None)],
@@ -489,7 +489,12 @@ fn who_asks_stands_beside_the_command() {
         (None, r#"{"v":1,"op":"delete_db","by":{"user":"ann","rev":7},"name":"shop"}"#),
         (Some("t1"), r#"{"v":1,"op":"delete_db","by":{"user":"ann","rev":7,"token":"t1"},"name":"shop"}"#),
     ] {
-        let by = By { user: "ann".into(), rev: 7, token: token.map(str::to_owned), authorization: Default::default() };
+        let by = AuthContext {
+            user: "ann".into(),
+            rev: 7,
+            token: token.map(str::to_owned),
+            authorization: Default::default(),
+        };
         let written = drop().encode_unstamped(Some(&by));
         assert_eq!(written, line);
         assert_eq!(Command::decode(&written).unwrap(), (drop(), Head { by: Some(by.clone()), ..Head::default() }));

@@ -3,7 +3,7 @@
 use super::DeferredUpdate;
 use crate::document::index::duplicate_key::duplicate_id;
 use crate::document::json::parse_u64;
-use crate::document::names::{shown, shown_in};
+use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Cause, Error};
 use bytes::Bytes;
@@ -88,7 +88,7 @@ impl Condition {
     /// `conflict` with the actual `rev`; 0 if there is none.
     pub fn check(self, rev: Option<u64>, id: &DocumentId, model: ValueModel) -> Result<(), Error> {
         // Quoting the id costs more than the check, so it is left to a failure.
-        let id = std::fmt::from_fn(|f| f.write_str(&shown_in(id.as_str(), model)));
+        let id = std::fmt::from_fn(|f| f.write_str(&quote_for_model(id.as_str(), model)));
         match (self, rev) {
             (Condition::Absent, None) => Ok(()),
             (Condition::Rev(wanted), Some(rev)) if wanted == rev => Ok(()),
@@ -129,7 +129,10 @@ impl std::str::FromStr for Version {
         let number = |text: &str| parse_u64(text.as_bytes());
         let parts = text.split_once('_').and_then(|(time, rev)| Some((number(time)?, number(rev)?)));
         let (time_ms, rev) = parts.ok_or_else(|| {
-            Error::not_found(format!("{} is not a valid version: use one that GET /api/versions lists", shown(text)))
+            Error::not_found(format!(
+                "{} is not a valid version: use one that GET /api/versions lists",
+                quote_truncated(text)
+            ))
         })?;
         Ok(Version { time_ms, rev })
     }

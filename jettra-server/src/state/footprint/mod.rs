@@ -9,4 +9,4 @@ mod command;
 mod read_set;
 
 pub use command::Footprint;
-pub use read_set::ReadSet;
+pub use read_set::ReadFootprint;

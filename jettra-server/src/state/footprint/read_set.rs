@@ -14,7 +14,7 @@ use crate::storage::keys::CollectionId;
 ///
 /// For the read's database, that catalog holds up to the first conflict, because every change of a name, an option or a TTL
 /// in it is a conflict.
-pub struct ReadSet {
+pub struct ReadFootprint {
     catalog: Arc<Catalog>,
     db: DatabaseName,
     collections: BTreeSet<String>,
@@ -24,7 +24,7 @@ pub struct ReadSet {
     existing: Option<(DatabaseName, CollectionName)>,
 }
 
-impl ReadSet {
+impl ReadFootprint {
     /// Whole collections, which must include the sources of any view among them. `None` for `_system`, which footprints
     /// do not describe.
     pub fn of_collections(at: &Pin, db: &DatabaseName, collections: BTreeSet<String>) -> Option<Self> {
@@ -32,12 +32,12 @@ impl ReadSet {
             return None;
         }
         let catalog = Arc::clone(&at.view().core.catalog);
-        Some(ReadSet { catalog, db: db.clone(), collections, id: None, existing: None })
+        Some(ReadFootprint { catalog, db: db.clone(), collections, id: None, existing: None })
     }
 
     /// One stored document.
     pub fn of_document(at: &Pin, db: &DatabaseName, col: &CollectionName, id: &DocumentId) -> Option<Self> {
-        let mut reads = ReadSet::of_collections(at, db, BTreeSet::from([col.as_str().to_owned()]))?;
+        let mut reads = ReadFootprint::of_collections(at, db, BTreeSet::from([col.as_str().to_owned()]))?;
 
         // In a capped collection, an insert deletes documents that it does not name.
         let options = reads.catalog.options_of(db.as_str(), col.as_str());

@@ -31,7 +31,7 @@ pub struct Envelope {
     /// Unlike its entry in the insertion order, this outlives an eviction or a drop.
     pub ordinal: u32,
     /// The previous versions that were retained when this one was written.
-    pub kept: Kept,
+    pub kept: HistorySummary,
     pub content: Content,
 }
 
@@ -39,7 +39,7 @@ pub struct Envelope {
 ///
 /// From [`crate::feature::HISTORY`] on, `count` and `bytes` cover only the newest chain of deltas, and `oldest` is a lower bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Kept {
+pub struct HistorySummary {
     pub count: u32,
     /// The total size of the bodies.
     pub bytes: u64,
@@ -140,7 +140,7 @@ impl Envelope {
         };
         let (rev, time_ms, created) = (long(2)?, long(10)?, long(18)?);
         // The count is a `u32`, so it is the upper half of the big-endian `u64` at its offset.
-        let kept = Kept { count: (long(26)? >> 32) as u32, bytes: long(30)?, oldest: long(38)? };
+        let kept = HistorySummary { count: (long(26)? >> 32) as u32, bytes: long(30)?, oldest: long(38)? };
         let mut ordinal = 0;
         let content = match bytes[1] {
             0 => {
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn it_reads_what_it_wrote_and_refuses_anything_shorter() {
-        let kept = Kept { count: 3, bytes: 1 << 40, oldest: 5 };
+        let kept = HistorySummary { count: 3, bytes: 1 << 40, oldest: 5 };
         let contents = [Content::Live(Bytes::from_static(b"{}")), Content::Tombstone { expires_ms: u64::MAX }];
         for (content, ordinal) in contents.into_iter().cycle().zip([0, 0, 7]) {
             let envelope = Envelope { rev: u64::MAX - 1, time_ms: 17, created: 4, ordinal, kept, content };

@@ -47,26 +47,26 @@ impl Halt {
 
 /// The failure of a command: a rejection or a fatal error.
 #[derive(Debug)]
-pub enum AnswerOrHalt {
+pub enum ApplyError {
     /// A deterministic error for the client. The command's staged writes are discarded.
     Answer(Error),
     Halt(Halt),
 }
 
-impl From<Error> for AnswerOrHalt {
+impl From<Error> for ApplyError {
     fn from(error: Error) -> Self {
-        AnswerOrHalt::Answer(error)
+        ApplyError::Answer(error)
     }
 }
 
-impl From<Halt> for AnswerOrHalt {
+impl From<Halt> for ApplyError {
     fn from(halt: Halt) -> Self {
-        AnswerOrHalt::Halt(halt)
+        ApplyError::Halt(halt)
     }
 }
 
-impl From<StorageError> for AnswerOrHalt {
+impl From<StorageError> for ApplyError {
     fn from(error: StorageError) -> Self {
-        AnswerOrHalt::Halt(error.into())
+        ApplyError::Halt(error.into())
     }
 }

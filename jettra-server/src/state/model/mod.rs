@@ -32,14 +32,14 @@ pub use access::user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDo
 pub use backup::chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use backup::redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use backup::staging::{RESTORING, Staging, StagingContents, staging_name};
-pub use catalog::index::{Index, IndexState, Lives};
+pub use catalog::index::{EntrySpans, Index, IndexState};
 pub use catalog::insertion::{InsertPosition, stored_key};
 pub use catalog::options::StoredOptions;
 pub use catalog::rules::{AllRules, RULES};
 pub use catalog::shared_map::SharedMap;
 pub use catalog::stats::{Stats, StatsMap};
 pub use catalog::{
-    Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, named_at,
+    Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, created_revision, id_text, named_at,
     options_of_doc, parse_id,
 };
 pub use cluster::clock_errors::{CLOCK_DOC, ClockDoc, ClockErrors, ClockReading, Neighbours};
@@ -53,8 +53,8 @@ pub use cluster::settings::{
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};
 pub use entry::{Applied, LogEntry, MemberInfo, Payload};
-pub use envelope::{Content, Envelope, Kept};
-pub use halt::{AnswerOrHalt, Halt};
+pub use envelope::{Content, Envelope, HistorySummary};
+pub use halt::{ApplyError, Halt};
 pub use history::bulk_writes::ReplacedVersion;
 pub use history::change::{Change, ChangeRecord, Changed, Saves, position_of};
 pub use history::drops::{DropDoc, MAX_DROPS};
@@ -66,5 +66,5 @@ pub use history::retention::{RetentionRule, Verdict, VersionWalk};
 pub use history::version::StoredVersion;
 pub use history::window::Window;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
-pub use outcome::{Answer, Outcome, WriteResult};
+pub use outcome::{CommandResult, Outcome, WriteResult};
 pub use progress::{ReclaimCursors, ScrubTracker, ScrubTrackers};

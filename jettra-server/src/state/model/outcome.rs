@@ -13,13 +13,13 @@ pub struct Outcome {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replayed: bool,
     /// A command that fails has written nothing.
-    pub result: Result<Answer>,
+    pub result: Result<CommandResult>,
 }
 
 /// The result of a successful command.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Answer {
+#[serde(rename = "Answer", expecting = "enum Answer", rename_all = "snake_case")]
+pub enum CommandResult {
     /// The entry was not a command.
     None,
     /// The result of each write of a save, update, delete, restore or batch, in order.
@@ -75,14 +75,14 @@ pub struct WriteResult {
 }
 
 impl Outcome {
-    pub fn into_result(self) -> Result<Answer> {
+    pub fn into_result(self) -> Result<CommandResult> {
         self.result
     }
 
     /// Whether any command of the entry succeeded.
     pub(crate) fn has_success(&self) -> bool {
         match &self.result {
-            Ok(Answer::Sequence(outcomes)) => outcomes.iter().any(Outcome::has_success),
+            Ok(CommandResult::Sequence(outcomes)) => outcomes.iter().any(Outcome::has_success),
             result => result.is_ok(),
         }
     }
@@ -90,7 +90,7 @@ impl Outcome {
     /// The error of the last command of the entry, if that has failed.
     pub(crate) fn last_error(&self) -> Option<&Error> {
         match &self.result {
-            Ok(Answer::Sequence(outcomes)) => outcomes.last()?.last_error(),
+            Ok(CommandResult::Sequence(outcomes)) => outcomes.last()?.last_error(),
             result => result.as_ref().err(),
         }
     }
@@ -100,18 +100,20 @@ impl Outcome {
         let of_writes =
             |written: &[WriteResult]| size_of_val(written) + written.iter().map(|one| one.id.len()).sum::<usize>();
         match &self.result {
-            Ok(Answer::Written(written)) => of_writes(written),
-            Ok(Answer::Amended { written, document, .. }) => {
+            Ok(CommandResult::Written(written)) => of_writes(written),
+            Ok(CommandResult::Amended { written, document, .. }) => {
                 of_writes(written) + document.as_ref().map_or(0, String::len)
             }
-            Ok(Answer::Sequence(outcomes)) => outcomes.iter().map(|one| size_of_val(one) + one.memory_bytes()).sum(),
-            Ok(Answer::Inserted { ids, .. }) => ids.iter().map(|id| size_of::<String>() + id.len()).sum(),
+            Ok(CommandResult::Sequence(outcomes)) => {
+                outcomes.iter().map(|one| size_of_val(one) + one.memory_bytes()).sum()
+            }
+            Ok(CommandResult::Inserted { ids, .. }) => ids.iter().map(|id| size_of::<String>() + id.len()).sum(),
             Ok(_) => 0,
             Err(error) => error.message().len(),
         }
     }
 
-    pub(in crate::state) fn of(rev: u64, result: Result<Answer, Error>) -> Self {
+    pub(in crate::state) fn of(rev: u64, result: Result<CommandResult, Error>) -> Self {
         Outcome { rev, replayed: false, result }
     }
 }

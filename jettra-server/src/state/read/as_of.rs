@@ -11,7 +11,7 @@ use crate::document::{DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::machine::State;
-use crate::state::model::{AnswerOrHalt, Content, Envelope, Halt, Kept, RestorePoint, When, system};
+use crate::state::model::{ApplyError, Content, Envelope, Halt, HistorySummary, RestorePoint, When, system};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -78,7 +78,7 @@ impl AsOf {
                 time_ms,
                 created: rev,
                 ordinal: 0,
-                kept: Kept::default(),
+                kept: HistorySummary::default(),
                 content: Content::Live(body),
             };
             let saved = Saved::of(&keys::current(system::CATALOG, id.as_str()).into(), &entry.encode());
@@ -182,11 +182,11 @@ impl AsOf {
     }
 }
 
-type Found = std::result::Result<Option<Doc>, AnswerOrHalt>;
+type Found = std::result::Result<Option<Doc>, ApplyError>;
 
-fn failed(failure: AnswerOrHalt) -> Error {
+fn failed(failure: ApplyError) -> Error {
     match failure {
-        AnswerOrHalt::Answer(error) => error,
-        AnswerOrHalt::Halt(halt) => Error::internal(halt.to_string()),
+        ApplyError::Answer(error) => error,
+        ApplyError::Halt(halt) => Error::internal(halt.to_string()),
     }
 }

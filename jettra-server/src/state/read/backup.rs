@@ -11,7 +11,7 @@ use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::{
     BackupUser, CatalogDoc, Envelope, Halt, IndexState, InsertPosition, Policy, SETTINGS_DOC, Settings, SettingsDoc,
-    Stats, UserDoc, made_at, options_of_doc, parse_id, staging_name, system,
+    Stats, UserDoc, created_revision, options_of_doc, parse_id, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -79,7 +79,7 @@ pub enum Saved {
 
 /// The names and statistics of a collection.
 #[derive(Debug, Clone)]
-pub struct Held {
+pub struct CollectionSummary {
     pub db: String,
     pub col: String,
     pub stats: Stats,
@@ -138,12 +138,12 @@ impl State {
     }
 
     /// The statistics of the non-empty user collections at `pin`.
-    pub fn held(&self, pin: &Pin, db: Option<&DatabaseName>) -> Vec<Held> {
+    pub fn held(&self, pin: &Pin, db: Option<&DatabaseName>) -> Vec<CollectionSummary> {
         let view = pin.view();
         let databases =
             view.core.catalog.databases().filter(|(name, _)| db.map_or(!name.is_system(), |db| db == *name));
         let held = databases.flat_map(|(db, database)| {
-            database.collections.iter().map(|(col, id)| Held {
+            database.collections.iter().map(|(col, id)| CollectionSummary {
                 db: db.to_string(),
                 col: col.to_string(),
                 stats: view.stats.get(*id),
@@ -225,7 +225,7 @@ impl Saved {
                         collection,
                         definition: Box::new(definition),
                         is_ready: matches!(progress, IndexState::Ready),
-                        ttl_set_at: due.as_deref().and_then(parse_id).map_or(0, made_at),
+                        ttl_set_at: due.as_deref().and_then(parse_id).map_or(0, created_revision),
                     }
                 }
             });

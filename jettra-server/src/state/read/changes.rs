@@ -11,7 +11,7 @@ use jettra_client::wire::Position;
 
 use crate::document::ValueModel;
 use crate::state::machine::State;
-use crate::state::model::{Change, Changed, Envelope, Halt, id_text, made_at, named_at, position_of, system};
+use crate::state::model::{Change, Changed, Envelope, Halt, created_revision, id_text, named_at, position_of, system};
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Order};
@@ -67,8 +67,10 @@ impl State {
         if after < Position::after(access.since) {
             for (name, database) in view.core.catalog.databases().filter(|(name, _)| (access.may_read)(name.as_str())) {
                 let record = Versions::of(self.store(), system::CATALOG, &id_text(database.id)).current()?;
-                revisions
-                    .insert(name.as_str(), (made_at(database.id), record.as_ref().map_or(Ok(u64::MAX), named_at)?));
+                revisions.insert(
+                    name.as_str(),
+                    (created_revision(database.id), record.as_ref().map_or(Ok(u64::MAX), named_at)?),
+                );
                 collections.extend(database.collections.values().copied());
             }
         }

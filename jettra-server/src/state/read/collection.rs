@@ -12,14 +12,14 @@ use super::near::Near;
 use super::positions::PositionReader;
 use super::vectors::{IndexedField, VectorReader};
 use crate::document::Collation;
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Index, IndexState, InsertPosition, Lives, StoredOptions};
+use crate::state::model::{EntrySpans, Envelope, Halt, Index, IndexState, InsertPosition, StoredOptions};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -212,7 +212,7 @@ impl CollectionView {
         while let Some((key, value)) =
             self.state.store().first(Bound::Excluded(&from), Bound::Excluded(&to), Order::Ascending)?
         {
-            if Lives::id_length_at(&value, self.pin.rev())?.is_some() {
+            if EntrySpans::id_length_at(&value, self.pin.rev())?.is_some() {
                 return Ok(Some(key.slice(keys::ENTRY_KEY..)));
             }
             from = key;
@@ -349,7 +349,7 @@ impl CollectionView {
         scan.with_first_chunk(first_chunk).filter_map(move |pair| {
             let read = || -> Result<Option<(Bytes, String)>, Halt> {
                 let (mut key, value) = pair?;
-                let Some(id_length) = Lives::id_length_at(&value, rev)? else { return Ok(None) };
+                let Some(id_length) = EntrySpans::id_length_at(&value, rev)? else { return Ok(None) };
                 let id = keys::entry_id(&key, id_length)
                     .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?
                     .to_owned();
@@ -366,8 +366,8 @@ impl CollectionView {
 fn count_visible(entries: &[Pair], rev: u64) -> Result<Option<u64>, Halt> {
     let mut count = 0;
     for (key, value) in entries {
-        let Some(id_length) = Lives::id_length_at(value, rev)? else { continue };
-        if key.len() >= keys::ENTRY_KEY + KEPT + usize::from(id_length) {
+        let Some(id_length) = EntrySpans::id_length_at(value, rev)? else { continue };
+        if key.len() >= keys::ENTRY_KEY + KEY_PREFIX_BYTES + usize::from(id_length) {
             return Ok(None);
         }
         count += 1;

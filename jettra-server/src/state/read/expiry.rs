@@ -3,7 +3,7 @@
 use std::ops::{Bound, Range};
 
 use crate::state::machine::State;
-use crate::state::model::{Halt, Lives};
+use crate::state::model::{EntrySpans, Halt};
 use crate::state::stage::expiry_key;
 use crate::storage::is_empty_range;
 use crate::storage::keys::CollectionId;
@@ -40,7 +40,7 @@ impl State {
         }
         for pair in self.store().scan(Bound::Included(start), Bound::Excluded(end.clone())) {
             let (key, value) = pair?;
-            if Lives::decode(&value)?.is_alive() {
+            if EntrySpans::decode(&value)?.is_alive() {
                 return Ok(key.to_vec());
             }
         }

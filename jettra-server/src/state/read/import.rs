@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use bytes::Bytes;
 
 use super::version_stream::Compactor;
-use crate::state::model::{Envelope, Halt, Lives, META_APPLIED, Meta, Stats};
+use crate::state::model::{EntrySpans, Envelope, Halt, META_APPLIED, Meta, Stats};
 use crate::state::versions::Records;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{self, Batch, Store};
@@ -178,7 +178,7 @@ impl Tally {
                 }
             }
             Some(keys::ENTRIES) => {
-                Lives::decode(value)?;
+                EntrySpans::decode(value)?;
                 let index = keys::collection(key).ok_or_else(broken)?;
                 self.counted.entry(index).or_default().add("", 0, &key[keys::ENTRY_KEY..]);
             }

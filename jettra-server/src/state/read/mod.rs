@@ -43,7 +43,7 @@ pub use changes::{ChangeAccess, Changes, ChangesLimit};
 pub use collection::CollectionView;
 pub use documents::Doc;
 pub use import::{Importer, Tally};
-pub use past::{Past, Wanted};
+pub use past::{Past, RestoreSelection};
 pub(super) use vectors::IndexedField;
 pub use vectors::{CachedVectors, VectorReader};
 pub use version_stream::Expander;

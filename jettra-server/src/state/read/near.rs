@@ -14,7 +14,7 @@ const INITIAL_READ_AHEAD: usize = 8;
 const MAX_READ_AHEAD: usize = 256;
 const BYTES: usize = 256 << 10;
 /// The number of single lookups before a read-ahead. It grows eightfold after each useless one.
-const PATIENCE: u32 = 4;
+const INITIAL_SINGLE_LOOKUPS: u32 = 4;
 /// The lookups against the direction of a read-ahead that leave it in place. The newest documents come in descending
 /// order, but their ties in ascending order.
 const MAX_BACKWARD: u32 = 16;
@@ -53,8 +53,8 @@ impl Default for Near {
             read: Vec::new(),
             used: 0,
             pairs: INITIAL_READ_AHEAD,
-            wait: PATIENCE,
-            patience: PATIENCE,
+            wait: INITIAL_SINGLE_LOOKUPS,
+            patience: INITIAL_SINGLE_LOOKUPS,
             anchor: keys::ShortKey::new(),
             order: Order::Ascending,
             backward: 0,
@@ -69,14 +69,14 @@ impl Near {
     /// Announces lookups, which starts the read-ahead immediately unless the last one was useless.
     pub fn announce(&mut self, documents: usize) {
         self.announced = documents;
-        if documents >= INITIAL_READ_AHEAD && self.patience == PATIENCE {
+        if documents >= INITIAL_READ_AHEAD && self.patience == INITIAL_SINGLE_LOOKUPS {
             self.wait = 0;
         }
     }
 
     /// Looks up documents together that will be asked for next, in this order, unless the read-ahead serves them.
     pub fn gather(&mut self, store: &Store, collection: CollectionId, ids: &[&str]) -> Result<()> {
-        let reads_ahead = self.is_dense && self.patience == PATIENCE;
+        let reads_ahead = self.is_dense && self.patience == INITIAL_SINGLE_LOOKUPS;
         if reads_ahead || store.cold_reads().are_likely() {
             return Ok(());
         }
@@ -90,7 +90,9 @@ impl Near {
         }
 
         self.is_dense = self.gathered.len() >= DENSE_PER_BLOCK * blocks;
-        if let Some((first, _)) = self.gathered.front().filter(|_| self.is_dense && self.patience == PATIENCE) {
+        if let Some((first, _)) =
+            self.gathered.front().filter(|_| self.is_dense && self.patience == INITIAL_SINGLE_LOOKUPS)
+        {
             if blocks > 0 {
                 self.pairs = self.pairs.max(2 * self.gathered.len()).min(MAX_READ_AHEAD);
             }
@@ -165,7 +167,7 @@ impl Near {
         }
         if self.used * 4 >= self.read.len() {
             self.pairs = (self.pairs * 2).max(self.announced + 1).min(MAX_READ_AHEAD);
-            self.patience = PATIENCE;
+            self.patience = INITIAL_SINGLE_LOOKUPS;
         } else {
             self.pairs = INITIAL_READ_AHEAD;
             self.patience = self.patience.saturating_mul(8);

@@ -22,7 +22,7 @@ const MAX_CHANGED_DOCUMENTS: usize = 5_000_000;
 
 /// The collections to restore.
 #[derive(Debug, Clone, Default)]
-pub struct Wanted {
+pub struct RestoreSelection {
     pub collections: BTreeSet<CollectionId>,
 }
 
@@ -111,7 +111,7 @@ impl Past {
     ///
     /// # Errors
     /// The record is invalid, or too many documents were written since the restore point.
-    pub fn note(&mut self, key: &Bytes, value: &Bytes, wanted: &Wanted) -> Result<(), Halt> {
+    pub fn note(&mut self, key: &Bytes, value: &Bytes, wanted: &RestoreSelection) -> Result<(), Halt> {
         if self.written.len() + self.deleted.len() >= MAX_CHANGED_DOCUMENTS {
             let what = format!(
                 "more than {MAX_CHANGED_DOCUMENTS} documents were written since the restore point: restore one collection at a time \

@@ -17,8 +17,8 @@ use crate::feature;
 use crate::planted::{self, Bug};
 use crate::state::machine::State;
 use crate::state::model::{
-    CLUSTER_DOC, Envelope, Halt, Lives, META_APPLIED, META_FORMAT, Meta, STATE_FORMAT, Stats, StoredVersion, Verdict,
-    VersionWalk, system,
+    CLUSTER_DOC, EntrySpans, Envelope, Halt, META_APPLIED, META_FORMAT, Meta, STATE_FORMAT, Stats, StoredVersion,
+    Verdict, VersionWalk, system,
 };
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
@@ -123,7 +123,8 @@ impl Export {
         let mut stats: BTreeMap<CollectionId, Stats> =
             collections.iter().map(|id| (*id, view.stats.get(*id))).collect();
         if db.is_none() {
-            let indexes = catalog.all_indexes().filter(|index| index.is_kept() && own.contains(&index.collection));
+            let indexes =
+                catalog.all_indexes().filter(|index| index.is_maintained() && own.contains(&index.collection));
             let orders = own.iter().filter_map(|id| catalog.options(*id)?.order());
             for id in indexes.flat_map(|index| [Some(index.id), index.due]).flatten().chain(orders) {
                 collections.insert(id);
@@ -199,7 +200,7 @@ impl Export {
             Some(keys::HISTORY) => return Ok(self.version(&key, value)?.map(|value| (key, value))),
             Some(keys::ENTRIES) => {
                 let index = keys::collection(&key).ok_or_else(broken)?;
-                let mut lives = Lives::decode(&value)?;
+                let mut lives = EntrySpans::decode(&value)?;
                 lives.spans.retain(|(since, gone)| *since <= rev && (*gone == 0 || rev < *gone));
                 // An entry that was removed after the pin is live in the snapshot.
                 lives.spans.iter_mut().for_each(|(_, gone)| *gone = 0);

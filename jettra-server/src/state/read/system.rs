@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use jettra_client::wire::DatabaseInfo;
 
-use crate::document::names::shown;
-use crate::document::validation::rule::Work;
+use crate::document::names::quote_truncated;
+use crate::document::validation::rule::RuleBudget;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::state::apply::{check_caller, outcome_of};
-use crate::state::command::{By, RequestKey};
+use crate::state::command::{AuthContext, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
     CatalogVersion, ClusterIdentity, Database, Envelope, Halt, Leadership, MemberDoc, Outcome, RESTORING, RULES,
@@ -93,7 +93,7 @@ impl State {
         let rules = view.core.catalog.collection(db.as_str(), RULES).and_then(|rules| view.core.rules.get(&rules));
         let mut rules = rules.into_iter().flat_map(|own| own.values()).flat_map(|rules| rules.of(col.as_str()));
         rules.try_for_each(|rule| {
-            rule.check(document, &mut Work::at_level(self.feature_level().max(crate::feature::RULES_HOLD)))
+            rule.check(document, &mut RuleBudget::at_level(self.feature_level().max(crate::feature::RULES_HOLD)))
         })
     }
 
@@ -140,7 +140,7 @@ impl State {
     ///
     /// # Errors
     /// Inner: `unauthorized` with the cause `UserChanged`.
-    pub fn may(&self, by: &By) -> Result<Result<(), Error>, Halt> {
+    pub fn may(&self, by: &AuthContext) -> Result<Result<(), Error>, Halt> {
         let token = |id: &str| {
             let stored = self.store().get(&keys::current(system::TOKENS, id))?;
             stored.map(|bytes| Envelope::decode(&bytes)).transpose()
@@ -149,14 +149,14 @@ impl State {
     }
 
     /// The credentials with which a request continues, if its user has changed in a way that does not concern it.
-    pub fn renew(&self, by: &By) -> Option<By> {
+    pub fn renew(&self, by: &AuthContext) -> Option<AuthContext> {
         let view = self.view();
         let user = view.core.users.get(by.user.as_str())?;
-        (user.rev > by.rev && by.authorization.renew(user)).then(|| By { rev: user.rev, ..by.clone() })
+        (user.rev > by.rev && by.authorization.renew(user)).then(|| AuthContext { rev: user.rev, ..by.clone() })
     }
 
     /// Like [`Self::may`], but also accepts credentials that can be [renewed](Self::renew).
-    pub fn may_continue(&self, by: &By) -> Result<Result<(), Error>, Halt> {
+    pub fn may_continue(&self, by: &AuthContext) -> Result<Result<(), Error>, Halt> {
         Ok(self.may(by)?.or_else(|changed| self.renew(by).map(drop).ok_or(changed)))
     }
 
@@ -210,12 +210,12 @@ impl State {
                 let Some(collection) = database.collections.get(&*needed.collection) else { continue };
                 let indexes = catalog.indexes(*collection);
                 let mut serving = indexes.iter().filter(|index| needed.is_served_by(&index.definition));
-                if view.stats.get(*collection).count == 0 || serving.clone().any(|index| index.is_kept()) {
+                if view.stats.get(*collection).count == 0 || serving.clone().any(|index| index.is_maintained()) {
                     continue;
                 }
                 let why = match serving.next().and_then(|index| index.failure_summary()) {
                     Some(why) => format!("its index cannot be built: {why}"),
-                    None => format!("it has no index on {}", shown(needed.field())),
+                    None => format!("it has no index on {}", quote_truncated(needed.field())),
                 };
                 unenforced.insert(format!("{db}/{}", needed.collection), why);
             }

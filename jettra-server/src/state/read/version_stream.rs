@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::past_catalog::document;
-use crate::state::model::{Envelope, Halt, Kept, StoredVersion, system};
+use crate::state::model::{Envelope, Halt, HistorySummary, StoredVersion, system};
 use crate::state::versions::{Records, Versions};
 use crate::storage::keys;
 
@@ -52,7 +52,7 @@ pub(super) struct Compactor {
     /// Its last version, unless that was converted already.
     successor: Option<Envelope>,
     /// The deltas since the last full body.
-    chain: Kept,
+    chain: HistorySummary,
 }
 
 impl Compactor {

@@ -15,7 +15,8 @@ use super::sources::{Recovered, Sources};
 use crate::document::ValueModel;
 use crate::state::command::Command;
 use crate::state::model::{
-    Change, ClockReading, Content, Envelope, Halt, InsertPosition, Kept, Lives, Stats, StoredOptions, made_at, system,
+    Change, ClockReading, Content, EntrySpans, Envelope, Halt, HistorySummary, InsertPosition, Stats, StoredOptions,
+    created_revision, system,
 };
 use crate::state::view::Core;
 use crate::storage::keys::{self, CollectionId};
@@ -92,7 +93,7 @@ fn adopt_positions(
 ) -> Result<(), Halt> {
     for record in sources.base.remains.scan(&keys::entry(order, &[], "")) {
         let (entry, remnant) = record?;
-        let is_live = remnant.value.is_some_and(|value| Lives::decode(&value).is_ok_and(|lives| lives.is_alive()));
+        let is_live = remnant.value.is_some_and(|value| EntrySpans::decode(&value).is_ok_and(|lives| lives.is_alive()));
         let Some((position, id)) = InsertPosition::split_first(&entry[keys::ENTRY_KEY..]).filter(|_| is_live) else {
             continue;
         };
@@ -179,7 +180,7 @@ impl Replay<'_> {
             let (created, ordinal) = old.map_or((rev, ordinal), |old| (old.created, old.ordinal));
             let version = body.map(|body| {
                 let content = Content::Live(body);
-                Envelope { rev, time_ms: self.time_ms, created, ordinal, kept: Kept::default(), content }
+                Envelope { rev, time_ms: self.time_ms, created, ordinal, kept: HistorySummary::default(), content }
             });
             if evidence == Evidence::Deleted || evidence == Evidence::Saved && writes.replaces(&address) {
                 candidates.confirmed.insert(key.clone(), version.clone());
@@ -194,7 +195,11 @@ impl Replay<'_> {
         let Some(changes) = self.sources.changes_at(rev)? else {
             let target = |address: Address| {
                 let collection = self.core.catalog.collection(&address.db, &address.col)?;
-                (made_at(collection.0) <= rev).then_some(Target { collection, address, evidence: Evidence::Unknown })
+                (created_revision(collection.0) <= rev).then_some(Target {
+                    collection,
+                    address,
+                    evidence: Evidence::Unknown,
+                })
             };
             return Ok(writes.addresses().filter_map(target).collect());
         };

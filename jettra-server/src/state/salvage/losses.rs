@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::sources::Sources;
 use crate::document::extended::id::for_report;
 use crate::state::machine::State;
-use crate::state::model::{Change, Changed, Halt, Lives};
+use crate::state::model::{Change, Changed, EntrySpans, Halt};
 use crate::storage::keys::{self, CollectionId};
 
 /// Ids that are listed per collection.
@@ -77,7 +77,7 @@ pub(super) fn find(sources: &Sources, state: &State) -> Result<BTreeMap<Collecti
             documents: BTreeMap::new(),
             unconfirmed: Vec::new(),
         };
-        for index in view.core.catalog.indexes(collection).iter().filter(|index| index.is_kept()) {
+        for index in view.core.catalog.indexes(collection).iter().filter(|index| index.is_maintained()) {
             name_from_index(sources, collection, index.id, &mut loss)?;
         }
         if let Some(order) = view.core.catalog.insertion_order(collection) {
@@ -97,8 +97,8 @@ fn name_from_index(
 ) -> Result<(), Halt> {
     for record in sources.base.remains.scan(&keys::entry(index, &[], "")) {
         let (key, remnant) = record?;
-        let lives = remnant.value.filter(|_| remnant.is_certain).and_then(|value| Lives::decode(&value).ok());
-        if let Some(id) = lives.filter(Lives::is_alive).and_then(|lives| keys::entry_id(&key, lives.id_length))
+        let lives = remnant.value.filter(|_| remnant.is_certain).and_then(|value| EntrySpans::decode(&value).ok());
+        if let Some(id) = lives.filter(EntrySpans::is_alive).and_then(|lives| keys::entry_id(&key, lives.id_length))
             && sources.document(&keys::current(collection, id))?.is_none_or(|found| found.body().is_none())
         {
             loss.set(id, Some(Defect::Missing));

@@ -23,8 +23,8 @@ use self::sources::Sources;
 use super::apply;
 use super::machine::State;
 use super::model::{
-    Content, Envelope, FEATURE_DOC, FeatureDoc, Halt, Kept, Lives, META_APPLIED, META_FORMAT, STATE_FORMAT, Stats,
-    StoredOptions, system,
+    Content, EntrySpans, Envelope, FEATURE_DOC, FeatureDoc, Halt, HistorySummary, META_APPLIED, META_FORMAT,
+    STATE_FORMAT, Stats, StoredOptions, system,
 };
 use super::stage::Stage;
 use super::view::View;
@@ -67,7 +67,7 @@ pub fn salvage(
     let mut unindexed = Vec::new();
     for collection in collections {
         let indexes = core.catalog.indexes(collection);
-        let ids = indexes.iter().filter(|index| index.is_kept()).flat_map(|index| [Some(index.id), index.due]);
+        let ids = indexes.iter().filter(|index| index.is_maintained()).flat_map(|index| [Some(index.id), index.due]);
         let order = core.catalog.options(collection).and_then(StoredOptions::order);
         let ids: Vec<CollectionId> = ids.flatten().chain(order).collect();
         if has_catalog && builder.is_intact(collection)? && builder.has_entries(&ids)? {
@@ -128,7 +128,7 @@ impl Builder<'_> {
             self.add_document(
                 system::SETTINGS,
                 FEATURE_DOC,
-                Envelope { rev, time_ms, created: rev, ordinal: 0, kept: Kept::default(), content },
+                Envelope { rev, time_ms, created: rev, ordinal: 0, kept: HistorySummary::default(), content },
             )?;
         }
         Ok(())
@@ -136,7 +136,7 @@ impl Builder<'_> {
 
     fn add_document(&mut self, collection: CollectionId, id: &str, mut version: Envelope) -> Result<(), Halt> {
         if !self.has_history(collection, id)? {
-            version.kept = Kept::default();
+            version.kept = HistorySummary::default();
         }
         if let Some(body) = version.body() {
             self.stats.entry(collection).or_default().add(id, version.rev, body);
@@ -198,7 +198,8 @@ impl Builder<'_> {
         let mut stats = Stats::default();
         for record in self.sources.base.remains.scan(&keys::entry(index, &[], "")) {
             let (key, remnant) = record?;
-            if let Some(value) = remnant.value.filter(|value| Lives::decode(value).is_ok_and(|lives| lives.is_alive()))
+            if let Some(value) =
+                remnant.value.filter(|value| EntrySpans::decode(value).is_ok_and(|lives| lives.is_alive()))
             {
                 stats.add("", 0, &key[keys::ENTRY_KEY..]);
                 visit(&key, value)?;
@@ -224,7 +225,7 @@ fn has_parents(sources: &Sources, body: &[u8]) -> Result<bool, Halt> {
 impl State {
     /// Builds the indexes of a collection that has no entries.
     fn reindex(&self, collection: CollectionId) -> Result<(), Halt> {
-        for index in self.view().core.catalog.indexes(collection).iter().filter(|index| index.is_kept()) {
+        for index in self.view().core.catalog.indexes(collection).iter().filter(|index| index.is_maintained()) {
             self.amend_last_entry(|stage| apply::salvage::restart_build(stage, index))?;
             while self.amend_last_entry(|stage| apply::salvage::advance_build(stage, index))? {}
         }

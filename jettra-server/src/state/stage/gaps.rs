@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
 use super::Stage;
-use crate::state::model::{Halt, Lives};
+use crate::state::model::{EntrySpans, Halt};
 use crate::storage::keys;
 use crate::storage::{ChunkLimit, Order};
 
@@ -120,7 +120,7 @@ impl Stage<'_> {
 
 /// The document id of an index entry, unless the entry is dead.
 fn live_id(place: &[u8], value: &[u8]) -> Result<Option<String>, Halt> {
-    let lives = Lives::decode(value)?;
+    let lives = EntrySpans::decode(value)?;
     if !lives.is_alive() {
         return Ok(None);
     }

@@ -9,8 +9,8 @@ use super::Stage;
 use crate::feature;
 use crate::state::command::Version;
 use crate::state::model::{
-    AnswerOrHalt, Envelope, Halt, Kept, Note, ReplacedVersion, RestorePoint, RetentionRule, StoredVersion, Verdict,
-    Window, system,
+    ApplyError, Envelope, Halt, HistorySummary, Note, ReplacedVersion, RestorePoint, RetentionRule, StoredVersion,
+    Verdict, Window, system,
 };
 use crate::state::versions::{Records, Versions};
 use crate::storage::ChunkLimit;
@@ -76,7 +76,7 @@ impl Stage<'_> {
         id: &str,
         old: &Envelope,
         new: Option<&[u8]>,
-    ) -> Result<Kept, Halt> {
+    ) -> Result<HistorySummary, Halt> {
         let successor = new.map(|body| (self.rev, body));
         if old.rev == self.rev {
             self.rebase(collection, id, old, successor)?;
@@ -98,10 +98,10 @@ impl Stage<'_> {
             if is_needed || old.kept.oldest > 0 {
                 self.note_garbage(&Note::Versions { collection, id: id.to_owned(), rev: old.rev });
             }
-            return Ok(Kept::default());
+            return Ok(HistorySummary::default());
         }
         let oldest = if old.kept.oldest == 0 { old.rev } else { old.kept.oldest };
-        let kept = Kept { oldest, ..old.kept.extended(length) };
+        let kept = HistorySummary { oldest, ..old.kept.extended(length) };
         let record = StoredVersion::encode(old, successor.filter(|_| kept.count > 0));
         if collection == system::CATALOG || !self.core.policies.of(collection).is_lowered(&self.core.settings) {
             self.window_bytes += length + VERSION_OVERHEAD;
@@ -139,7 +139,7 @@ impl Stage<'_> {
         id: &str,
         newest: &Envelope,
         version: Version,
-    ) -> Result<Option<Envelope>, AnswerOrHalt> {
+    ) -> Result<Option<Envelope>, ApplyError> {
         let written = RestorePoint { rev: version.rev, time_ms: version.time_ms };
         let rule = self.retention(collection);
         if !newest.may_follow(written.rev) || rule.has_expired(newest) {

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::Stage;
-use crate::state::model::{EffectKind, Halt, Lives, Note, Stats};
+use crate::state::model::{EffectKind, EntrySpans, Halt, Note, Stats};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Cores, Order};
 
@@ -32,8 +32,8 @@ impl Stage<'_> {
     pub fn enter(&mut self, index: CollectionId, key: &[u8], id: &str) -> Result<(), Halt> {
         let place = keys::entry(index, key, id);
         let mut spans = match self.get(&place)? {
-            Some(bytes) => Lives::decode(&bytes)?,
-            None => Lives::default(),
+            Some(bytes) => EntrySpans::decode(&bytes)?,
+            None => EntrySpans::default(),
         };
         if spans.is_alive() {
             return Ok(());
@@ -111,7 +111,7 @@ impl Stage<'_> {
     pub fn leave(&mut self, index: CollectionId, key: &[u8], id: &str) -> Result<(), Halt> {
         let place = keys::entry(index, key, id);
         let Some(bytes) = self.get(&place)? else { return Ok(()) };
-        let mut lives = Lives::decode(&bytes)?;
+        let mut lives = EntrySpans::decode(&bytes)?;
         let Some((_, gone)) = lives.spans.first_mut().filter(|(_, gone)| *gone == 0) else { return Ok(()) };
         *gone = self.rev;
         self.redo.record(EffectKind::Leave, index, id, key);
@@ -131,7 +131,7 @@ impl Stage<'_> {
         let mut from = keys::entry(index, key, "");
         let Some(end) = keys::after_prefix(&from) else { return Ok(None) };
         while let Some((place, value)) = self.first(&from, &end, Order::Ascending)? {
-            let lives = Lives::decode(&value)?;
+            let lives = EntrySpans::decode(&value)?;
             let holder = keys::entry_id(&place, lives.id_length)
                 .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
             if lives.is_alive() && holder != id {
@@ -187,6 +187,6 @@ fn first_value(latest: &mut Option<((u16, u64), Bytes)>, id: &str, rev: u64) -> 
     let id_length = id.len() as u16;
     match latest {
         Some((content, value)) if *content == (id_length, rev) => value.clone(),
-        _ => latest.insert(((id_length, rev), Lives { id_length, spans: vec![(rev, 0)] }.encode())).1.clone(),
+        _ => latest.insert(((id_length, rev), EntrySpans { id_length, spans: vec![(rev, 0)] }.encode())).1.clone(),
     }
 }

@@ -9,7 +9,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::Stage;
-use crate::state::model::{AnswerOrHalt, Envelope, Halt, InsertPosition};
+use crate::state::model::{ApplyError, Envelope, Halt, InsertPosition};
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
 
@@ -47,7 +47,7 @@ impl ScanCache {
 impl Stage<'_> {
     /// The documents of a collection in the order of their ids. The caller must have checked that it is small, and the
     /// current command must not have written to it.
-    pub fn scan(&mut self, collection: CollectionId) -> Result<impl Iterator<Item = (&str, &Cached)>, AnswerOrHalt> {
+    pub fn scan(&mut self, collection: CollectionId) -> Result<impl Iterator<Item = (&str, &Cached)>, ApplyError> {
         let documents = match self.scan_cache.take(collection) {
             Some(cached) => self.refresh(collection, cached)?,
             None => {

@@ -6,7 +6,7 @@ use super::Stage;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::feature;
 use crate::state::large_documents::LARGE_DOCUMENT_BYTES;
-use crate::state::model::{Change, Content, EffectKind, Envelope, Halt, Kept, Note, Saves, system};
+use crate::state::model::{Change, Content, EffectKind, Envelope, Halt, HistorySummary, Note, Saves, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
@@ -155,7 +155,7 @@ impl Stage<'_> {
         collection: CollectionId,
         id: &str,
         (created, ordinal): (u64, u32),
-        kept: Kept,
+        kept: HistorySummary,
         content: Content,
     ) {
         self.scan_cache.invalidate(collection, id);
@@ -180,8 +180,8 @@ impl Stage<'_> {
         id: &str,
         old: Option<&Envelope>,
         new: Option<&[u8]>,
-    ) -> Result<Kept, Halt> {
-        let Some(old) = old else { return Ok(Kept::default()) };
+    ) -> Result<HistorySummary, Halt> {
+        let Some(old) = old else { return Ok(HistorySummary::default()) };
         if self.has_window(collection) {
             return self.archive(collection, id, old, new);
         }
@@ -200,7 +200,7 @@ impl Stage<'_> {
             if is_needed || old.kept.oldest > 0 {
                 self.note_garbage(&Note::Versions { collection, id: id.to_owned(), rev: old.rev });
             }
-            return Ok(Kept::default());
+            return Ok(HistorySummary::default());
         }
         self.create(keys::history(collection, id, old.rev), old.encode());
         let mut kept = old.kept;
@@ -216,7 +216,7 @@ impl Stage<'_> {
     }
 
     /// Removes the oldest versions beyond the limits. Used below [`feature::HISTORY`].
-    fn trim(&mut self, collection: CollectionId, id: &str, kept: &mut Kept) -> Result<(), Halt> {
+    fn trim(&mut self, collection: CollectionId, id: &str, kept: &mut HistorySummary) -> Result<(), Halt> {
         let mut last_trimmed = None;
         // After a limit was lowered, later writes of the document continue.
         for _ in 0..TRIM_STEPS {
@@ -249,7 +249,7 @@ impl Stage<'_> {
     }
 
     /// The revision of the second oldest retained version; 0 if there is none.
-    fn next_newer(&self, collection: CollectionId, id: &str, kept: &Kept) -> Result<u64, Halt> {
+    fn next_newer(&self, collection: CollectionId, id: &str, kept: &HistorySummary) -> Result<u64, Halt> {
         let oldest = keys::history(collection, id, kept.oldest);
         // Try a narrow range first, because an engine may read the whole range.
         let span = self.rev.saturating_sub(kept.oldest) / u64::from(kept.count.max(1)) * 2 + 1;

@@ -21,7 +21,7 @@ fn an_array_at_another_path_invalidates_plans_from_before_it() {
             is_multikey: true,
             arrays_at: planned.multikey.changed_at(),
         };
-        let seen = Seen { single_key: vec![planned.id.0], ..Seen::default() };
+        let seen = ReadSet { single_key: vec![planned.id.0], ..ReadSet::default() };
         let reads = vec![Reads { db: database("db"), col: collection("c"), seen }];
         let commands = [
             Op::Modify(Box::new(super::modify::modify("{}", access, r#"{"$inc":{"n":1}}"#))),

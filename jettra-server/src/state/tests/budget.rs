@@ -6,7 +6,7 @@ use serde_json::json;
 use super::*;
 use crate::document::IndexDefinition;
 use crate::document::budget::steps::{MAX_STEPS, Shape, StepBudget};
-use crate::document::validation::rule::{Rules, Work};
+use crate::document::validation::rule::{RuleBudget, Rules};
 
 fn index(json: &str) -> Op {
     let definition = Box::new(IndexDefinition::parse(json.as_bytes()).unwrap());
@@ -102,7 +102,7 @@ fn a_schema_that_revisits_values_is_stopped_while_it_runs() {
     let rules = Rules::parse(rules.to_string().as_bytes()).unwrap();
     let document = format!("{}{{}}{}", r#"{"a":"#.repeat(3), "}".repeat(3));
     let check = |limit: u64| {
-        let mut work = Work::within(feature::LEVEL, StepBudget::new(limit));
+        let mut work = RuleBudget::within(feature::LEVEL, StepBudget::new(limit));
         rules.of("c")[0].check(document.as_bytes(), &mut work).map(|()| work.steps.used())
     };
     let needed = check(MAX_STEPS).unwrap();
@@ -134,7 +134,7 @@ fn the_largest_bulk_of_ordinary_documents_fits_the_budget() {
     let mut list = vec![json!({ ".": { "type": "schema", "schema": schema } })];
     list.extend(vec![json!({ "address.zip": { "type": "regex", "value": r"^\d{4}-\d{3}$" } }); 10]);
     let rules = Rules::parse(json!({ "c": list }).to_string().as_bytes()).unwrap();
-    let mut work = Work::bounded();
+    let mut work = RuleBudget::bounded();
     rules.of("c").iter().for_each(|rule| rule.check(document.as_bytes(), &mut work).unwrap());
     let partial = br#"{"field":"mail,total","filter":{"status":{"$in":["open","paid"]},"total":{"$gt":0}}}"#;
     let partial = IndexDefinition::parse(partial).unwrap();

@@ -7,7 +7,7 @@ use super::*;
 #[test]
 fn creating_deleting_and_renaming_follow_the_contract() {
     let mut replica = Replica::new();
-    let created = |changed| Ok(Answer::Done { changed });
+    let created = |changed| Ok(CommandResult::Done { changed });
     let db = |name: &str| database(name);
     assert_eq!(replica.run(Op::CreateDatabase { name: db("a"), engine: None, model: ValueModel::Json }), created(true));
     assert_eq!(
@@ -22,7 +22,7 @@ fn creating_deleting_and_renaming_follow_the_contract() {
         }),
         created(true)
     );
-    let code = |result: Result<Answer, Error>| result.unwrap_err().code();
+    let code = |result: Result<CommandResult, Error>| result.unwrap_err().code();
     assert_eq!(
         code(replica.run(Op::RenameDatabase { from: db("a"), to: db("b"), replaces: false })),
         ErrorCode::Conflict

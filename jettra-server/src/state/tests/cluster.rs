@@ -32,8 +32,8 @@ fn the_members_follow_the_membership_and_the_leaders_commands() {
     };
     let answer = replica.run(register("two", "http://n2", "i2"));
     let raft_id = replica.index;
-    assert_eq!(answer, Ok(Answer::Member { raft_id, existed: false }));
-    assert_eq!(replica.run(register("two", "http://n2b", "i2")), Ok(Answer::Member { raft_id, existed: true }));
+    assert_eq!(answer, Ok(CommandResult::Member { raft_id, existed: false }));
+    assert_eq!(replica.run(register("two", "http://n2b", "i2")), Ok(CommandResult::Member { raft_id, existed: true }));
     for (name, url, incarnation) in [("two", "http://n2", "i9"), ("three", "http://n1", "i3")] {
         assert_eq!(replica.run(register(name, url, incarnation)).unwrap_err().code(), ErrorCode::Conflict);
     }
@@ -42,9 +42,12 @@ fn the_members_follow_the_membership_and_the_leaders_commands() {
     follow(&mut replica, vec![member(1, true), MemberInfo { voter: true, ..two }]);
     let id = || NodeName::parse("two").unwrap();
     let change = NodeChange { role: Some(Role::Leader), ..NodeChange::of(id()) };
-    assert_eq!(replica.run(Op::ClusterUpdateNode { nodes: vec![change.clone()] }), Ok(Answer::Done { changed: true }));
-    assert_eq!(replica.run(Op::ClusterUpdateNode { nodes: vec![change] }), Ok(Answer::Done { changed: false }));
-    assert_eq!(replica.run(Op::ClusterStop { id: id() }), Ok(Answer::Done { changed: true }));
+    assert_eq!(
+        replica.run(Op::ClusterUpdateNode { nodes: vec![change.clone()] }),
+        Ok(CommandResult::Done { changed: true })
+    );
+    assert_eq!(replica.run(Op::ClusterUpdateNode { nodes: vec![change] }), Ok(CommandResult::Done { changed: false }));
+    assert_eq!(replica.run(Op::ClusterStop { id: id() }), Ok(CommandResult::Done { changed: true }));
     let members = replica.state.members();
     let two = members.iter().find(|member| member.id == "two").unwrap();
     assert_eq!(
@@ -55,7 +58,7 @@ fn the_members_follow_the_membership_and_the_leaders_commands() {
     assert_eq!(reopened.state.members(), members);
     follow(&mut replica, vec![member(1, true)]);
     assert_eq!(replica.state.members().len(), 1);
-    assert_eq!(replica.run(Op::ClusterDeregister { id: id() }), Ok(Answer::Done { changed: false }));
+    assert_eq!(replica.run(Op::ClusterDeregister { id: id() }), Ok(CommandResult::Done { changed: false }));
 }
 
 #[test]
@@ -65,13 +68,13 @@ fn a_command_with_a_revoked_permission_changes_nothing() {
         let user = NewUser::new(name.into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "x".into());
         Op::SetUser { user, only_if_no_admin: false, expected: None }
     };
-    let by = |user: &str, rev, token: Option<&str>| By {
+    let by = |user: &str, rev, token: Option<&str>| AuthContext {
         user: user.into(),
         rev,
         token: token.map(str::to_owned),
         authorization: Default::default(),
     };
-    let ask = |replica: &mut Replica, id: &str, by: &By| {
+    let ask = |replica: &mut Replica, id: &str, by: &AuthContext| {
         let command = Command::new(Op::Write(write("db", "c", save(id, "{}"))));
         let stamped = stamp(&command.encode_unstamped(Some(by)), replica.now_ms).unwrap();
         let allowed = replica.state.may(by).unwrap().is_ok();
@@ -125,8 +128,8 @@ fn users_tokens_and_the_cluster_identity_are_hidden() {
         settings: Box::<Settings>::default(),
         feature_level: 1,
     };
-    assert_eq!(replica.run(init("c1")), Ok(Answer::Done { changed: true }));
-    assert_eq!(replica.run(init("c1")), Ok(Answer::Done { changed: false }));
+    assert_eq!(replica.run(init("c1")), Ok(CommandResult::Done { changed: true }));
+    assert_eq!(replica.run(init("c1")), Ok(CommandResult::Done { changed: false }));
     assert_eq!(replica.run(init("c2")).unwrap_err().code(), ErrorCode::Conflict);
     let user =
         |name: &str| NewUser::new(name.into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "$argon2id$x".into());

@@ -12,7 +12,7 @@ fn a_transaction_conflicts_if_its_collection_was_replaced() {
     replica.run(Op::Batch(both.to_vec())).unwrap();
     let rev = replica.index;
     let documents = vec![("o1".to_owned(), rev)];
-    let seen = Seen { documents, ..Seen::default() };
+    let seen = ReadSet { documents, ..ReadSet::default() };
     let reads = vec![Reads { db: database("db"), col: collection("orders"), seen }];
     let commit = Op::Commit { since: rev, reads, writes: vec![write("db", "bills", save("b1", "{}"))] };
     replica.run(commit.clone()).unwrap();
@@ -67,7 +67,7 @@ fn the_wording_of_a_conflict_follows_the_feature_level() {
         let mut replica = Replica::at_level(level);
         let since = replica.save("db", "c", "a", "{}");
         replica.save("db", "c", "a", "{}");
-        let seen = Seen { documents: vec![("a".to_owned(), since)], ..Seen::default() };
+        let seen = ReadSet { documents: vec![("a".to_owned(), since)], ..ReadSet::default() };
         let reads = vec![Reads { db: database("db"), col: collection("c"), seen }];
         let error = replica.run(Op::Commit { since, reads, writes: vec![write("db", "c", delete("a"))] }).unwrap_err();
         assert!(error.message().ends_with(&format!("in db/c was written {ending}")), "{error}");

@@ -67,7 +67,7 @@ fn a_batch_is_applied_atomically() {
         write("db", "c", update("y", r#"{"n":2}"#)),
         write("db", "c", delete("x")),
     ]));
-    let Ok(Answer::Written(results)) = answer else { panic!("{answer:?}") };
+    let Ok(CommandResult::Written(results)) = answer else { panic!("{answer:?}") };
     assert_eq!(results.iter().map(|result| result.existed).collect::<Vec<_>>(), [false, true, true]);
     assert_eq!(replica.body("db", "c", "y").unwrap(), r#"{"_id":"y","n":2}"#);
     assert_eq!(replica.versions("y"), [0; 0], "what one entry wrote over is no version");
@@ -110,7 +110,7 @@ fn a_deleted_document_can_be_restored_until_its_tombstone_expires() {
     assert_eq!(replica.body("db", "c", "x"), None);
     assert_eq!(replica.state.count(&database("db"), &collection("c")), 0);
     let again = replica.run(Op::Write(write("db", "c", delete("x")))).unwrap();
-    assert_eq!(again, Answer::Written(vec![WriteResult { id: "x".into(), rev: 2, existed: false }]));
+    assert_eq!(again, CommandResult::Written(vec![WriteResult { id: "x".into(), rev: 2, existed: false }]));
     let version = Version { time_ms: replica.now_ms, rev };
     replica.run(Op::Write(write("db", "c", restore("x", version)))).unwrap();
     assert_eq!(replica.body("db", "c", "x").unwrap(), r#"{"_id":"x","n":1}"#);

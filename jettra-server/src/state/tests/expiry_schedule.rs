@@ -35,7 +35,7 @@ fn leaders_and_followers_read_only_the_indexes_that_are_due() {
 
         match is_leader {
             true => assert!(!replica.state.has_overdue(start).unwrap()),
-            false => assert_eq!(replica.run(Op::Expire).unwrap(), Answer::Done { changed: false }),
+            false => assert_eq!(replica.run(Op::Expire).unwrap(), CommandResult::Done { changed: false }),
         }
         assert_eq!(to_read(&replica).len(), 0);
 

@@ -13,7 +13,7 @@ fn definition(json: &str) -> Box<IndexDefinition> {
     Box::new(IndexDefinition::parse(json.as_bytes()).unwrap())
 }
 
-pub(super) fn create(replica: &mut Replica, json: &str) -> Result<Answer, Error> {
+pub(super) fn create(replica: &mut Replica, json: &str) -> Result<CommandResult, Error> {
     replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition: definition(json) })
 }
 
@@ -213,7 +213,7 @@ fn documents_expire_by_cluster_time() {
     replica.save("db", "c", "text", r#"{"until":"2023-11-14T22:13:20Z"}"#);
     replica.save("db", "c", "later", &format!(r#"{{"until":[{},{}]}}"#, now + 60_000, now + 5_000));
     replica.save("db", "c", "never", r#"{"until":"soon"}"#);
-    assert_eq!(replica.run(Op::Expire).unwrap(), Answer::Done { changed: false });
+    assert_eq!(replica.run(Op::Expire).unwrap(), CommandResult::Done { changed: false });
     assert!(!replica.state.has_overdue(now + 9_999).unwrap() && replica.state.has_overdue(now + 10_000).unwrap());
     let left = |replica: &Replica| replica.state.count(&database("db"), &collection("c"));
     for (ms, count) in [(10_000, 2), (5_000, 1), (1_000_000, 1)] {
@@ -235,10 +235,10 @@ fn who_comes_late_to_his_end_is_not_forgotten() {
     // A pin retains dead entries.
     let pin = replica.state.pin();
     replica.now_ms += 10_000;
-    assert_eq!(replica.run(Op::Expire).unwrap(), Answer::Done { changed: true });
+    assert_eq!(replica.run(Op::Expire).unwrap(), CommandResult::Done { changed: true });
     replica.save("db", "c", "late", r#"{"until":1}"#);
     assert!(replica.state.has_overdue(replica.now_ms).unwrap());
-    assert_eq!(replica.run(Op::Expire).unwrap(), Answer::Done { changed: true });
+    assert_eq!(replica.run(Op::Expire).unwrap(), CommandResult::Done { changed: true });
     assert_eq!(replica.state.count(&database("db"), &collection("c")), 0);
     assert!(!replica.state.has_overdue(replica.now_ms).unwrap());
     check(&replica.state, &pin);
@@ -269,8 +269,8 @@ fn documents_that_an_index_does_not_have_do_not_go_by_it() {
 #[test]
 fn an_index_is_made_once_and_dropped_with_its_collection() {
     let mut replica = Replica::new();
-    assert_eq!(create(&mut replica, r#"{"field":"a"}"#).unwrap(), Answer::Done { changed: true });
-    assert_eq!(create(&mut replica, r#"{"keys":[["a",1]]}"#).unwrap(), Answer::Done { changed: false });
+    assert_eq!(create(&mut replica, r#"{"field":"a"}"#).unwrap(), CommandResult::Done { changed: true });
+    assert_eq!(create(&mut replica, r#"{"keys":[["a",1]]}"#).unwrap(), CommandResult::Done { changed: false });
     assert!(
         create(&mut replica, r#"{"field":"a","unique":true}"#).unwrap_err().message().contains("another definition")
     );

@@ -35,7 +35,7 @@ fn member(raft_id: u64, id: &str, voter: bool) -> MemberInfo {
 fn register(replica: &mut Replica, id: &str) -> u64 {
     let (url, incarnation) = (format!("http://{id}"), format!("incarnation of {id}"));
     match replica.run(Op::ClusterRegister { id: name(id), url, incarnation, description: None, replica: false }) {
-        Ok(Answer::Member { raft_id, .. }) => raft_id,
+        Ok(CommandResult::Member { raft_id, .. }) => raft_id,
         other => panic!("{other:?}"),
     }
 }
@@ -185,7 +185,7 @@ fn a_replica_is_one_by_its_document_and_said_so() {
         replica: true,
     };
     assert_eq!(op.feature_level(), crate::feature::REPLICAS);
-    let Ok(Answer::Member { raft_id, .. }) = replica.run(op) else { panic!("not registered") };
+    let Ok(CommandResult::Member { raft_id, .. }) = replica.run(op) else { panic!("not registered") };
     let doc = |replica: &Replica| replica.state.members().into_iter().find(|doc| doc.id == "two").unwrap();
     follow(&mut replica, vec![member(1, "one", true), member(raft_id, "two", false)]);
     assert_eq!((doc(&replica).voter, doc(&replica).replica), (Some(false), true));

@@ -99,7 +99,7 @@ impl Replica {
         self.state.apply(&entries).unwrap()
     }
 
-    fn run(&mut self, op: Op) -> Result<Answer, Error> {
+    fn run(&mut self, op: Op) -> Result<CommandResult, Error> {
         self.apply(&Command::new(op)).result
     }
 

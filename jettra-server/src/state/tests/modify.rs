@@ -22,7 +22,7 @@ pub(super) fn modify(filter: &'static str, access: Access, update: &'static str)
 /// The document that the command returns.
 fn run(replica: &mut Replica, modify: Modify) -> Result<Option<String>, Error> {
     replica.run(Op::Modify(Box::new(modify))).map(|answer| match answer {
-        Answer::Amended { document, .. } => document,
+        CommandResult::Amended { document, .. } => document,
         other => panic!("unexpected answer {other:?}"),
     })
 }
@@ -91,7 +91,7 @@ fn a_job_that_arrives_among_claimed_ones_is_found() {
 fn claims_that_are_applied_together_see_each_other() {
     let (mut replica, claim) = queue(&[1, 2], false);
     let outcomes = replica.apply_all(&[(); 3].map(|()| Command::new(Op::Modify(Box::new(claim.clone())))));
-    let matched = |outcome: &Outcome| matches!(outcome.result, Ok(Answer::Amended { matched: 1, .. }));
+    let matched = |outcome: &Outcome| matches!(outcome.result, Ok(CommandResult::Amended { matched: 1, .. }));
     assert_eq!(outcomes.iter().map(matched).collect::<Vec<_>>(), [true, true, false]);
 }
 
@@ -113,7 +113,7 @@ fn upsert(key: &str, id: &str, update: &'static str) -> Command {
 
 fn sequence(replica: &mut Replica, commands: &[Command]) -> Vec<Outcome> {
     match replica.run(Op::Sequence { commands: commands.to_vec(), is_ordered: false }).unwrap() {
-        Answer::Sequence(outcomes) => outcomes,
+        CommandResult::Sequence(outcomes) => outcomes,
         other => panic!("unexpected answer {other:?}"),
     }
 }

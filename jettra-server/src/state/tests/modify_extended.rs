@@ -42,7 +42,7 @@ fn scan(filter: &'static str, pipeline: &'static str) -> Command {
 /// The returned document, or the reason that there is none.
 fn summary(outcome: Outcome) -> String {
     match outcome.result {
-        Ok(Answer::Amended { document, .. }) => document.unwrap_or_else(|| "no match".to_owned()),
+        Ok(CommandResult::Amended { document, .. }) => document.unwrap_or_else(|| "no match".to_owned()),
         Err(error) if error.has_cause(Cause::RevisionMismatch) => "conflict".to_owned(),
         Err(error) if error.has_cause(Cause::Declined) => "declined".to_owned(),
         other => panic!("unexpected outcome {other:?}"),

@@ -185,7 +185,7 @@ fn check_answers(outcomes: &[Outcome], answers: &[Taken]) {
     for (outcome, (rev, replayed, answer)) in outcomes.iter().zip(answers) {
         assert_eq!((outcome.rev, outcome.replayed), (*rev, *replayed), "{outcome:?}");
         let got = match &outcome.result {
-            Ok(Answer::Written(results)) => Some(Ok(results.iter().map(|one| (one.rev, one.existed)).collect())),
+            Ok(CommandResult::Written(results)) => Some(Ok(results.iter().map(|one| (one.rev, one.existed)).collect())),
             Ok(_) => None,
             Err(error) => Some(Err(error.code())),
         };

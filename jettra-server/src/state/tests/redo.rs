@@ -250,7 +250,7 @@ fn a_replay_of_one_collection_stores_nothing_of_the_others() {
     let rev = change(&mut replica, 2);
 
     let id = replica.state.view().core.catalog.collection("db", "wanted").unwrap();
-    let wanted = crate::state::Wanted { collections: [id].into() };
+    let wanted = crate::state::RestoreSelection { collections: [id].into() };
     let store = Arc::new(Store::in_memory());
     let mut importer = Importer::new(store.clone()).unwrap();
     let records = replica.state.backup(&replica.state.pin(), None).unwrap().map(Result::unwrap);

@@ -118,7 +118,7 @@ fn databases_of_users_are_made_by_administrators() {
     }
     let save_as = |replica: &mut Replica, name: &str| {
         let rev = replica.state.user(name).unwrap().rev;
-        let by = By { user: name.into(), rev, token: None, authorization: Default::default() };
+        let by = AuthContext { user: name.into(), rev, token: None, authorization: Default::default() };
         let command = Command::new(Op::Write(write("fresh", "c", save("x", "{}"))));
         let bytes = stamp(&command.encode_unstamped(Some(&by)), replica.now_ms).unwrap();
         replica.index += 1;

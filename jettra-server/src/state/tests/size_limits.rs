@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::*;
 use crate::document::IndexDefinition;
 use crate::document::budget::steps::{MAX_STEPS, StepBudget};
-use crate::document::validation::rule::{RuleCache, Rules, Work};
+use crate::document::validation::rule::{RuleBudget, RuleCache, Rules};
 use crate::state::Edit;
 use crate::storage::keys;
 
@@ -61,7 +61,7 @@ fn a_rule_that_left_the_cache_gives_the_same_results_and_steps() {
             let check = |rules: &Rules, allowance| {
                 let mut budget = StepBudget::new(MAX_STEPS);
                 budget.restart(feature::APPLY_BUDGET, allowance);
-                let mut work = Work::within(LEGACY, budget);
+                let mut work = RuleBudget::within(LEGACY, budget);
                 let result = rules.of("c")[n].check(document, &mut work);
                 (!work.steps.is_deferred()).then(|| (result, work.steps.used()))
             };
@@ -142,7 +142,7 @@ fn a_schema_with_exponentially_many_paths_to_a_cycle_is_stopped() {
     parts.insert("50".to_owned(), json!({ "dependencies": { "x": link(50) } }));
     let rules = json!({ "c": [{ ".": { "type": "schema", "schema": { "$ref": "#/$defs/0", "$defs": parts } } }] });
     let rules = Rules::parse(rules.to_string().as_bytes()).unwrap();
-    for mut work in [Work::within(LEGACY, StepBudget::new(100_000)), Work::at_level(feature::SIZE_LIMITS)] {
+    for mut work in [RuleBudget::within(LEGACY, StepBudget::new(100_000)), RuleBudget::at_level(feature::SIZE_LIMITS)] {
         assert_eq!(rules.of("c")[0].check(b"{}", &mut work).unwrap_err().code(), ErrorCode::TooLarge);
     }
 }

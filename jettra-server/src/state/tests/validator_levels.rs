@@ -28,7 +28,7 @@ fn the_level_is_neither_proposed_nor_stored_in_a_cluster_with_older_members() {
     for (level, is_stored) in [(feature::COLLECTION_OPTIONS, false), (feature::VALIDATOR_LEVELS, true)] {
         let mut replica = Replica::at_level(level);
         replica.run(create("c", None)).unwrap();
-        assert_eq!(replica.run(set_again()).unwrap(), Answer::Done { changed: is_stored });
+        assert_eq!(replica.run(set_again()).unwrap(), CommandResult::Done { changed: is_stored });
 
         let has_level = |(_, value): &(Bytes, Bytes)| String::from_utf8_lossy(value).contains("validator_level");
         assert_eq!(dump(replica.state.store()).iter().any(has_level), is_stored);

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use crate::state::apply;
 use crate::state::machine::State;
 use crate::state::model::{
-    AnswerOrHalt, BackupUser, CLUSTER_DOC, Chain, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system,
+    ApplyError, BackupUser, CLUSTER_DOC, Chain, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system,
 };
 use crate::state::stage::Stage;
 
@@ -49,15 +49,15 @@ impl State {
     }
 
     /// Runs `edit` as the next revision.
-    fn edit_restored(&self, edit: impl Fn(&mut Stage<'_>) -> Result<(), AnswerOrHalt>) -> Result<(), Halt> {
+    fn edit_restored(&self, edit: impl Fn(&mut Stage<'_>) -> Result<(), ApplyError>) -> Result<(), Halt> {
         self.staged(|stage| {
             let index = stage.meta.index.map_or(1, |applied| applied + 1);
             let position = stage.meta.position.clone();
             stage.begin(index, &position)?;
 
             edit(stage).map_err(|error| match error {
-                AnswerOrHalt::Answer(error) => Halt::Misuse { what: error.to_string() },
-                AnswerOrHalt::Halt(halt) => halt,
+                ApplyError::Answer(error) => Halt::Misuse { what: error.to_string() },
+                ApplyError::Halt(halt) => halt,
             })?;
             stage.commit();
             Ok(())

@@ -10,7 +10,7 @@ use std::ops::Bound;
 
 use crate::planted::{self, Bug};
 use crate::state::machine::{State, WriteVolume};
-use crate::state::model::{Content, Envelope, Halt, Lives, Note, ReclaimCursors, system};
+use crate::state::model::{Content, EntrySpans, Envelope, Halt, Note, ReclaimCursors, system};
 use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice};
@@ -289,7 +289,7 @@ impl<'a> Sweep<'a> {
     fn entry(&mut self, index: CollectionId, key: &[u8]) -> Result<bool, Halt> {
         let place = keys::entry(index, key, "");
         let Some(bytes) = self.store.get(&place)? else { return Ok(true) };
-        let mut lives = Lives::decode(&bytes)?;
+        let mut lives = EntrySpans::decode(&bytes)?;
         self.expected.push((place.clone(), bytes.to_vec()));
 
         lives.spans.retain(|(_, gone)| *gone == 0 || *gone > self.view.rev());

@@ -11,7 +11,7 @@ use crate::state::model::{
     CatalogDoc, Effect, EffectKind, FEATURE_DOC, Halt, Note, Redo, SETTINGS_DOC, SettingsDoc, Stats, checksum,
     options_of_doc, parse_id, system,
 };
-use crate::state::read::{Saved, Wanted};
+use crate::state::read::{RestoreSelection, Saved};
 use crate::state::stage::Stage;
 use crate::state::view::{Core, View};
 use crate::storage::keys::{self, CollectionId};
@@ -43,8 +43,8 @@ impl<'a> Replay<'a> {
         self.apply_effects(redo, &redo.effects()?)
     }
 
-    /// Like [`Self::apply`] for a state that has only the records which `wanted` [needs](Wanted::needs).
-    pub fn apply_to(&mut self, redo: &Redo, wanted: &Wanted) -> Result<(), Halt> {
+    /// Like [`Self::apply`] for a state that has only the records which `wanted` [needs](RestoreSelection::needs).
+    pub fn apply_to(&mut self, redo: &Redo, wanted: &RestoreSelection) -> Result<(), Halt> {
         let mut effects = redo.effects()?;
         effects.retain(|effect| effect.kind == EffectKind::SetWindow || wanted.includes(effect.target));
         self.apply_effects(redo, &effects)
@@ -131,7 +131,7 @@ impl<'a> Replay<'a> {
     }
 }
 
-impl Wanted {
+impl RestoreSelection {
     /// Whether a replay of only these collections needs a record of a full backup. It needs no index entries.
     pub fn needs(&self, key: &[u8]) -> bool {
         match key.first().copied() {

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use serde::de::IgnoredAny;
 
 use crate::state::machine::State;
-use crate::state::model::{Changed, Envelope, Halt, Index, Lives, Note, ScrubTracker, Stats, StoredVersion};
+use crate::state::model::{Changed, EntrySpans, Envelope, Halt, Index, Note, ScrubTracker, Stats, StoredVersion};
 use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Order, Pair};
@@ -88,7 +88,7 @@ impl Scrub {
         let view = state.view();
         let catalog = &view.core.catalog;
         let indexes = catalog.indexes(collection);
-        let indexes = indexes.iter().filter(|index| index.is_kept());
+        let indexes = indexes.iter().filter(|index| index.is_maintained());
         let order = catalog.insertion_order(collection);
 
         let mut parts = VecDeque::from([Part::Collection(collection)]);
@@ -203,7 +203,7 @@ impl Scrub {
             return self.add_document(sums, key, value);
         }
 
-        let lives = Lives::decode(value)?;
+        let lives = EntrySpans::decode(value)?;
         keys::entry_id(key, lives.id_length).ok_or_else(|| unreadable(key))?;
         if lives.is_alive() {
             sums.totals.entry(sums.id).or_default().add("", 0, &key[keys::ENTRY_KEY..]);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Lives, Stats, StoredVersion};
+use crate::state::model::{EntrySpans, Envelope, Halt, Stats, StoredVersion};
 use crate::storage::keys::{self, CollectionId};
 
 /// The totals of a verified store.
@@ -53,7 +53,7 @@ impl State {
                 }
                 Some(keys::ENTRIES) => {
                     let index = keys::collection(&key).ok_or_else(broken)?;
-                    if Lives::decode(&value)?.is_alive() {
+                    if EntrySpans::decode(&value)?.is_alive() {
                         counted.entry(index).or_default().add("", 0, &key[keys::ENTRY_KEY..]);
                     }
                 }

@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::document::index::key::{self, KEPT, KeyVersion, Missing};
+use crate::document::index::key::{self, KEY_PREFIX_BYTES, KeyVersion, Missing};
 use crate::document::path::Path;
 use crate::document::sort::SortPart;
 use crate::document::{Collation, Value};
@@ -34,7 +34,7 @@ impl FilterKey {
         prefix[..kept].copy_from_slice(&key[..kept]);
 
         // The key of a document is truncated, but that of a condition is not.
-        let hash = xxhash_rust::xxh3::xxh3_64(&key[..key.len().min(KEPT)]) as u32 | 1;
+        let hash = xxhash_rust::xxh3::xxh3_64(&key[..key.len().min(KEY_PREFIX_BYTES)]) as u32 | 1;
         FilterKey {
             field: field as u8,
             prefix,

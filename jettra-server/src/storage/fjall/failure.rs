@@ -17,7 +17,7 @@ pub(super) fn retrying<T>(path: &Path, doing: &str, call: impl Fn() -> lsm_tree:
     loop {
         let result = guarded(path, doing, &call);
         let lacks_files = result.as_ref().is_err_and(|e| matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles));
-        if !lacks_files || first_failure.get_or_insert_with(Instant::now).elapsed() >= fd_limit::PATIENCE {
+        if !lacks_files || first_failure.get_or_insert_with(Instant::now).elapsed() >= fd_limit::OPEN_TIMEOUT {
             return result;
         }
         std::thread::sleep(fd_limit::PAUSE);

@@ -29,7 +29,7 @@ use super::policy::LEVELS;
 use crate::storage::probe::{Point, Probe};
 use crate::storage::{Result, StorageError, mark_path};
 use crate::sys::checksummed;
-use crate::sys::fd_limit::patiently;
+use crate::sys::fd_limit::retry_open;
 
 /// A checkpoint fails rather than add to this many runs in level 0. A manifest can count 255.
 pub(super) const MAX_RUNS: usize = 200;
@@ -44,7 +44,7 @@ struct Current {
 
 impl Current {
     fn read(tree: &Path) -> io::Result<Current> {
-        let bytes = patiently(|| fs::read(tree.join("current")))?;
+        let bytes = retry_open(|| fs::read(tree.join("current")))?;
         let parts = bytes.split_first_chunk().and_then(|(manifest, rest)| {
             let (checksum, rest) = rest.split_first_chunk()?;
             (rest == [0])
@@ -113,7 +113,7 @@ impl Manifest {
         // A copy of an empty store may lack the directory.
         fs::create_dir_all(&tables)?;
         // The last process may have ended before it synced `current`, and the previous manifest needs those files.
-        crate::sys::files::keep_name(&tables)?;
+        crate::sys::files::sync_parent(&tables)?;
 
         let listed: BTreeSet<u64> = entries.iter().flatten().flatten().map(|table| table.id).collect();
         remove_files(&tables, |name| name.parse().is_ok_and(|id| !listed.contains(&id)))?;
@@ -122,7 +122,7 @@ impl Manifest {
 }
 
 fn remove_files(dir: &Path, is_removed: impl Fn(&str) -> bool) -> io::Result<()> {
-    for file in patiently(|| fs::read_dir(dir))? {
+    for file in retry_open(|| fs::read_dir(dir))? {
         let file = file?;
         if file.file_name().to_str().is_some_and(&is_removed) {
             fs::remove_file(file.path())?;
@@ -150,7 +150,7 @@ pub(super) fn open(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> Resu
         fs::remove_dir_all(&fresh).map_err(failed)?;
     }
     make(&fresh)?;
-    crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)?;
+    crate::sys::files::sync_tree(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)?;
     load(&tree, None)
 }
 
@@ -176,7 +176,7 @@ fn load(tree: &Path, marked: Option<u64>) -> Result<(Manifest, Entries)> {
         return Err(StorageError::damage(&pointer, "it refers to an older manifest than the last checkpoint wrote"));
     }
     let manifest = tree.join(format!("v{}", current.manifest));
-    let bytes = patiently(|| fs::read(&manifest)).map_err(|e| StorageError::io(&manifest, &e))?;
+    let bytes = retry_open(|| fs::read(&manifest)).map_err(|e| StorageError::io(&manifest, &e))?;
     if xxh3_128(&bytes) != current.checksum {
         return Err(StorageError::damage(&manifest, "it does not match the checksum in `current`"));
     }
@@ -249,7 +249,7 @@ pub(super) fn table_path(tree: &Path, id: u64) -> PathBuf {
 }
 
 fn read(tree: &Path, number: u64) -> io::Result<Vec<u8>> {
-    patiently(|| fs::read(tree.join(format!("v{number}"))))
+    retry_open(|| fs::read(tree.join(format!("v{number}"))))
 }
 
 /// The names and contents of the sections of a manifest.

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use crate::storage::{StorageError, mark_path};
 use crate::sys::checksummed;
-use crate::sys::fd_limit::patiently;
+use crate::sys::fd_limit::retry_open;
 
 /// The checkpoint marker: the number of the last metadata log, and its length in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +35,7 @@ pub(super) struct Files {
 impl Mark {
     /// The marker for the current files in `tree`, which must have been flushed. `None` if there is no log.
     pub fn of(tree: &Path) -> io::Result<Option<Mark>> {
-        let files = patiently(|| Files::of(tree))?;
+        let files = retry_open(|| Files::of(tree))?;
         let Some((log, path)) = files.logs.last() else { return Ok(None) };
         Ok(Some(Mark { log: *log, bytes: fs::metadata(path)?.len() }))
     }
@@ -52,7 +52,7 @@ impl Mark {
     /// Writes the marker of the store at `store`, whose sled files are in `tree`. Returns when it is on disk.
     pub fn store(self, store: &Path, tree: &Path) -> io::Result<()> {
         // sled syncs the directory entry of a new log only with its first frame. The marker must not outlive that entry.
-        patiently(|| fs::File::open(tree.join("metadata")))?.sync_all()?;
+        retry_open(|| fs::File::open(tree.join("metadata")))?.sync_all()?;
         let line = checksummed::line(&format!("{} {}", self.log, self.bytes));
         crate::sys::files::write(&mark_path(store), line.as_bytes())
     }

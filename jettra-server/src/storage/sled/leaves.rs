@@ -19,7 +19,7 @@ use bytes::{Buf as _, Bytes};
 use super::files::{Files, frame};
 use crate::storage::Pair;
 use crate::storage::direct::DirectFile;
-use crate::sys::fd_limit::patiently;
+use crate::sys::fd_limit::retry_open;
 
 /// The collection of the default tree. The only other one is an empty list of tree names.
 const COLLECTION: u64 = 1;
@@ -67,7 +67,7 @@ impl LeafMap {
     }
 
     fn read_metadata(&mut self, tree: &Path) -> io::Result<()> {
-        let files = patiently(|| Files::of(tree))?;
+        let files = retry_open(|| Files::of(tree))?;
         if !self.position.is_some_and(|(log, _)| files.logs.iter().any(|(number, _)| *number == log)) {
             *self = LeafMap { slot_sizes: slot_sizes(tree)?, ..LeafMap::default() };
             if let Some((_, path)) = &files.snapshot {
@@ -142,7 +142,7 @@ impl LeafMap {
 /// The library creates the files of all sizes when it opens a store.
 fn slot_sizes(tree: &Path) -> io::Result<Vec<usize>> {
     let mut sizes = Vec::new();
-    for entry in patiently(|| std::fs::read_dir(tree.join("slabs")))? {
+    for entry in retry_open(|| std::fs::read_dir(tree.join("slabs")))? {
         sizes.extend(entry?.file_name().to_str().and_then(|name| name.parse::<usize>().ok()));
     }
     sizes.sort_unstable();

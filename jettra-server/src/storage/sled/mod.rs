@@ -446,7 +446,7 @@ fn make_tree(config: &SledConfig) -> Result<()> {
         fs::remove_dir_all(&fresh).map_err(failed)?;
     }
     drop(open_db(config, "tree.new")?);
-    crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)
+    crate::sys::files::sync_tree(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)
 }
 
 fn open_db(config: &SledConfig, name: &str) -> Result<Db> {

@@ -123,7 +123,7 @@ impl Disk for SystemDisk {
     }
 
     fn sync_parent(&self, path: &Path) -> io::Result<()> {
-        files::keep_name(path)
+        files::sync_parent(path)
     }
 
     fn sync_directories(&self, dir: &Path) -> io::Result<()> {

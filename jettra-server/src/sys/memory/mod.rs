@@ -29,7 +29,7 @@ use crate::limits;
 /// A [`Meter`] reports its value in multiples of this size, so that it rarely locks the ledger.
 const METER_STEP_BYTES: usize = 256 << 10;
 /// The longest time for which the first charge of a class waits for other classes to free real memory.
-const PATIENCE: Duration = Duration::from_secs(4);
+const MAX_FIRST_CHARGE_WAIT: Duration = Duration::from_secs(4);
 /// More memory for watchers would only be filled by slow ones.
 const MAX_EVENT_BYTES: usize = 64 << 20;
 
@@ -132,7 +132,7 @@ impl Memory {
         let position = self.change(|ledger| ledger.push(class, bytes, sender));
         let mut waiting = Waiting { memory: self, position, granted };
 
-        let patience = PATIENCE.min(timeout / 2);
+        let patience = MAX_FIRST_CHARGE_WAIT.min(timeout / 2);
         let mut result = tokio::time::timeout(patience, &mut waiting.granted).await;
         if result.is_err() {
             self.change(|ledger| ledger.insist(position));

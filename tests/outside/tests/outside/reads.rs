@@ -67,7 +67,7 @@ async fn all_survives_the_loss_of_its_node() {
 
     let _writing = write_continuously(&client_starting_at(&cluster, cluster.leader().await));
     let reading = tokio::spawn(accounts.find("{}").page(1).all());
-    eventually(LIMIT, "a cursor is open", async || match cluster.nodes[follower].figure("jettra_cursors").await? {
+    eventually(LIMIT, "a cursor is open", async || match cluster.nodes[follower].metric("jettra_cursors").await? {
         0 => Err("none".to_owned()),
         _ => Ok(()),
     })

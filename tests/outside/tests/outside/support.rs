@@ -43,7 +43,7 @@ pub async fn databases(client: &JettraClient) -> [Database; 2] {
 }
 
 pub async fn wait_for_metric(node: &Node, name: &str, expected: u64) {
-    eventually(LIMIT, &format!("{name} is {expected}"), async || match node.figure::<u64>(name).await? {
+    eventually(LIMIT, &format!("{name} is {expected}"), async || match node.metric::<u64>(name).await? {
         value if value == expected => Ok(()),
         value => Err(value.to_string()),
     })

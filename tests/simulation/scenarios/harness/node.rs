@@ -20,7 +20,7 @@ pub struct Node {
 /// Sends a request. The error says why there is no response.
 pub async fn send(request: HttpRequest) -> Result<Answer, String> {
     let answer = transport::send(request).await.map_err(|error| error.to_string())?;
-    answer.is_for_people();
+    answer.assert_readable_error();
     Ok(answer)
 }
 

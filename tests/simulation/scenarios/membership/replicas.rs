@@ -174,7 +174,7 @@ fn one_voter_and_two_replicas_have_one_vote() {
                 let (view, ready) = (node.try_get("/api/cluster").await?.success()?, node.try_get("/readyz").await?);
                 let shown = view["nodes"].to_string();
                 let told = view["leaderId"].is_null() && shown.contains("INACTIVE") && !shown.contains("LEADER");
-                if told && ready.status == 503 { Ok(()) } else { Err(format!("{view} {}", ready.shown())) }
+                if told && ready.status == 503 { Ok(()) } else { Err(format!("{view} {}", ready.summary())) }
             })
             .await;
             node.get("/api/doc?db=shop&col=users&id=ann&consistency=local").await.ok();

@@ -164,7 +164,7 @@ pub async fn act(at: &Node, call: &str, body: Value) -> Answer {
     let plan = eventually(LIMIT, "there is a plan", async || {
         let plan = at.try_post(&format!("/api/cluster/{call}?dry_run=true"), &body).await?;
         let is_none = plan.status != 200 && ["no_leader", "timeout", "unavailable"].contains(&&*plan.error_code());
-        if is_none && term().await != before { Err(plan.shown()) } else { Ok(plan) }
+        if is_none && term().await != before { Err(plan.summary()) } else { Ok(plan) }
     })
     .await;
     let deed = at.post(&format!("/api/cluster/{call}"), &body).await;
@@ -180,7 +180,7 @@ pub async fn act(at: &Node, call: &str, body: Value) -> Answer {
 
 #[track_caller]
 fn agree(call: &str, plan: &Answer, deed: &Answer) {
-    let both = format!("{call}: planned {}, then answered {}", plan.shown(), deed.shown());
+    let both = format!("{call}: planned {}, then answered {}", plan.summary(), deed.summary());
     if plan.status != 200 {
         let code = |answer: &Answer| answer.error_code();
         assert_eq!(code(plan), code(deed), "{both}");
@@ -224,7 +224,7 @@ pub fn command_in(text: &str) -> &str {
 pub async fn waits(node: &Node) {
     eventually(LIMIT, "the node waits to be registered", async || {
         let ready = node.try_get("/readyz").await?;
-        if ready.body.contains("to be registered") { Ok(()) } else { Err(ready.shown()) }
+        if ready.body.contains("to be registered") { Ok(()) } else { Err(ready.summary()) }
     })
     .await;
 }
@@ -234,7 +234,7 @@ pub async fn says_removed(node: &Node) {
     eventually(LIMIT, "the node says that it was removed", async || {
         let (ready, read) = (node.try_get("/readyz").await?, node.try_get("/api/query?db=proof&col=writes").await?);
         let says = ready.status == 503 && ready.body.contains("removed") && read.body.contains("was removed");
-        if says { Ok(()) } else { Err(format!("{}; {}", ready.shown(), read.shown())) }
+        if says { Ok(()) } else { Err(format!("{}; {}", ready.summary(), read.summary())) }
     })
     .await;
 }

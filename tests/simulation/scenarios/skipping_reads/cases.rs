@@ -39,7 +39,7 @@ impl Request {
     /// Sends the request, which must succeed.
     pub async fn run(self, node: &Node, names: &Names) -> Answer {
         let answer = send(self.to(node, names, "")).await.unwrap();
-        assert!(answer.status < 300, "{self:?}: {}", answer.shown());
+        assert!(answer.status < 300, "{self:?}: {}", answer.summary());
         answer
     }
 }

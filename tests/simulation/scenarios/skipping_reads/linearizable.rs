@@ -139,7 +139,7 @@ impl Race<'_> {
             Change::Expiry => return None,
         };
 
-        assert!(answer.status < 300, "{}", answer.shown());
+        assert!(answer.status < 300, "{}", answer.summary());
         self.is_visible.set(true);
         Some(self.note_index(&answer))
     }
@@ -162,7 +162,7 @@ impl Race<'_> {
 
         let text = answer.header("x-jettra-warning").unwrap_or_default() + &answer.body;
         let is_new = text.contains(&self.names.fill(self.case.sign));
-        assert!(is_new || matches!(answer.status, 200 | 404), "{:?}: {}", self.case, answer.shown());
+        assert!(is_new || matches!(answer.status, 200 | 404), "{:?}: {}", self.case, answer.summary());
         if is_new {
             self.is_visible.set(true);
         } else if was_visible {

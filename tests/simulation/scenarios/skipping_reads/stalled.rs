@@ -126,7 +126,7 @@ fn a_query_waits_for_the_index_builds_of_only_its_own_collections() {
         }
         let search = send(Request::Statement("db.c.find({$text: {$search: 'x'}})").to(node, &names, "")).await.unwrap();
         if search.status != 200 {
-            world.fail(CHECK, format!("the index is not ready after its creation: {}", search.shown()));
+            world.fail(CHECK, format!("the index is not ready after its creation: {}", search.summary()));
         }
     });
 }

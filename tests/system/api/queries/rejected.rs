@@ -145,7 +145,7 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     }
 
     // These regular expressions are valid individually, but together exceed the memory limit.
-    let memory = async || node.figure::<f64>("process_resident_memory_bytes").await.unwrap();
+    let memory = async || node.metric::<f64>("process_resident_memory_bytes").await.unwrap();
     let before = memory().await;
     let each = |form: &dyn Fn(usize) -> String| (0..100).map(form).collect::<Vec<_>>().join(",");
     let large = each(&|n| format!(r#"{{"v":{{"$regex":"\\w{{15}}{n}"}}}}"#));

@@ -10,5 +10,5 @@ use crate::common::Answer;
 /// Asserts the code of an error and a part of its message.
 #[track_caller]
 fn assert_fails(response: &Answer, code: &str, phrase: &str) {
-    assert!(response.error(code)["message"].as_str().unwrap().contains(phrase), "{}", response.shown());
+    assert!(response.error(code)["message"].as_str().unwrap().contains(phrase), "{}", response.summary());
 }

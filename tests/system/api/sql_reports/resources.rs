@@ -25,15 +25,15 @@ async fn intermediate_results_beyond_the_memory_pool_spill() {
         "SELECT (SELECT MAX(b.s) FROM c b WHERE b.k = a.k) AS s FROM c a",
         "SELECT s FROM c GROUP BY k HAVING MEDIAN(k) = k AND STRING_AGG(DISTINCT s, '') = s",
     ] {
-        let before: u64 = node.figure(SPILLED).await.unwrap_or(0);
+        let before: u64 = node.metric(SPILLED).await.unwrap_or(0);
         let statement = format!("SELECT SUM(CAST(s AS INTEGER)) AS n FROM ({inner}) x");
         assert_eq!(query(&node, "shop&timeout=120s", &statement).await, [(0..ROWS).sum::<u64>()], "{inner}");
-        assert!(node.figure::<u64>(SPILLED).await.unwrap() > before, "{inner}");
+        assert!(node.metric::<u64>(SPILLED).await.unwrap() > before, "{inner}");
     }
 
     run(&node, "shop", "SELECT ARRAY_AGG(s) FROM c").await.error("too_large");
     eventually(LIMIT, "the spilled data is freed", async || {
-        match node.figure::<u64>("jettra_query_spill_bytes").await? {
+        match node.metric::<u64>("jettra_query_spill_bytes").await? {
             0 => Ok(()),
             bytes => Err(format!("{bytes} bytes")),
         }

@@ -46,7 +46,7 @@ async fn check(cluster: &Cluster, id: &str, document: &str) {
         let path = format!("{DOCS}&id={document}&timeout=1");
         let (seen, response) = tokio::join!(cluster_id(node), node.get(&path));
         assert!(seen.as_ref().is_none_or(|seen| seen == id), "{} is in cluster {seen:?}, not {id}", node.id);
-        assert!(matches!(response.status, 200 | 503 | 504), "{}: {}", node.id, response.shown());
+        assert!(matches!(response.status, 200 | 503 | 504), "{}: {}", node.id, response.summary());
     });
     futures_util::future::join_all(checks).await;
 }

@@ -9,9 +9,9 @@ use crate::common::{LIMIT, Node, SmallDisk, eventually};
 
 /// Waits until `node` has applied all that `leader` has.
 async fn catches_up(node: &Node, leader: &Node) {
-    let index: u64 = leader.figure("jettra_raft_applied_index").await.unwrap();
+    let index: u64 = leader.metric("jettra_raft_applied_index").await.unwrap();
     eventually(2 * LIMIT, &format!("{} catches up", node.id), async || {
-        let applied: u64 = node.figure("jettra_raft_applied_index").await?;
+        let applied: u64 = node.metric("jettra_raft_applied_index").await?;
         if applied >= index { Ok(()) } else { Err(format!("{applied} of {index}")) }
     })
     .await;
@@ -19,10 +19,10 @@ async fn catches_up(node: &Node, leader: &Node) {
 
 /// Writes until the log of `leader` no longer contains what a stopped member needs.
 async fn outgrow_log(leader: &Node, ids: usize) {
-    let index: u64 = leader.figure("jettra_raft_applied_index").await.unwrap();
+    let index: u64 = leader.metric("jettra_raft_applied_index").await.unwrap();
     write_large(leader, 40, ids).await;
     eventually(LIMIT, "the log is purged", async || {
-        let first: u64 = leader.figure("jettra_log_first_index").await?;
+        let first: u64 = leader.metric("jettra_log_first_index").await?;
         if first > index + 5 { Ok(()) } else { Err(format!("it starts at {first}")) }
     })
     .await;
@@ -50,7 +50,7 @@ async fn a_slow_replica_does_not_keep_the_log_from_being_purged() {
     // With fewer documents the snapshot is small enough for the replica to catch up.
     write_large(leader, 160, 60).await;
     eventually(LIMIT, "the log is within four times its limit and a chunk", async || {
-        let bytes: u64 = leader.figure("jettra_log_disk_bytes").await?;
+        let bytes: u64 = leader.metric("jettra_log_disk_bytes").await?;
         if bytes <= 4 * RETAINED + (8 << 20) { Ok(()) } else { Err(format!("{bytes} bytes")) }
     })
     .await;
@@ -67,7 +67,7 @@ async fn the_snapshot_of_a_silent_leader_does_not_block_its_successor() {
     cluster.nodes[2].kill();
     outgrow_log(&cluster.nodes[0], 40).await;
     eventually(LIMIT, "the successor must send a snapshot too", async || {
-        let first: u64 = cluster.nodes[1].figure("jettra_log_first_index").await?;
+        let first: u64 = cluster.nodes[1].metric("jettra_log_first_index").await?;
         if first > 30 { Ok(()) } else { Err(format!("its log starts at {first}")) }
     })
     .await;

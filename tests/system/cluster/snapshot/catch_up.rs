@@ -4,7 +4,7 @@ use super::*;
 
 async fn figure_exceeds(node: &Node, name: &str, value: u64) {
     eventually(4 * LIMIT, name, async || {
-        let found: u64 = node.figure(name).await?;
+        let found: u64 = node.metric(name).await?;
         if found > value { Ok(()) } else { Err(format!("{found} on {}, expected more than {value}", node.id)) }
     })
     .await;
@@ -58,6 +58,6 @@ async fn a_snapshot_is_compressed() {
     cluster.register(1).await;
     cluster.settled().await;
     cluster.digests_agree().await;
-    let sent: u64 = cluster.nodes[0].figure("jettra_snapshot_sent_bytes_total").await.unwrap();
+    let sent: u64 = cluster.nodes[0].metric("jettra_snapshot_sent_bytes_total").await.unwrap();
     assert!((1..1 << 20).contains(&sent), "{sent}");
 }

@@ -86,9 +86,9 @@ async fn write_megabytes(node: &Node, run: &str, count: usize) {
 /// Waits until the node has purged the entry at `index` from its log.
 async fn purged_beyond(node: &Node, index: u64) {
     eventually(180 * SECOND, "the log does not reach back any more", async || {
-        let durable: u64 = node.figure("jettra_raft_durable_index").await?;
+        let durable: u64 = node.metric("jettra_raft_durable_index").await?;
         // Purging lags behind the checkpoint: it runs in batches, and waits until replication has released the entries.
-        let first: u64 = node.figure("jettra_log_first_index").await?;
+        let first: u64 = node.metric("jettra_log_first_index").await?;
         let gone = durable > index + RETAINED && first > index;
         if gone { Ok(()) } else { Err(format!("durable {durable}, first {first}, wanted {index}")) }
     })
@@ -107,7 +107,7 @@ async fn everything(node: &Node, at_least: u64) -> Vec<(String, String)> {
     let mut look = async |path: String| {
         let answer = eventually(LIMIT, "a node answers", async || {
             let answer = node.try_get(&path).await?;
-            if matches!(answer.status, 503 | 504) { Err(answer.shown()) } else { Ok(answer) }
+            if matches!(answer.status, 503 | 504) { Err(answer.summary()) } else { Ok(answer) }
         })
         .await;
         let tag = answer.header("etag").unwrap_or_default();
@@ -131,7 +131,7 @@ async fn everything(node: &Node, at_least: u64) -> Vec<(String, String)> {
         for version in versions.as_array().unwrap() {
             let version = version.as_str().unwrap();
             let state = look(format!("/api/version?db=shop&col=orders&id={id}&version={version}&{local}")).await;
-            assert_eq!(state.status, 200, "{id} {version} on {}: {}", node.id, state.shown());
+            assert_eq!(state.status, 200, "{id} {version} on {}: {}", node.id, state.summary());
         }
     }
     seen
@@ -196,7 +196,7 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
 
     // A member misses more writes than the log retains.
     cluster.nodes[1].kill();
-    let missed: u64 = cluster.nodes[0].figure("jettra_raft_last_index").await.unwrap();
+    let missed: u64 = cluster.nodes[0].metric("jettra_raft_last_index").await.unwrap();
     let before = snapshots(&cluster.nodes[1]);
     write_documents(&cluster.nodes[0], "second", DOCUMENTS).await;
     cluster.nodes[0].put("/api/doc?db=shop&col=orders&id=first-00000", r#"{"n":0,"state":"later"}"#).await.ok();
@@ -481,11 +481,11 @@ async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     cluster.nodes[1].pause();
     assert_eq!(generation(&cluster.nodes[1]), 1, "the snapshot was in before the receiver hung");
     // While the receiver is paused, write many times the log retention. Two checkpoints give the purge a chance to run.
-    let index: u64 = cluster.nodes[0].figure("jettra_raft_applied_index").await.unwrap();
+    let index: u64 = cluster.nodes[0].metric("jettra_raft_applied_index").await.unwrap();
     for (writes, durable) in [(400, index + 300), (200, index + 500)] {
         write_small(&cluster.nodes[0], writes).await;
         eventually(LIMIT, "a durable point is made", async || {
-            let at: u64 = cluster.nodes[0].figure("jettra_raft_durable_index").await?;
+            let at: u64 = cluster.nodes[0].metric("jettra_raft_durable_index").await?;
             if at >= durable { Ok(()) } else { Err(format!("{at}, wanted {durable}")) }
         })
         .await;

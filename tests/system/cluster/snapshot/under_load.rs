@@ -24,15 +24,15 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     let away = cluster.followers().await[0];
     cluster.nodes[leader].post("/api/dbs", r#"{"name":"shop"}"#).await.ok();
     cluster.nodes[away].kill();
-    let before: u64 = cluster.nodes[leader].figure("jettra_raft_last_index").await.unwrap();
+    let before: u64 = cluster.nodes[leader].metric("jettra_raft_last_index").await.unwrap();
     write_small(&cluster.nodes[leader], missed).await;
     eventually(180 * SECOND, "the log does not reach back any more", async || {
-        let first: u64 = cluster.nodes[leader].figure("jettra_log_first_index").await?;
+        let first: u64 = cluster.nodes[leader].metric("jettra_log_first_index").await?;
         if first > before + 1 { Ok(()) } else { Err(format!("it begins at {first}, wanted {before}")) }
     })
     .await;
 
-    let memory = async |node: &Node| node.figure::<f64>("process_resident_memory_bytes").await.unwrap() / 1048576.0;
+    let memory = async |node: &Node| node.metric::<f64>("process_resident_memory_bytes").await.unwrap() / 1048576.0;
     let load = Load::start(&cluster.nodes[leader], 16);
     tokio::time::sleep(SECOND).await;
     let (calm, calm_memory) = (Instant::now(), memory(&cluster.nodes[leader]).await);
@@ -50,8 +50,8 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     let installed = Instant::now();
     eventually(120 * SECOND, "it has caught up", async || {
         peak = peak.max(memory(&cluster.nodes[leader]).await);
-        let applied: u64 = cluster.nodes[leader].figure("jettra_raft_applied_index").await?;
-        let there: u64 = cluster.nodes[away].figure("jettra_raft_applied_index").await?;
+        let applied: u64 = cluster.nodes[leader].metric("jettra_raft_applied_index").await?;
+        let there: u64 = cluster.nodes[away].metric("jettra_raft_applied_index").await?;
         if there + 1_000 > applied { Ok(()) } else { Err(format!("{there} of {applied}")) }
     })
     .await;

@@ -60,7 +60,7 @@ async fn send_snapshot(cluster: &mut Cluster, sender: usize, receiver: usize) {
         leader.post(PATH, &document).await.ok();
     }
     eventually(2 * LIMIT, "the log is purged", async || {
-        let first: u64 = leader.figure("jettra_log_first_index").await?;
+        let first: u64 = leader.metric("jettra_log_first_index").await?;
         if first > missed { Ok(()) } else { Err(format!("it starts at {first}, not after {missed}")) }
     })
     .await;

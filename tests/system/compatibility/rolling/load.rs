@@ -272,7 +272,7 @@ impl Nodes {
         body: impl Into<reqwest::Body>,
     ) -> Result<Value, String> {
         let response = send(self.request(node, method, path).body(body)).await?;
-        assert!(matches!(response.status, 200 | 404 | 409 | 429 | 503 | 504), "{path}: {}", response.shown());
+        assert!(matches!(response.status, 200 | 404 | 409 | 429 | 503 | 504), "{path}: {}", response.summary());
         response.success()
     }
 

@@ -56,7 +56,7 @@ async fn replace(cluster: &mut Cluster, place: usize, program: Option<PathBuf>) 
     node.start().await;
     eventually(LIMIT, "the node is ready", async || match node.try_get("/readyz").await? {
         response if response.status == 200 => Ok(()),
-        response => Err(response.shown()),
+        response => Err(response.summary()),
     })
     .await;
     cluster.settled().await;
@@ -68,7 +68,7 @@ async fn make_leader(cluster: &Cluster, place: usize) {
         if node.try_get("/api/cluster").await?.success()?["state"] == "LEADER" {
             return Ok(());
         }
-        Err(node.try_post("/api/cluster/transfer", json!({ "node": node.id })).await?.shown())
+        Err(node.try_post("/api/cluster/transfer", json!({ "node": node.id })).await?.summary())
     })
     .await;
     cluster.settled().await;
@@ -140,7 +140,7 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     node.stop_gracefully().await;
     node.run_program(Some(release.server().await));
     node.launch();
-    assert_eq!(node.ended(LIMIT).await.code(), Some(2));
+    assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2));
     assert!(node.log_tail(3).contains(&format!("feature level {level}")), "{}", node.log_tail(3));
 }
 

@@ -47,7 +47,7 @@ async fn a_disk_that_is_full_to_the_last_byte_ends_the_node_with_its_name_and_lo
                 Err(_) => break,
             }
         }
-        assert_eq!(node.ended(LIMIT).await.code(), Some(1), "{}", node.log_tail(5));
+        assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(1), "{}", node.log_tail(5));
         for answer in &answers {
             let message: serde_json::Value = serde_json::from_str(answer).unwrap();
             let message = message["error"]["message"].as_str().unwrap();
@@ -91,7 +91,7 @@ async fn a_disk_that_is_nearly_full_can_be_emptied() {
     let refused = eventually(LIMIT, "the disk counts as full", async || {
         match node.try_post("/api/doc?db=shop&col=things", json!({"_id": "c"})).await? {
             answer if answer.status == 507 => Ok(answer),
-            answer => Err(answer.shown()),
+            answer => Err(answer.summary()),
         }
     })
     .await;

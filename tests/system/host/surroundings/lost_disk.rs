@@ -33,7 +33,7 @@ async fn a_bootstrap_node_that_lost_its_disk_creates_no_second_cluster() {
         .await;
         assert!(said.contains("deregister") && said.contains(&first.url()), "{said}");
         let write = first.post("/api/doc?db=t&col=c&timeout=2", json!({"_id": "new"})).await;
-        assert_eq!(write.error_code(), "unavailable", "{}", write.shown());
+        assert_eq!(write.error_code(), "unavailable", "{}", write.summary());
         assert_eq!(first.log().matches("bootstrapping a new cluster").count(), 1, "{}", first.log());
         eventually(LIMIT, "the others' doctor says who answers there", async || {
             findings(second)
@@ -66,14 +66,14 @@ async fn a_second_cluster_takes_no_writes_once_the_first_one_calls_its_node() {
     }
     let refused = eventually(LIMIT, "it is told", async || {
         let answer = cluster.nodes[0].try_post("/api/doc?db=t&col=c", json!({"_id": "newer"})).await?;
-        if answer.status == 503 { Ok(answer) } else { Err(answer.shown()) }
+        if answer.status == 503 { Ok(answer) } else { Err(answer.summary()) }
     })
     .await;
     let message = refused.error("unavailable")["message"].as_str().unwrap().to_owned();
     let data = cluster.nodes[0].dir().join("data");
     assert!(message.contains("rejects writes") && message.contains("doctor"), "{message}");
     let registered = cluster.nodes[0].post("/api/cluster/register", json!({"url": "http://localhost:1"})).await;
-    assert_eq!(registered.error_code(), "unavailable", "{}", registered.shown());
+    assert_eq!(registered.error_code(), "unavailable", "{}", registered.summary());
     cluster.nodes[0].get("/api/doc?db=t&col=c&id=new").await.error("unavailable");
     let said = findings(&cluster.nodes[0]).await.unwrap();
     assert!(said.contains("created its own cluster") && said.contains(data.to_str().unwrap()), "{said}");

@@ -103,7 +103,7 @@ async fn where_no_file_comes_the_node_ends_says_what_to_do_and_has_lost_nothing(
     eventually(LIMIT, "the log needs a file", async || is_waiting(&node).await).await;
 
     let write = second.write("{}\n".to_owned());
-    assert_eq!(node.ended(LIMIT).await.code(), Some(1));
+    assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(1));
     let log = node.log();
     assert!(log.contains("LimitNOFILE=") && log.contains("acknowledged writes are safe"), "{}", node.log_tail(20));
     assert!(!log.contains("repair"), "{}", node.log_tail(20));

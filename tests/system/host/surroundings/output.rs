@@ -21,7 +21,7 @@ async fn a_node_serves_and_stops_though_nobody_takes_its_log() {
         node.launch_with_stderr(stderr);
         eventually(LIMIT, "it answers", async || match node.try_get("/livez").await? {
             answer if answer.status == 200 => Ok(()),
-            answer => Err(answer.shown()),
+            answer => Err(answer.summary()),
         })
         .await;
         // Log more than the pipe's buffer holds.

@@ -28,7 +28,7 @@ async fn nothing_that_a_node_keeps_can_be_opened_by_other_users() {
     std::fs::write(data.join("before-recovery-1/log/chunk"), "secrets").unwrap();
     open_to_others(&data, 0o755);
     node.launch();
-    assert_eq!(node.ended(LIMIT).await.code(), Some(2));
+    assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2));
     assert!(node.log().contains("chmod 700"), "it holds what was not there before a first start: {}", node.log());
     std::fs::rename(data.join("before-recovery-1"), root.path().join("later")).unwrap();
     node.start().await;

@@ -71,7 +71,7 @@ async fn a_full_disk_names_the_lock_and_shortens_the_window_once_it_is_lifted() 
         if response.status == 507 && response.body.contains("recoveryWindowLocked") {
             Ok(())
         } else {
-            Err(response.shown())
+            Err(response.summary())
         }
     })
     .await;

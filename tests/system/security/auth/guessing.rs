@@ -13,7 +13,7 @@ async fn with_password() -> Node {
     let node = Node::standalone(json!({ "AdminPassword": PASSWORD })).await;
     eventually(20 * SECOND, "the configured password counts", async || {
         let answer = ask(&node, "GET", "/api/dbs", None).await;
-        if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     node
@@ -41,7 +41,7 @@ async fn wrong_passwords_are_slowed_and_who_was_right_goes_on() {
         };
         assert!(number >= 10, "slowed after {number}");
         slowed.error("busy");
-        assert!((1..=6).contains(&slowed.number("retry-after")), "{}", slowed.shown());
+        assert!((1..=6).contains(&slowed.number("retry-after")), "{}", slowed.summary());
     }
     // Recently verified credentials still work, and other users are not throttled.
     ask(&node, "GET", "/api/dbs", Some(&token)).await.ok();
@@ -51,7 +51,7 @@ async fn wrong_passwords_are_slowed_and_who_was_right_goes_on() {
     // The rate limit is temporary, not a lockout.
     eventually(20 * SECOND, "the next guess is looked at", async || {
         let answer = login(&node, "admin", "guess").await;
-        if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     node.authorize(token);

@@ -34,7 +34,7 @@ async fn set_password(nodes: &mut [Node]) {
     for node in &*nodes {
         eventually(20 * SECOND, "the node knows that there is a password", async || {
             let answer = ask(node, "GET", "/api/dbs", None).await;
-            if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+            if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
         })
         .await;
     }

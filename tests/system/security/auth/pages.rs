@@ -23,7 +23,7 @@ async fn called(node: &Node, name: &str, path: &str, header: Option<&str>) -> An
 /// Asserts that the response has no header that describes the node or its cluster.
 fn assert_no_node_headers(answer: &Answer, path: &str) {
     for name in ["x-jettra-node", "x-jettra-role", "x-jettra-leader", "x-jettra-index"] {
-        assert_eq!(answer.header(name), None, "{path}: {}", answer.shown());
+        assert_eq!(answer.header(name), None, "{path}: {}", answer.summary());
     }
 }
 
@@ -70,7 +70,7 @@ async fn a_page_of_another_site_gets_nothing_even_with_the_browsers_password() {
         from("Origin", "http://evil.example").await.error("forbidden");
         for site in ["same-origin", "none"] {
             let answer = from("Sec-Fetch-Site", site).await;
-            assert_eq!(answer.status, 200, "{path}: {}", answer.shown());
+            assert_eq!(answer.status, 200, "{path}: {}", answer.summary());
             assert_eq!(
                 answer.header("x-content-type-options").as_deref(),
                 (!path.starts_with("/raft")).then_some("nosniff")

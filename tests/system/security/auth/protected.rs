@@ -75,7 +75,7 @@ async fn the_first_password_comes_from_configuration_or_environment_and_only_the
     let protected = async |node: &Node| {
         eventually(20 * SECOND, "a password is needed", async || {
             let answer = ask(node, "GET", "/api/dbs", None).await;
-            if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+            if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
         })
         .await;
     };
@@ -146,12 +146,12 @@ async fn a_starting_node_does_not_take_itself_to_be_in_protected_mode() {
             eventually(30 * SECOND, "the node has started", async || {
                 let request = http.request(method.parse().unwrap(), &url);
                 let answer = send(request.header("Host", "db.example").body(body.to_owned())).await?;
-                if answer.status == 503 { Err(answer.shown()) } else { Ok(answer) }
+                if answer.status == 503 { Err(answer.summary()) } else { Ok(answer) }
             })
             .await
         });
         for answer in futures_util::future::join_all(requests).await {
-            assert_eq!(answer.status, 200, "{path}: {}", answer.shown());
+            assert_eq!(answer.status, 200, "{path}: {}", answer.summary());
         }
     }
 }
@@ -183,11 +183,11 @@ async fn a_node_that_missed_the_password_lets_nobody_write_before_it_knows() {
         cluster.nodes[*place].resume();
     }
     for answer in refused {
-        assert!(matches!(answer.status, 401 | 503), "{}", answer.shown());
+        assert!(matches!(answer.status, 401 | 503), "{}", answer.summary());
     }
     eventually(20 * SECOND, "it knows", async || {
         let answer = ask(node, "GET", "/api/dbs", None).await;
-        if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     ask(node, "GET", "/api/dbs", Some(&basic("admin", PASSWORD))).await.ok();

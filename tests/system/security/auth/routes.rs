@@ -44,10 +44,10 @@ async fn every_route_wants_credentials_but_the_public_ones() {
                 continue;
             }
             bare.error("unauthorized");
-            assert!(!bare.body.contains("shop"), "{route}: {}", bare.shown());
+            assert!(!bare.body.contains("shop"), "{route}: {}", bare.summary());
             for header in ["Bearer x.y", "Bearer ", "Basic", "Basic !!", "Digest abc", &token[..token.len() - 2], ""] {
                 let answer = ask(node, &method, &path, Some(header)).await;
-                assert_eq!(answer.status, 401, "{route} with {header:?}: {}", answer.shown());
+                assert_eq!(answer.status, 401, "{route} with {header:?}: {}", answer.summary());
             }
             // Without a body or parameters the calls have no effect, but they must accept the administrator's credentials.
             for header in [&basic("admin", PASSWORD), &token] {
@@ -62,7 +62,7 @@ async fn every_route_wants_credentials_but_the_public_ones() {
                     continue;
                 }
                 let answer = ask(node, &method, &path, Some(header)).await;
-                assert!(!matches!(answer.status, 401 | 403 | 429 | 500), "{route}: {}", answer.shown());
+                assert!(!matches!(answer.status, 401 | 403 | 429 | 500), "{route}: {}", answer.summary());
             }
         }
         public.sort_unstable();
@@ -111,7 +111,7 @@ async fn who_has_no_credentials_takes_no_room_from_those_who_have() {
         let held = trickle(node, path);
         for number in 0..30 {
             let answer = node.post("/api/doc?db=shop&col=users", json!({ "n": number })).await;
-            assert_eq!(answer.status, 200, "{path}: {}", answer.shown());
+            assert_eq!(answer.status, 200, "{path}: {}", answer.summary());
         }
         drop(held);
     }
@@ -151,7 +151,7 @@ async fn hashes_and_keys_are_in_no_answer() {
         ("POST", "/api/cols", r#"{"database":"shop","collection":"_users"}"#),
     ] {
         let answer = node.send(node.request(method, path).body(body)).await;
-        assert!(matches!(answer.status, 400 | 403), "{method} {path}: {}", answer.shown());
+        assert!(matches!(answer.status, 400 | 403), "{method} {path}: {}", answer.summary());
         seen += &answer.body;
     }
     for path in [

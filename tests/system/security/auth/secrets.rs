@@ -48,7 +48,7 @@ async fn nodes_with_one_secret_join_and_with_different_ones_do_not() {
         for _ in 0..2 {
             let answer = cluster.nodes[0].post("/api/cluster/register", &register).await;
             let message = answer.body.clone();
-            assert!(matches!(answer.status, 400 | 401 | 403 | 409), "{first:?}, {second:?}: {}", answer.shown());
+            assert!(matches!(answer.status, 400 | 401 | 403 | 409), "{first:?}, {second:?}: {}", answer.summary());
             assert!(message.contains("ClusterSecret"), "{first:?}, {second:?}: {message}");
             assert!(!message.contains(OURS) && !message.contains(THEIRS), "{message}");
             assert_eq!(members(&cluster).await, before, "{first:?}, {second:?}: nothing changed");
@@ -109,7 +109,7 @@ async fn calls_between_nodes_need_a_session_and_count_once() {
             let body = body.to_string();
             for header in [None, Some(format!("{};1", "00".repeat(32))), Some(";;".into()), Some("x".into())] {
                 let answer = rpc(node, call, header.as_deref(), &body).await;
-                assert!(matches!(answer.status, 401 | 403), "{call} with {header:?}: {}", answer.shown());
+                assert!(matches!(answer.status, 401 | 403), "{call} with {header:?}: {}", answer.summary());
             }
         }
         let refused =
@@ -117,7 +117,7 @@ async fn calls_between_nodes_need_a_session_and_count_once() {
         assert!(refused.error("unauthorized")["message"].as_str().unwrap().contains("ClusterSecret"));
 
         // Even in an authenticated session, a replayed or modified call is rejected.
-        let session = Session::open(node, SECRET, from).await.unwrap_or_else(|answer| panic!("{}", answer.shown()));
+        let session = Session::open(node, SECRET, from).await.unwrap_or_else(|answer| panic!("{}", answer.summary()));
         let body = json!({ "cluster": id, "from": from, "to": to, "body": {} }).to_string();
         let sealed = session.seal("machine", 7, &body);
         assert!(session.send(node, "machine", 7, sealed.clone()).await.ok()["ramTotal"].is_number());
@@ -132,7 +132,7 @@ async fn calls_between_nodes_need_a_session_and_count_once() {
             ("long ago", "machine", 0, session.seal("machine", 0, &body)),
         ] {
             let answer = session.send(node, call, sequence, sealed).await;
-            assert_eq!(answer.status, 401, "{what}: {}", answer.shown());
+            assert_eq!(answer.status, 401, "{what}: {}", answer.summary());
         }
         session.call(node, "machine", 5, &body).await.ok();
 

@@ -50,7 +50,7 @@ async fn a_token_is_good_on_every_node_until_the_password_changes() {
         for token in &tokens {
             eventually(10 * SECOND, "older tokens have ended", async || {
                 let answer = ask(node, "GET", "/api/dbs", Some(token)).await;
-                if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+                if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
             })
             .await;
         }
@@ -90,7 +90,7 @@ async fn a_token_ends_on_every_node_by_logging_out() {
     for node in &cluster.nodes {
         eventually(10 * SECOND, "it has ended everywhere", async || {
             let answer = ask(node, "GET", "/api/dbs?consistency=local", Some(&ended)).await;
-            if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+            if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
         })
         .await;
         ask(node, "GET", "/api/dbs", Some(&other)).await.ok();
@@ -234,7 +234,7 @@ async fn a_login_without_a_leader_is_good_and_listed_once_there_is_one() {
     let node = &cluster.nodes[left];
     eventually(20 * SECOND, "it has no majority", async || {
         let answer = node.try_get("/readyz").await?;
-        if answer.status == 503 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 503 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     let token = token_of(node, PASSWORD).await;

@@ -49,7 +49,7 @@ async fn the_page_shows_zones_the_autopilot_a_broken_link_and_a_stalled_disk() {
     let targets =
         "return [...new Set([...document.querySelectorAll('.cluster-link')].map((arrow) => arrow.dataset.to))]";
     assert_eq!(browser.run(targets).await, json!(["node3"]));
-    browser.pictures("faults", false).await;
+    browser.save_screenshots("faults", false).await;
 
     // The findings of the two links differ only in a digit, and neither may stay behind.
     browser.shows("#findings", "unable to call").await;

@@ -31,7 +31,7 @@ async fn three_and(extra: usize) -> Cluster {
 }
 
 async fn no_complaints(browser: &Browser) {
-    let complaints = browser.complaints().await;
+    let complaints = browser.console_errors().await;
     assert!(complaints.is_empty(), "{complaints:#?}");
 }
 
@@ -219,7 +219,7 @@ async fn protected_mode_a_password_and_signing_in() {
     browser.shows("main", "Password").await;
     eventually(10 * SECOND, "the token has ended, and is not only forgotten", async || {
         let answer = node.try_get("/api/dbs").await?;
-        if answer.status == 401 { Ok(()) } else { Err(answer.shown()) }
+        if answer.status == 401 { Ok(()) } else { Err(answer.summary()) }
     })
     .await;
     browser.goto(&format!("{}/#/cluster", node.url())).await;
@@ -484,7 +484,7 @@ async fn nodes_are_added_stopped_and_removed_through_the_page() {
     browser.press("dialog", &format!("Stop {first_id}")).await;
     browser.shows("dialog .cluster-outcome", "is shutting down").await;
     browser.press("dialog", "Close").await;
-    assert!(cluster.nodes[first].ended(10 * SECOND).await.success());
+    assert!(cluster.nodes[first].wait_for_exit(10 * SECOND).await.success());
     browser.shows("#verdict", &format!("{first_id} is unreachable")).await;
     browser.click(&format!("button[aria-label='Stop {second_id}']")).await;
     let refusal = browser.shows("dialog .cluster-plan .bad", "Rejected").await;

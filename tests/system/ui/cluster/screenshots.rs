@@ -10,7 +10,7 @@ async fn manual_screenshots() {
     let follower = cluster.followers().await[0];
     let browser = Browser::open(&cluster.nodes[follower].url()).await;
     let dir = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap().join("screenshots");
-    let pictures = async |name: &str, whole: bool| browser.pictures(name, whole).await;
+    let pictures = async |name: &str, whole: bool| browser.save_screenshots(name, whole).await;
     browser.shows("#verdict", "Healthy").await;
     pictures("protected-mode", false).await;
     browser.press("#protected", "Set a password").await;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{COLLECTION, DATABASE, Pattern, Transport, index, row, rows, run};
 use crate::workload::clients::wire::{self, LIMIT, Sent};
 use crate::workload::clients::{Client, ClientContext};
-use crate::workload::history::{End, Row, Rows, Transacted};
+use crate::workload::history::{End, Row, Rows, TransactionRecord};
 
 /// The longest pause of a slow transaction before a read. Its node compacts or installs a snapshot meanwhile.
 const THINKING: Duration = Duration::from_secs(4);
@@ -45,7 +45,13 @@ impl Client for Transactions {
         let start = desk.work.now();
         let Ok(begun) = ask(desk, &url, Method::POST, "/api/tx/begin?", String::new()).await else { return };
         let (id, since) = (begun["txID"].as_str().unwrap().to_owned(), begun["rev"].as_u64().unwrap());
-        let done = Transacted { tag: desk.work.tag(), start, database: DATABASE, since, ..Transacted::default() };
+        let done = TransactionRecord {
+            tag: desk.work.tag(),
+            start,
+            database: DATABASE,
+            since,
+            ..TransactionRecord::default()
+        };
         run(desk, &mut Transaction { url, id, is_slow: self.is_slow }, self.pattern, done).await;
     }
 }

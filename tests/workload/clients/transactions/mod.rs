@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 pub use self::http::Transactions;
 use super::ClientContext;
 use super::wire::{self, Http};
-use crate::workload::history::{ACCOUNTS, End, Read, Receipt, Row, Rows, Transacted};
+use crate::workload::history::{ACCOUNTS, End, Read, Receipt, Row, Rows, TransactionRecord};
 use crate::workload::work::Work;
 
 /// Transactions use a separate database, so that their changes stay out of the watchers' feeds.
@@ -68,7 +68,12 @@ pub trait Transport: Send {
 }
 
 /// Runs a transaction that has begun, and records it. Returns whether it got as far as its commit.
-pub async fn run(desk: &mut ClientContext, transport: &mut impl Transport, pattern: Pattern, done: Transacted) -> bool {
+pub async fn run(
+    desk: &mut ClientContext,
+    transport: &mut impl Transport,
+    pattern: Pattern,
+    done: TransactionRecord,
+) -> bool {
     let mut open = Open { desk, transport, done };
     let is_complete = open.work(pattern).await.is_some();
     let Open { desk, transport, mut done } = open;
@@ -87,7 +92,7 @@ pub async fn run(desk: &mut ClientContext, transport: &mut impl Transport, patte
 struct Open<'a, T> {
     desk: &'a mut ClientContext,
     transport: &'a mut T,
-    done: Transacted,
+    done: TransactionRecord,
 }
 
 /// The position of a row: its group, and its index in the group.
@@ -213,7 +218,7 @@ pub fn rows(documents: &Value) -> Option<Rows> {
 }
 
 /// Fetches the receipt of every transaction that wrote. Call this only after all clients have stopped.
-pub async fn find_receipts(work: &Work, transactions: &mut [Transacted]) {
+pub async fn find_receipts(work: &Work, transactions: &mut [TransactionRecord]) {
     let http = Http::new(&work.directory);
     let mut writers: Vec<_> = transactions.iter_mut().filter(|done| !done.writes.is_empty()).collect();
     // Several at a time, because each read takes a round trip to a majority.
@@ -228,7 +233,7 @@ pub async fn find_receipts(work: &Work, transactions: &mut [Transacted]) {
     }
 }
 
-async fn receipt(work: &Work, http: &Http, done: &Transacted) -> Receipt {
+async fn receipt(work: &Work, http: &Http, done: &TransactionRecord) -> Receipt {
     let path = format!("/api/doc?db={}&col={RECEIPTS}&id={}", done.database, receipt_id(done.tag));
     match wire::final_read(http, &work.directory, &path).await {
         Some(answer) if answer.status == 200 => Receipt::At(wire::etag(&answer).unwrap()),

@@ -170,15 +170,15 @@ impl ReadBarrier {
     /// does not wait, except that a node that has just started allows a moment for the leader's first contact.
     pub async fn catch_up_if_led(self: &Arc<Self>) {
         const CATCH_UP_WAIT: Duration = Duration::from_secs(1);
-        const HEARD: Duration = Duration::from_secs(2);
+        const MAX_CONTACT_AGE: Duration = Duration::from_secs(2);
         let Some(consensus) = self.local.lifecycle.running().filter(|_| !self.caught_up.load(Ordering::Relaxed)) else {
             return;
         };
         let silence = consensus.contact().silence();
-        let led =
-            consensus.raft_status().state == ServerState::Leader || silence.is_some_and(|silence| silence < HEARD);
-        let since_start = self.local.lifecycle.open_for().unwrap_or(HEARD);
-        let limit = if led { CATCH_UP_WAIT } else { HEARD.saturating_sub(since_start) };
+        let led = consensus.raft_status().state == ServerState::Leader
+            || silence.is_some_and(|silence| silence < MAX_CONTACT_AGE);
+        let since_start = self.local.lifecycle.open_for().unwrap_or(MAX_CONTACT_AGE);
+        let limit = if led { CATCH_UP_WAIT } else { MAX_CONTACT_AGE.saturating_sub(since_start) };
         if limit.is_zero() {
             return;
         }
@@ -232,7 +232,7 @@ impl ReadBarrier {
             let node = node.clone();
             async move {
                 let requested = Instant::now();
-                let index = node.ask_read_index(&Call::internal(limits::CONFIRMING), lease).await?;
+                let index = node.ask_read_index(&Call::internal(limits::READ_INDEX_TIMEOUT), lease).await?;
                 node.confirmation.record(index, requested);
                 Ok(index)
             }

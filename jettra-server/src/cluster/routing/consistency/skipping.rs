@@ -11,14 +11,14 @@ use futures_util::FutureExt as _;
 use crate::cluster::routing::call::Call;
 use crate::planted::inject;
 use crate::raft::{Consensus, Verdict};
-use crate::state::{Pin, ReadSet};
+use crate::state::{Pin, ReadFootprint};
 
 /// A read waits this long before it examines the log, so that no entry is decoded twice while `apply` keeps up.
 const GRACE: Duration = Duration::from_millis(2);
 
 /// Finds the documents that a read uses under the catalog of a revision; `None` if they are unknown. It is called only
 /// while `apply` lags.
-pub type Reach<'a> = &'a (dyn Fn(&Pin) -> Option<ReadSet> + Sync);
+pub type Reach<'a> = &'a (dyn Fn(&Pin) -> Option<ReadFootprint> + Sync);
 
 /// Waits until a read reflects the log up to `index`. Without a `reach`, that index must be applied. Returns false at the
 /// call's deadline.

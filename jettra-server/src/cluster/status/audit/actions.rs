@@ -53,7 +53,7 @@ pub(super) fn audited_action(op: &Op, caller: &str) -> Option<AuditedAction> {
             ("set_placement", format!("{} {}", change.id, serde_json::to_string(change.placement.as_ref()?).ok()?))
         }
         Op::SetSettings(changes) => {
-            let told = serde_json::to_string(&Settings::told(changes.clone())).unwrap_or_default();
+            let told = serde_json::to_string(&Settings::for_report(changes.clone())).unwrap_or_default();
             ("set_settings", told.chars().take(5_000).collect())
         }
         _ => return None,

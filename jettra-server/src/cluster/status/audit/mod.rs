@@ -26,7 +26,7 @@ use crate::cluster::routing::write::Writer;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::raft::Committed;
-use crate::state::{Answer, Audit, Command, Op};
+use crate::state::{Audit, Command, CommandResult, Op};
 use crate::sys::task;
 
 /// Records administrative changes.
@@ -61,7 +61,7 @@ impl AuditLog {
         let done = self.writer.submit(&call, &command).await;
 
         match done.as_ref().map(|done| &done.outcome.result) {
-            Ok(Ok(Answer::Done { changed: false })) => {}
+            Ok(Ok(CommandResult::Done { changed: false })) => {}
             // The protocol reports this as a denial, or the client retries.
             Ok(Err(error)) if error.has_cause(Cause::UserChanged) => {}
             Ok(result) => self.complete(entry, result.as_ref().err(), call.audit.is_some()),

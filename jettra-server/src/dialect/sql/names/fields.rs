@@ -19,7 +19,7 @@ use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{SAMPLE_DOCUMENTS, Source, Unqualified};
 use crate::dialect::sql::input::joined;
 use crate::dialect::sql::term::Typed;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::error::{Error, Result};
 use crate::query::logical::ELEMENT;
@@ -305,8 +305,9 @@ impl Resolver<'_> {
             return self.input.error(format!("no source in FROM has a column {name}"));
         };
         let spelling = scope.collections().find_map(|collection| finder.spelling(&collection, &path).ok().flatten());
-        let hint =
-            spelling.filter(|stored| *stored != name).map(|stored| format!("; did you mean {}?", shown(&stored)));
+        let hint = spelling
+            .filter(|stored| *stored != name)
+            .map(|stored| format!("; did you mean {}?", quote_truncated(&stored)));
         self.input.error(format!(
             "no source has a field {name} in its first {SAMPLE_DOCUMENTS} documents: qualify it, as in {}.{name}{}",
             sources.last().map_or("c", |(_, source)| &source.name),
@@ -315,11 +316,12 @@ impl Resolver<'_> {
     }
 
     fn no_column(&self, source: &Named, name: &Ident) -> Error {
-        let columns: Vec<String> = source.shape.columns.iter().take(20).map(|column| shown(&column.name)).collect();
+        let columns: Vec<String> =
+            source.shape.columns.iter().take(20).map(|column| quote_truncated(&column.name)).collect();
         self.input.error(format!(
             "{} has no column {}; its columns are {}",
             source.name,
-            shown(&name.value),
+            quote_truncated(&name.value),
             columns.join(", ")
         ))
     }

@@ -7,9 +7,9 @@ use super::scope::Scope;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
 use crate::dialect::diagnostics::{FieldReference, Guess, Role, SourceField, is_misspelling};
 use crate::dialect::scalar::Scalar;
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 
 /// Ambiguous words that are checked for one query. Each check may scan the collection.
@@ -46,7 +46,7 @@ impl Resolver<'_> {
     }
 
     /// Records a use of a field of this query or of an enclosing one. Other values are ignored.
-    pub fn record_use(&mut self, value: &Scalar, role: Role, place: Place) {
+    pub fn record_use(&mut self, value: &Scalar, role: Role, place: SourcePosition) {
         let (level, value) = match value {
             Scalar::Outer { number } => match &self.captures[*number] {
                 Some(Capture { level, value }) => (*level, value),
@@ -162,8 +162,8 @@ impl Resolver<'_> {
         {
             self.warn(format!(
                 "{} is read as text: use single quotes, or write {qualifier}.{}",
-                shown(word),
-                shown(field)
+                quote_truncated(word),
+                quote_truncated(field)
             ));
         }
 
@@ -200,7 +200,7 @@ impl Resolver<'_> {
         }
 
         let Ok(word) = Path::parse(&name.value, self.input.model()) else { return };
-        let place = Place::of(name.span.start).unwrap_or(self.input.place());
+        let place = SourcePosition::of(name.span.start).unwrap_or(self.input.place());
         let ambiguities = &mut self.current_mut().doubts.ambiguities;
         let is_known = ambiguities.iter().any(|known| known.word == word && known.usage == usage);
         if !is_known && ambiguities.len() < MAX_AMBIGUITIES {

@@ -10,7 +10,7 @@ use crate::dialect::select::{Block, Column, Output, Query, Select, SetOperator, 
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::input::Unsupported;
 use crate::dialect::sql::names::{Named, Shape, TableColumn};
-use crate::dialect::sql::syntax::Way;
+use crate::dialect::sql::syntax::Grammar;
 use crate::error::Result;
 
 /// The clauses that no query may have.
@@ -57,17 +57,17 @@ impl Builder<'_, '_> {
     /// A query whose rows serve as documents.
     pub(super) fn table_query(&mut self, query: &ast::Query, recursive: Option<&TableAlias>) -> Result<Bound> {
         self.flattens_stars = true;
-        self.query(query, Way::Sql, recursive)
+        self.query(query, Grammar::Sql, recursive)
     }
 
     /// `recursive` is the name by which the query may refer to itself.
-    pub fn query(&mut self, query: &ast::Query, way: Way, recursive: Option<&TableAlias>) -> Result<Bound> {
+    pub fn query(&mut self, query: &ast::Query, way: Grammar, recursive: Option<&TableAlias>) -> Result<Bound> {
         let ast::Query { with, body, order_by, limit_clause, .. } = query;
         let is_write =
             matches!(**body, SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_));
         self.input.reject(&[
             (with.is_some() && is_write, "WITH", "a write can have it only inside its SELECT or subquery"),
-            (way == Way::Find && !matches!(**body, SetExpr::Select(_)), "a set operation in FIND", "use SELECT"),
+            (way == Grammar::Find && !matches!(**body, SetExpr::Select(_)), "a set operation in FIND", "use SELECT"),
         ])?;
         self.input.reject(&unsupported_clauses(query))?;
 
@@ -113,10 +113,10 @@ impl Builder<'_, '_> {
     pub(super) fn body(&mut self, body: &SetExpr) -> Result<Bound> {
         match body {
             SetExpr::Select(clauses) => {
-                let select = self.clauses(clauses, Way::Sql)?;
+                let select = self.clauses(clauses, Grammar::Sql)?;
                 self.finish_select(select, None, None)
             }
-            SetExpr::Query(query) => self.query(query, Way::Sql, None),
+            SetExpr::Query(query) => self.query(query, Grammar::Sql, None),
             SetExpr::SetOperation { .. } => self.compound(body),
             SetExpr::Values(values) => self.rows(values),
             SetExpr::Table(_) => Err(self.input.unsupported("TABLE", "use SELECT * FROM c")),

@@ -15,9 +15,9 @@ use crate::dialect::sql::input::Input;
 use crate::dialect::sql::lower::{Collected, Mode};
 use crate::dialect::sql::names::{Scope, Shape};
 use crate::dialect::sql::resolve::{NamedWindows, Walker};
-use crate::dialect::sql::syntax::Way;
+use crate::dialect::sql::syntax::Grammar;
 use crate::dialect::sql::term::{Term, Typed};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::error::Result;
 use crate::query::exec::with_stack;
@@ -203,7 +203,7 @@ impl<'b, 'a> Builder<'b, 'a> {
             shape.columns.iter().filter(|column| column.name == new.name.value).count() > 1
         };
         match names.iter().find(is_repeated) {
-            Some(new) => Err(self.input.error(format!("two columns are called {}", shown(&new.name.value)))),
+            Some(new) => Err(self.input.error(format!("two columns are called {}", quote_truncated(&new.name.value)))),
             None => Ok(()),
         }
     }
@@ -212,7 +212,7 @@ impl<'b, 'a> Builder<'b, 'a> {
 /// Binds a subquery in an expression.
 fn subquery(context: &mut Context<'_>, query: &ast::Query, is_exists: bool) -> Result<(Arc<Derived>, Shape)> {
     Builder::new(context).derive(|builder| {
-        let mut bound = builder.query(query, Way::Sql, None)?;
+        let mut bound = builder.query(query, Grammar::Sql, None)?;
         // Without its columns, `EXISTS (SELECT * …)` keeps only the fields of its conditions in a hash table.
         if let Query::Block(block) = &mut bound.query
             && is_exists

@@ -7,7 +7,7 @@ use crate::dialect::scalar::{Function, Relation, Scalar, Test};
 use crate::dialect::select::{Item, Member};
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::names::Merged;
-use crate::dialect::sql::syntax::Way;
+use crate::dialect::sql::syntax::Grammar;
 use crate::dialect::sql::term::{Kind, Term};
 use crate::error::Result;
 use crate::query::logical::JoinKind;
@@ -22,7 +22,7 @@ enum Preserved {
 }
 
 impl Builder<'_, '_> {
-    pub(super) fn from(&mut self, from: &[TableWithJoins], way: Way) -> Result<Vec<Item>> {
+    pub(super) fn from(&mut self, from: &[TableWithJoins], way: Grammar) -> Result<Vec<Item>> {
         for join in from.iter().flat_map(|table| &table.joins) {
             if let TableFactor::Table { name, alias, args: None, .. } = &join.relation {
                 self.context
@@ -36,7 +36,7 @@ impl Builder<'_, '_> {
         let mut items = Vec::new();
         for table in from {
             self.input.reject(&[(
-                way == Way::Find && (from.len() > 1 || !table.joins.is_empty()),
+                way == Grammar::Find && (from.len() > 1 || !table.joins.is_empty()),
                 "JOIN in FIND",
                 "use SELECT",
             )])?;

@@ -13,7 +13,7 @@ use crate::dialect::select::{Column, Output};
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::names::{Named, NamedColumn, Shape, TableColumn};
 use crate::dialect::sql::term::Typed;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::Result;
 use crate::query::logical::unused_name;
 
@@ -89,7 +89,7 @@ impl Builder<'_, '_> {
             _ => return,
         };
         if !self.input.follows_as(alias) {
-            self.context.names.warn(format!("{} is read as a column alias: {instead}", shown(&alias.value)));
+            self.context.names.warn(format!("{} is read as a column alias: {instead}", quote_truncated(&alias.value)));
         }
     }
 
@@ -137,7 +137,7 @@ impl Builder<'_, '_> {
 
         let document = Scalar::Whole(place);
         if items.columns.iter().any(|column| matches!(column, Column::Members(known) if *known == document)) {
-            return Err(self.input.error(format!("the list has the * of {} twice", shown(&name))));
+            return Err(self.input.error(format!("the list has the * of {} twice", quote_truncated(&name))));
         }
         self.context.names.add_star();
         items.stars.push(items.columns.len());

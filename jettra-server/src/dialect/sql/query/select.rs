@@ -13,7 +13,7 @@ use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::lower::coerce;
 use crate::dialect::sql::names::Shape;
 use crate::dialect::sql::resolve::Walker;
-use crate::dialect::sql::syntax::Way;
+use crate::dialect::sql::syntax::Grammar;
 use crate::dialect::sql::term::{Term, Typed};
 use crate::error::Result;
 use crate::query::logical::RowKey;
@@ -76,7 +76,7 @@ impl Builder<'_, '_> {
     }
 
     /// The clauses from `SELECT` to `QUALIFY`.
-    pub(super) fn clauses(&mut self, clauses: &Clauses, way: Way) -> Result<PartialSelect> {
+    pub(super) fn clauses(&mut self, clauses: &Clauses, way: Grammar) -> Result<PartialSelect> {
         let Clauses {
             select_token: _,
             optimizer_hints,
@@ -120,8 +120,8 @@ impl Builder<'_, '_> {
             (!cluster_by.is_empty() || !distribute_by.is_empty() || !sort_by.is_empty(), "this form of ORDER BY", ""),
             (value_table_mode.is_some(), "AS VALUE", ""),
             (*flavor != SelectFlavor::Standard, "FROM before SELECT", ""),
-            (way == Way::Find && !grouped.is_empty(), "GROUP BY in FIND", "use SELECT"),
-            (way == Way::Find && having.is_some(), "HAVING in FIND", "use SELECT"),
+            (way == Grammar::Find && !grouped.is_empty(), "GROUP BY in FIND", "use SELECT"),
+            (way == Grammar::Find && having.is_some(), "HAVING in FIND", "use SELECT"),
         ])?;
         let is_distinct = match distinct {
             None | Some(Distinct::All) => false,

@@ -7,7 +7,7 @@ use super::walker::Walker;
 use crate::dialect::scalar::{Function, Operator, Relation, Scalar, Test};
 use crate::dialect::sql::names::{Meaning, Site};
 use crate::dialect::sql::term::{Kind, Term};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::document::expression::sql::numbers;
 use crate::document::extended::Typed;
 use crate::error::{Error, Result};
@@ -108,7 +108,7 @@ impl Walker<'_, '_> {
 
     /// A literal or a parameter.
     pub(super) fn value(&mut self, value: &ValueWithSpan) -> Result<Scalar> {
-        self.input.move_to(Place::of(value.span.start));
+        self.input.move_to(SourcePosition::of(value.span.start));
         match &value.value {
             Value::Number(digits, false) => self.number(digits),
             Value::SingleQuotedString(text) => Ok(Scalar::text(text)),
@@ -144,7 +144,7 @@ impl Walker<'_, '_> {
         match (operator, operand) {
             (UnaryOperator::Not, _) => self.test_of(Test::Not, operand, &[]),
             (UnaryOperator::Minus, Expr::Value(ValueWithSpan { value: Value::Number(digits, false), span })) => {
-                self.input.move_to(Place::of(span.start));
+                self.input.move_to(SourcePosition::of(span.start));
                 Ok(self.literal(self.number(&format!("-{digits}"))?))
             }
             (UnaryOperator::Minus, _) => {

@@ -11,7 +11,7 @@ use crate::dialect::select::Derived;
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::names::Shape;
 use crate::dialect::sql::term::{Kind, Subquery, SubqueryUsage, Term, Typed};
-use crate::dialect::text::Place;
+use crate::dialect::text::SourcePosition;
 use crate::error::Result;
 
 impl Walker<'_, '_> {
@@ -65,7 +65,7 @@ impl Walker<'_, '_> {
 
     fn subquery_table(&mut self, query: &ast::Query, is_exists: bool) -> Result<(Arc<Derived>, Shape)> {
         if let SetExpr::Select(select) = &*query.body {
-            self.input.move_to(Place::of(select.select_token.0.span.start));
+            self.input.move_to(SourcePosition::of(select.select_token.0.span.start));
         }
         if matches!(self.clause, Clause::Constant | Clause::Set | Clause::Returning) {
             return Err(self.input.error("a subquery is not supported in VALUES, SET, LIMIT or RETURNING"));

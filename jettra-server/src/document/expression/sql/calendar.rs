@@ -9,7 +9,7 @@ use super::operands::{Operands, Returned};
 use crate::document::date::zone::Zone;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::expression::arguments::{integer, number, owned};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::value::Kind;
 use crate::error::Result;
 
@@ -21,7 +21,7 @@ pub(super) fn truncate(args: &Operands<'_>) -> Returned {
     let name = args.text(0)?.to_ascii_lowercase();
     let unit = Interval::unit(&name).ok_or_else(|| {
         let known = "second, minute, hour, day, week, month, quarter, year or decade";
-        args.error(format_args!("does not support the unit {}; use {known}", shown(&name)))
+        args.error(format_args!("does not support the unit {}; use {known}", quote_truncated(&name)))
     })?;
     let zone = if args.has(2) { zone(args, 2)? } else { Zone::UTC };
 
@@ -58,7 +58,9 @@ fn zone(args: &Operands<'_>, n: usize) -> Result<Zone> {
     let name = args.text(n)?;
     // PostgreSQL reads `+02` as west of Greenwich and ISO 8601 as east, so neither reading is safe.
     let zone = Zone::parse(&name).filter(|_| !name.starts_with(['+', '-']));
-    zone.ok_or_else(|| args.error(format_args!("takes a time zone such as 'Europe/Berlin', not {}", shown(&name))))
+    zone.ok_or_else(|| {
+        args.error(format_args!("takes a time zone such as 'Europe/Berlin', not {}", quote_truncated(&name)))
+    })
 }
 
 fn returned(time: Option<Moment>, args: &Operands<'_>) -> Returned {
@@ -79,7 +81,7 @@ pub(super) fn part(args: &Operands<'_>) -> Returned {
     };
     let thousandths = thousandths.ok_or_else(|| {
         let common = "year, month, day, hour, minute, second, millisecond or epoch";
-        args.error(format_args!("does not support the field {} {known} {common}", shown(&name)))
+        args.error(format_args!("does not support the field {} {known} {common}", quote_truncated(&name)))
     })?;
     number(ratio(thousandths, 1_000, args.model))
 }

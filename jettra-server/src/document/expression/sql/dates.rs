@@ -11,7 +11,7 @@ use super::operands::{Operands, Returned};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::expression::arguments::{integer, number, text};
 use crate::document::expression::bson_casts;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::number::decimal::{Decimal, Rounding};
 use crate::document::number::numeric::Numeric;
 use crate::document::value::Kind;
@@ -67,7 +67,7 @@ pub(super) fn moment(args: &Operands<'_>, n: usize) -> Result<Option<Moment>> {
         let written = args.text(n)?;
         let modifier = Modifier::parse(&written.to_ascii_lowercase()).ok_or_else(|| {
             let known = "'+1 day' and other units, 'start of day', 'start of month', 'start of year' or 'weekday 0'";
-            args.error(format_args!("does not support the modifier {}; use {known}", shown(&written)))
+            args.error(format_args!("does not support the modifier {}; use {known}", quote_truncated(&written)))
         })?;
         time = time.and_then(|time| modifier.apply(time));
     }

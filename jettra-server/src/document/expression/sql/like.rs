@@ -13,10 +13,10 @@ use crate::error::{Error, Result};
 pub(crate) static LIKE: Definition = Definition::new("LIKE", 2, 2, like);
 
 /// The maximum length of a pattern, in bytes.
-const LONGEST: usize = 4 << 10;
+const MAX_PATTERN_BYTES: usize = 4 << 10;
 
 /// The maximum number of character comparisons for one string. Only parts that contain `_` count.
-const MOST_STEPS: usize = 1 << 27;
+const MAX_STEPS: usize = 1 << 27;
 
 /// The options of a `LIKE` or `ILIKE` predicate.
 #[derive(Debug, Clone, PartialEq)]
@@ -78,8 +78,11 @@ impl Like {
     }
 
     fn pattern(&self, pattern: &str) -> Result<Pattern> {
-        if pattern.len() > LONGEST {
-            return Err(Error::bad_request(format!("the pattern has {} bytes; the limit is {LONGEST}", pattern.len())));
+        if pattern.len() > MAX_PATTERN_BYTES {
+            return Err(Error::bad_request(format!(
+                "the pattern has {} bytes; the limit is {MAX_PATTERN_BYTES}",
+                pattern.len()
+            )));
         }
         let mut parts = vec![Vec::new()];
         let mut characters = pattern.chars();
@@ -162,7 +165,7 @@ impl Part {
             if let Some(behind) = self.begins(&text[at..], steps) {
                 return Ok(Some(behind));
             }
-            if *steps > MOST_STEPS {
+            if *steps > MAX_STEPS {
                 return Err(Error::too_large(
                     "LIKE with _ takes too long on text of this length: use fewer _ wildcards, or a shorter pattern",
                 ));

@@ -10,7 +10,7 @@ use super::operands::{Operands, Returned};
 use crate::document::date::notation::names::{MONTHS, WEEKDAYS};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::expression::arguments::{owned, text};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::number::decimal::{Decimal, Rounding};
 use crate::document::value::Kind;
 use crate::error::Result;
@@ -78,7 +78,9 @@ fn tokens<'t>(mut rest: &'t str, args: &Operands<'_>) -> Result<Vec<Token<'t>>> 
             let found = PATTERNS.iter().find(|(name, _)| starts_with(sought, name) && !starts_with(sought, "SSSS"));
             let Some(&(name, width)) = found else {
                 let advice = "put other text in double quotes";
-                return Err(args.error(format_args!("does not support the pattern at {}; {advice}", shown(rest))));
+                return Err(
+                    args.error(format_args!("does not support the pattern at {}; {advice}", quote_truncated(rest)))
+                );
             };
             tokens.push(Token::Pattern { name, written: &rest[..name.len()], width, is_padded });
             rest = &rest[name.len()..];
@@ -151,9 +153,10 @@ fn format_number(template: &str, args: &Operands<'_>) -> Result<String> {
     let (before, after) = pattern.split_once('.').unwrap_or((pattern, ""));
     if !before.chars().all(|c| "09,".contains(c)) || !after.chars().all(|c| "09".contains(c)) {
         let known = "FM, 9, 0, a comma or G, and a point or D";
-        return Err(
-            args.error(format_args!("does not support the template {} for a number; use {known}", shown(template)))
-        );
+        return Err(args.error(format_args!(
+            "does not support the template {} for a number; use {known}",
+            quote_truncated(template)
+        )));
     }
 
     let number = Decimal::of(text_of(args.value(0)).as_bytes())?;
@@ -208,7 +211,11 @@ fn parse(args: &Operands<'_>) -> Result<Moment> {
     let input = text_of(args.value(0));
     scan(&input, &tokens(&template, args)?).ok_or_else(|| {
         let known = "YYYY, MM, Month, Mon, DD, HH24, MI and SS";
-        args.error(format_args!("cannot read {} as {}; it reads {known}", shown(&input), shown(&template)))
+        args.error(format_args!(
+            "cannot read {} as {}; it reads {known}",
+            quote_truncated(&input),
+            quote_truncated(&template)
+        ))
     })
 }
 

@@ -13,7 +13,7 @@ use crate::document::index::fault::IndexFault;
 use crate::document::index::key::{KeyVersion, MAX_KEYS};
 use crate::document::index::pattern::{Key, KeyPattern, KeyType, WILDCARD};
 use crate::document::json::push_string;
-use crate::document::names::{DocumentId, shown};
+use crate::document::names::{DocumentId, quote_truncated};
 use crate::document::path::Path;
 use crate::document::text::{ANALYZER, Language, Sensitivity};
 use crate::document::value::compose::ObjectWriter;
@@ -78,8 +78,9 @@ impl TextIndex {
             is_wildcard: weights.contains_key(WILDCARD),
             is_unique: option(options, "unique").is_some_and(|unique| unique == b"true"),
             weights,
-            language: Language::named(&language_name)
-                .ok_or_else(|| invalid(format!("default_language {} is not supported", shown(&language_name))))?,
+            language: Language::named(&language_name).ok_or_else(|| {
+                invalid(format!("default_language {} is not supported", quote_truncated(&language_name)))
+            })?,
             language_name,
             language_override,
         })

@@ -6,7 +6,7 @@ use super::{invalid, option};
 use crate::document::IndexDefinition;
 use crate::document::index::pattern::{Key, KeyPattern, KeyType};
 use crate::document::json::push_string;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::parsing::context::quoted;
 use crate::document::path::Path;
 use crate::document::value::compose::{ArrayWriter, ObjectWriter};
@@ -147,7 +147,7 @@ fn parse_field(json: Value<'_>, out: &mut Vec<u8>) -> Result<Field> {
         _ => is_vector && TUNING.iter().any(|(known, _)| *known == name),
     };
     if let Some((name, _)) = json.members().find(|(name, _)| !is_known(name)) {
-        return Err(invalid(format!("a {kind} field does not take the option {}", shown(&name))));
+        return Err(invalid(format!("a {kind} field does not take the option {}", quote_truncated(&name))));
     }
     let path = Path::parse(&member(json, "path").text(), json.model())
         .map_err(|error| invalid(format!("the path of a {kind} field: {}", error.message())))?;

@@ -18,7 +18,7 @@ use self::node::Node;
 pub(crate) use self::parse::keywords;
 use self::report::Report;
 use crate::document::budget::steps::{MAX_STEPS, StepBudget};
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
@@ -34,7 +34,7 @@ pub(crate) struct JsonSchema {
 }
 
 impl JsonSchema {
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<JsonSchema> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<JsonSchema> {
         let root = parse::node(json, at)?;
         let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
         Ok(JsonSchema { json: json.into(), memory, root })

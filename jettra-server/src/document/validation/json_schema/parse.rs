@@ -8,8 +8,8 @@ use super::report::MAX_VALUE_BYTES;
 use crate::document::budget::metered_pattern::MeteredPattern;
 use crate::document::extended::BsonType;
 use crate::document::model::caused_by;
-use crate::document::names::shown;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::names::quote_truncated;
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::parsing::limits::OPERATOR_PARTS;
 use crate::document::pattern::regex;
 use crate::document::value::{Kind, Value};
@@ -59,7 +59,7 @@ pub(crate) fn keywords() -> impl Iterator<Item = &'static str> {
 }
 
 /// Recursion is limited by the depth of checked JSON.
-pub(super) fn node(schema: Value<'_>, at: &Place) -> Result<Node> {
+pub(super) fn node(schema: Value<'_>, at: &ParseContext) -> Result<Node> {
     let whole = Use { operand: schema, schema, at: at.clone() };
     at.count_parts(OPERATOR_PARTS)?;
     let mut found = Vec::new();
@@ -72,7 +72,7 @@ pub(super) fn node(schema: Value<'_>, at: &Place) -> Result<Node> {
         } else if let Some(position) = KEYWORDS.iter().position(|(known, ..)| *known == name) {
             found.push((position, keyword));
         } else {
-            let message = format!("$jsonSchema does not support the keyword {}", shown(&name));
+            let message = format!("$jsonSchema does not support the keyword {}", quote_truncated(&name));
             return Err(caused_by(keyword.at.error(message), ValueFault::FailedToParse, at.model));
         }
     }
@@ -86,7 +86,7 @@ pub(super) fn node(schema: Value<'_>, at: &Place) -> Result<Node> {
 }
 
 /// A schema, or a list of names that are required.
-fn dependency(json: Value<'_>, at: &Place) -> Result<Node> {
+fn dependency(json: Value<'_>, at: &ParseContext) -> Result<Node> {
     if json.kind() != Kind::Array {
         return node(json, at);
     }
@@ -105,7 +105,7 @@ struct Use<'a> {
     operand: Value<'a>,
     /// The object that contains the keyword.
     schema: Value<'a>,
-    at: Place,
+    at: ParseContext,
 }
 
 impl<'a> Use<'a> {
@@ -200,7 +200,7 @@ impl<'a> Use<'a> {
         Ok(Some(combine(self.schemas()?)))
     }
 
-    fn members(&self, parse: fn(Value<'_>, &Place) -> Result<Node>) -> Result<Vec<(String, Node)>> {
+    fn members(&self, parse: fn(Value<'_>, &ParseContext) -> Result<Node>) -> Result<Vec<(String, Node)>> {
         let members = self.typed(Kind::Object, "an object")?.members();
         members.map(|(name, schema)| Ok((name.to_string(), parse(schema, &self.at.below(&name))?))).collect()
     }

@@ -4,10 +4,10 @@ use jettra_client::wire::ErrorCode;
 
 use super::{Rule, Test, key_set};
 use crate::document::ValueModel;
-use crate::document::budget::rule_budget::Work;
+use crate::document::budget::rule_budget::RuleBudget;
 use crate::document::budget::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
-use crate::document::filter::{Place, quoted, regex};
-use crate::document::names::shown;
+use crate::document::filter::{ParseContext, quoted, regex};
+use crate::document::names::quote_truncated;
 use crate::document::number::Number;
 use crate::document::validation::schema::Schema;
 use crate::document::value::{Kind, Value};
@@ -38,12 +38,12 @@ impl Rule {
     ///
     /// # Errors
     /// `validation_failed` with the message of JettraDBVM; `too_large` if the check exceeds `work`.
-    pub fn check(&self, document: &[u8], work: &mut Work) -> Result<()> {
+    pub fn check(&self, document: &[u8], work: &mut RuleBudget) -> Result<()> {
         self.check_measured(document, Shape::of(document), work)
     }
 
     /// [`Rule::check`] for a document whose shape is known.
-    pub fn check_measured(&self, document: &[u8], shape: Shape, work: &mut Work) -> Result<()> {
+    pub fn check_measured(&self, document: &[u8], shape: Shape, work: &mut RuleBudget) -> Result<()> {
         work.take(document.len(), SIMPLE)?;
         self.charge(document, shape, &work.steps)?;
         let wrong = |what: String| {
@@ -84,7 +84,7 @@ impl Rule {
             }
             Test::Within(min, max) => {
                 let digits: usize = min.iter().chain(max).map(|bound| bound.len()).sum();
-                work.take_too(document.len(), digits as u64 * SIMPLE)?;
+                work.charge_fan_out(document.len(), digits as u64 * SIMPLE)?;
                 let is_outside = |number: Value<'_>| {
                     min.as_ref().is_some_and(|min| number.compare(ValueModel::Json.value(min.as_bytes())).is_lt())
                         || max
@@ -102,10 +102,10 @@ impl Rule {
             Test::Matches { text, options, cost, pattern } => {
                 for value in values() {
                     work.steps.charge(cost.steps(value.len()))?;
-                    let pattern = pattern.get(&work.steps, || regex(text, options, &Place::of_rules()))?;
+                    let pattern = pattern.get(&work.steps, || regex(text, options, &ParseContext::of_rules()))?;
                     work.take(value.len(), (pattern.bytes as u64).min(MAX_REGEX_BYTE_COST))?;
                     if value.kind() != Kind::String || !pattern.finds(&value.text())? {
-                        return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
+                        return wrong(format!("must be a text that fits {}", quote_truncated(&pattern.text)));
                     }
                 }
             }
@@ -116,10 +116,10 @@ impl Rule {
                 }
             }
             Test::Schema(json, schema) => {
-                let schema = schema.get(&work.steps, || Schema::parse(json, &Place::of_rules()))?;
+                let schema = schema.get(&work.steps, || Schema::parse(json, &ParseContext::of_rules()))?;
                 work.take(document.len(), schema.tests.saturating_mul(SCHEMA_TEST_BYTE_COST))?;
                 // The cap is lower than for a regex rule: patterns scan only part of a document, and the largest must pass.
-                work.take_too(document.len(), schema.pattern_bytes.min(MAX_REGEX_BYTE_COST / 4))?;
+                work.charge_fan_out(document.len(), schema.pattern_bytes.min(MAX_REGEX_BYTE_COST / 4))?;
                 return schema.check(document, shape, work);
             }
             Test::Exists(..) | Test::Unique => {}

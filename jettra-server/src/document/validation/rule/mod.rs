@@ -28,7 +28,7 @@ use crate::document::path::Path;
 use crate::document::value::Kind;
 use crate::document::{Value, ValueModel};
 
-pub use crate::document::budget::rule_budget::Work;
+pub use crate::document::budget::rule_budget::RuleBudget;
 pub use cache::{MAX_RULE_BYTES, RuleCache};
 pub use check::SIMPLE;
 pub use indexes::Needed;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{Rule, RuleCache, Rules, Test, key_set};
 use crate::document::budget::steps::StepBudget;
-use crate::document::filter::{Place, quoted, regex};
-use crate::document::names::shown;
+use crate::document::filter::{ParseContext, quoted, regex};
+use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::unicode;
 use crate::document::validation::schema::{Schema, check_keywords};
@@ -14,7 +14,7 @@ use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
 
 /// The maximum number of rules in one document of `_rules`.
-const MOST: usize = 1_000;
+const MAX_RULES: usize = 1_000;
 /// Steps to parse one byte of a rule, to compile one byte of a schema, and to produce one byte of a compiled expression.
 const RULE_BYTE_STEPS: u64 = 64;
 const SCHEMA_BYTE_STEPS: u64 = 1_024;
@@ -52,8 +52,11 @@ impl Rules {
             let text = |name: &str| rule.member(name).map(|value| value.text().into_owned());
             let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
             if let Some(bound) = text("value").filter(|bound| is_bound && unicode::trim(bound) != bound) {
-                let message =
-                    format!("{}: {} is not a number: remove the surrounding whitespace", shown(&field), shown(&bound));
+                let message = format!(
+                    "{}: {} is not a number: remove the surrounding whitespace",
+                    quote_truncated(&field),
+                    quote_truncated(&bound)
+                );
                 return Err(Error::bad_request(message));
             }
             let value = text("value").filter(|_| text("type").as_deref() == Some("validation"));
@@ -61,8 +64,8 @@ impl Rules {
             if let Some(other) = value.filter(|value| !known.contains(&value.as_str())) {
                 let message = format!(
                     "{}: the value of validation must be notnull, notempty or non_negative, not {}",
-                    shown(&field),
-                    shown(&other)
+                    quote_truncated(&field),
+                    quote_truncated(&other)
                 );
                 return Err(Error::bad_request(message));
             }
@@ -97,9 +100,9 @@ impl Rules {
     pub fn parse_within(document: &[u8], budget: &StepBudget, cache: &RuleCache) -> Result<Rules> {
         let mut rules = BTreeMap::new();
         let mut memory_bytes = PART_BYTES + 3 * document.len() as u64;
-        let (mut count, place) = (0, Place::of_rules());
+        let (mut count, place) = (0, ParseContext::of_rules());
         for (collection, list) in ValueModel::Json.value(document).members().filter(|(name, _)| name != "_id") {
-            let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", shown(&collection)));
+            let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", quote_truncated(&collection)));
             if list.kind() != Kind::Array {
                 return Err(at("they are a list such as [{\"name\":{\"type\":\"notnull\"}}]"));
             }
@@ -111,13 +114,14 @@ impl Rules {
                 };
                 budget.charge(rule.len() as u64 * if field == "." { SCHEMA_BYTE_STEPS } else { RULE_BYTE_STEPS })?;
                 let rule = Rule::parse(&field, rule, &place, cache);
-                let (rule, pattern_bytes) = rule.map_err(|e| at(&format!("{}: {}", shown(&field), e.message())))?;
+                let (rule, pattern_bytes) =
+                    rule.map_err(|e| at(&format!("{}: {}", quote_truncated(&field), e.message())))?;
                 budget.charge(pattern_bytes * COMPILED_BYTE_STEPS)?;
                 memory_bytes += rule.memory_bytes();
                 own.push(rule);
                 count += 1;
-                if count > MOST {
-                    return Err(Error::too_large(format!("a document of _rules has {MOST} rules at most")));
+                if count > MAX_RULES {
+                    return Err(Error::too_large(format!("a document of _rules has {MAX_RULES} rules at most")));
                 }
             }
             memory_bytes += PART_BYTES;
@@ -129,7 +133,7 @@ impl Rules {
 
 impl Rule {
     /// Also returns the bytes of the patterns that it compiled. `place` counts what the expressions of all rules take.
-    fn parse(field: &str, rule: Value<'_>, place: &Place, cache: &RuleCache) -> Result<(Rule, u64)> {
+    fn parse(field: &str, rule: Value<'_>, place: &ParseContext, cache: &RuleCache) -> Result<(Rule, u64)> {
         if rule.kind() != Kind::Object {
             return Err(Error::bad_request("a rule is an object such as {\"type\":\"notnull\"}"));
         }
@@ -137,7 +141,7 @@ impl Rule {
         let text = |name: &str| given(name).map(|value| value.text().into_owned());
         let known = ["type", "value", "collectionreferenced", "externalfield", "options", "schema"];
         if let Some((unknown, _)) = rule.members().find(|(name, _)| !known.contains(&&**name)) {
-            return Err(Error::bad_request(format!("a rule has no {}", shown(&unknown))));
+            return Err(Error::bad_request(format!("a rule has no {}", quote_truncated(&unknown))));
         }
         let kind = text("type").ok_or_else(|| Error::bad_request("type is missing"))?;
         let kind = if kind == "validation" {
@@ -203,7 +207,10 @@ impl Rule {
             other => {
                 let nearest = unicode::nearest(other, TYPES.into_iter());
                 let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
-                return Err(Error::bad_request(format!("there is no rule of type {}{nearest}", shown(other))));
+                return Err(Error::bad_request(format!(
+                    "there is no rule of type {}{nearest}",
+                    quote_truncated(other)
+                )));
             }
         };
         let is_whole = matches!(test, Test::Schema(..));
@@ -242,5 +249,9 @@ fn number(value: Option<Value<'_>>) -> Result<Box<str>> {
     let text = text.unwrap_or_default();
     let is_number = json::compact(text.as_bytes(), ValueModel::Json).is_ok()
         && ValueModel::Json.value(text.as_bytes()).kind() == Kind::Number;
-    if is_number { Ok(text.into()) } else { Err(Error::bad_request(format!("value: {} is no number", shown(&text)))) }
+    if is_number {
+        Ok(text.into())
+    } else {
+        Err(Error::bad_request(format!("value: {} is no number", quote_truncated(&text))))
+    }
 }

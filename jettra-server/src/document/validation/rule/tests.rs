@@ -2,7 +2,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::*;
 use crate::document::ValueModel;
-use crate::document::filter::Place;
+use crate::document::filter::ParseContext;
 use crate::document::json;
 
 #[test]
@@ -10,7 +10,7 @@ fn what_a_rule_takes_is_bounded() {
     let many = |count: usize| (0..count).map(|n| n.to_string()).collect::<Vec<_>>().join(",");
     let check = |rule: &str, values: &str| {
         let rules = Rules::parse(format!(r#"{{"c":[{rule}]}}"#).as_bytes()).unwrap();
-        rules.of("c")[0].check(format!(r#"{{"a":[{values}]}}"#).as_bytes(), &mut Work::bounded())
+        rules.of("c")[0].check(format!(r#"{{"a":[{values}]}}"#).as_bytes(), &mut RuleBudget::bounded())
     };
     // A linear search of the list for each value would be quadratic.
     let listed = format!(r#"{{"a.x":{{"type":"enum","value":[{}]}}}}"#, many(200_000));
@@ -36,7 +36,7 @@ fn the_steps_of_a_validation_are_pinned() {
         "patternProperties":{"^x":{"type":"null"}},"unevaluatedProperties":false}}}]}"##;
     let rules = Rules::parse(&json::compact(rules, ValueModel::Json).unwrap()).unwrap();
     let steps = |document: &str| {
-        let mut work = Work::bounded();
+        let mut work = RuleBudget::bounded();
         (rules.of("c")[0].check(document.as_bytes(), &mut work).is_ok(), work.steps.used())
     };
     let valid = steps(r#"{"t":{"k":[1,"a",{"k":[[1]]}]},"s":"aa","x1":null}"#);
@@ -58,7 +58,7 @@ fn schemas_of_trees_are_no_great_work() {
     let check = |leaf: &str| {
         let (open, close) = (r#"{"type":"k7","content":["#.repeat(20), "]}".repeat(20));
         let document = format!(r#"{{"root":{open}{{"type":"{leaf}"}}{close}}}"#);
-        rules.of("c")[0].check(document.as_bytes(), &mut Work::bounded())
+        rules.of("c")[0].check(document.as_bytes(), &mut RuleBudget::bounded())
     };
     check("k39").unwrap();
     assert_eq!(check("none").unwrap_err().code(), ErrorCode::ValidationFailed);
@@ -69,7 +69,7 @@ fn schemas_of_trees_are_no_great_work() {
         "examples":[{"$ref":"nowhere"}],"properties":{"a":{"$ref":"part"},"b":{"$ref":"https://a.example/s/part#/$defs/n"},
         "t":{"$ref":"#tree"}}}}}]}"##;
     let rules = Rules::parse(bundled.as_bytes()).unwrap();
-    rules.of("c")[0].check(br#"{"a":{"n":1},"b":2,"t":{"all":[{}]}}"#, &mut Work::bounded()).unwrap();
+    rules.of("c")[0].check(br#"{"a":{"n":1},"b":2,"t":{"all":[{}]}}"#, &mut RuleBudget::bounded()).unwrap();
     // A reference resolves within the enclosing `$id`, even if another resource has a subschema at the same pointer.
     let heavy = vec!["{}"; 15_000].join(",");
     let two = format!(
@@ -77,12 +77,13 @@ fn schemas_of_trees_are_no_great_work() {
         "b":{{"$id":"http://x/b","$defs":{{"t":{{"anyOf":[{heavy}]}}}}}}}}}}"##
     );
     for _ in 0..20 {
-        let schema = Schema::parse(two.as_bytes(), &Place::of("", ValueModel::Json)).unwrap();
+        let schema = Schema::parse(two.as_bytes(), &ParseContext::of("", ValueModel::Json)).unwrap();
         assert!(schema.tests < 10, "{}", schema.tests);
     }
     // A schema that refers to itself for the same value has no bound on its number of tests.
     let endless = r##"{"c":[{".":{"type":"schema","schema":{"allOf":[{"$ref":"#"}]}}}]}"##;
-    let refused = Rules::parse(endless.as_bytes()).unwrap().of("c")[0].check(b"{}", &mut Work::bounded()).unwrap_err();
+    let refused =
+        Rules::parse(endless.as_bytes()).unwrap().of("c")[0].check(b"{}", &mut RuleBudget::bounded()).unwrap_err();
     assert_eq!(refused.code(), ErrorCode::TooLarge);
 }
 
@@ -103,7 +104,7 @@ fn documents_are_held_to_the_rules_in_the_words_of_the_old_product() {
     ] {
         let rules = Rules::parse(format!(r#"{{"_id":"r","c":[{{"f":{rule}}}]}}"#).as_bytes()).unwrap();
         let check = |document: &str| {
-            rules.of("c").iter().try_for_each(|rule| rule.check(document.as_bytes(), &mut Work::bounded()))
+            rules.of("c").iter().try_for_each(|rule| rule.check(document.as_bytes(), &mut RuleBudget::bounded()))
         };
         check(good).unwrap();
         let error = check(bad).unwrap_err();
@@ -116,8 +117,8 @@ fn documents_are_held_to_the_rules_in_the_words_of_the_old_product() {
 fn a_schema_says_where_a_document_does_not_fit() {
     let schema = r#"{"c":[{".":{"type":"jsonschema","schema":{"properties":{"a":{"items":{"type":"integer"}}}}}}]}"#;
     let rules = Rules::parse(schema.as_bytes()).unwrap();
-    rules.of("c")[0].check(br#"{"a":[1,2]}"#, &mut Work::bounded()).unwrap();
-    let error = rules.of("c")[0].check(br#"{"a":[1,"x"]}"#, &mut Work::bounded()).unwrap_err();
+    rules.of("c")[0].check(br#"{"a":[1,2]}"#, &mut RuleBudget::bounded()).unwrap();
+    let error = rules.of("c")[0].check(br#"{"a":[1,"x"]}"#, &mut RuleBudget::bounded()).unwrap_err();
     assert_eq!(error.detail("pointer").unwrap(), "/a/1", "{error}");
     for wrong in [
         r#"{"c":[{".":{"type":"jsonschema","schema":{"$ref":"http://example.org/x"}}}]}"#,

@@ -2,7 +2,7 @@
 //!
 //! This applies to rules that are being written. Stored rules keep loading as they are.
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::unicode;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
@@ -54,7 +54,7 @@ fn keywords() -> impl Iterator<Item = &'static str> {
 /// `bad_request`, with the position in the schema.
 pub fn check_keywords(schema: Value<'_>) -> Result<()> {
     // A longer schema is rejected when it is compiled.
-    if schema.len() > super::LONGEST { Ok(()) } else { check(schema, "#") }
+    if schema.len() > super::MAX_SCHEMA_BYTES { Ok(()) } else { check(schema, "#") }
 }
 
 fn check(schema: Value<'_>, at: &str) -> Result<()> {
@@ -67,7 +67,7 @@ fn check(schema: Value<'_>, at: &str) -> Result<()> {
         } else if SCHEMA_MAPS.contains(&&*name) {
             part.members().try_for_each(|(member, part)| check(part, &format!("{at}/{name}/{member}")))?;
         } else if let Some(advice) = advice(&name, part) {
-            let (name, at) = (shown(&name), shown(at));
+            let (name, at) = (quote_truncated(&name), quote_truncated(at));
             return Err(Error::bad_request(format!(
                 "the schema has {name} at {at}, which would check nothing: {advice}"
             )));

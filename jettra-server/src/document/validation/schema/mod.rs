@@ -14,15 +14,15 @@ use serde_json::Value;
 pub use self::keywords::check_keywords;
 use self::metered::{Metered, MeteredJson, Prices};
 use crate::document::budget::regex_cost::RegexCost;
-use crate::document::budget::rule_budget::Work;
+use crate::document::budget::rule_budget::RuleBudget;
 use crate::document::budget::steps::Shape;
-use crate::document::filter::{Place, regex};
+use crate::document::filter::{ParseContext, regex};
 use crate::document::json::check_for_tree;
 use crate::error::{Error, Result};
 use crate::feature;
 
 /// The maximum length of a schema, in bytes.
-pub const LONGEST: usize = 64 << 10;
+pub const MAX_SCHEMA_BYTES: usize = 64 << 10;
 /// The maximum compiled size of one regular expression in a schema, in bytes.
 const MAX_PATTERN_BYTES: usize = 1 << 20;
 /// A schema with alternatives gives detailed errors only below this many tests per value.
@@ -95,9 +95,9 @@ impl Schema {
     ///
     /// # Errors
     /// `too_large` if it is too long; `bad_request` if it is invalid or refers to an external schema.
-    pub fn parse(json: &[u8], place: &Place) -> Result<Schema> {
-        if json.len() > LONGEST {
-            return Err(Error::too_large(format!("a schema has {} KiB at most", LONGEST >> 10)));
+    pub fn parse(json: &[u8], place: &ParseContext) -> Result<Schema> {
+        if json.len() > MAX_SCHEMA_BYTES {
+            return Err(Error::too_large(format!("a schema has {} KiB at most", MAX_SCHEMA_BYTES >> 10)));
         }
         // With serde_json's private key, a string can hide nested JSON with up to one level for every two bytes.
         let hidden = if check_for_tree(json).is_err() { json.len() / 2 } else { 0 };
@@ -109,7 +109,7 @@ impl Schema {
         })
     }
 
-    fn compile(json: &Value, place: &Place, stack: usize) -> Result<Schema> {
+    fn compile(json: &Value, place: &ParseContext, stack: usize) -> Result<Schema> {
         let mut patterns = Patterns::default();
         patterns.add(json, place)?;
         let mut look = Tests::new(json);
@@ -153,7 +153,7 @@ impl Schema {
     ///
     /// # Errors
     /// `validation_failed` with the detail `pointer`; `too_large`; `bad_request` for serde_json's private key.
-    pub fn check(&self, document: &[u8], shape: Shape, work: &Work) -> Result<()> {
+    pub fn check(&self, document: &[u8], shape: Shape, work: &RuleBudget) -> Result<()> {
         if work.has(feature::FAN_OUT) {
             if self.is_boundless {
                 return Err(Error::too_large(
@@ -177,7 +177,7 @@ impl Schema {
         })
     }
 
-    fn validate(&self, document: &Value, work: &Work) -> Result<()> {
+    fn validate(&self, document: &Value, work: &RuleBudget) -> Result<()> {
         let validator = self.compiled.0.as_ref().ok_or_else(|| Error::internal("a schema that was dropped"))?;
         // The library collects the errors of all alternatives, so omit the details if there could be too many. Messages are
         // replicated state, so each limit applies only from its feature level.
@@ -198,7 +198,7 @@ impl Schema {
             return Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""));
         }
         let Err(wrong) = validator.validate(Metered(document)) else { return Ok(()) };
-        let place = work.told(&wrong.instance_path().to_string()).to_owned();
+        let place = work.truncate_for_error(&wrong.instance_path().to_string()).to_owned();
         let at = if place.is_empty() { "the document".to_owned() } else { place.clone() };
         let mut what: String = wrong.to_string().chars().take(500).collect();
         if what.is_empty() {
@@ -383,7 +383,7 @@ struct Patterns {
 
 impl Patterns {
     /// Adds every expression in `schema`. Each is compiled here too, which enforces the limits on its size.
-    fn add(&mut self, schema: &Value, place: &Place) -> Result<()> {
+    fn add(&mut self, schema: &Value, place: &ParseContext) -> Result<()> {
         let Value::Object(members) = schema else { return inside(schema).try_for_each(|part| self.add(part, place)) };
         for (name, value) in members {
             match (name.as_str(), value) {
@@ -405,7 +405,7 @@ impl Patterns {
         Ok(())
     }
 
-    fn compile(&mut self, pattern: &str, place: &Place) -> Result<RegexCost> {
+    fn compile(&mut self, pattern: &str, place: &ParseContext) -> Result<RegexCost> {
         let compiled = regex(pattern, "", place)?;
         let bytes = compiled.bytes as u64;
         self.memory_bytes += compiled.memory_bytes();

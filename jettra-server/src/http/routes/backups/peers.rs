@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::runtime::Handle;
 
 use super::range::ByteRange;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::http::proxy::client as proxy;
 use crate::http::request::Request;
@@ -57,7 +57,8 @@ pub(super) async fn locate(service: &Service, request: &Request, name: &str) -> 
     if let Some(backup) = LocalBackup::find(service, &request.context, name).await? {
         return Ok(Location::Local(backup));
     }
-    let mut error = Error::not_found(format!("there is no backup {}; GET /api/backups lists them", shown(name)));
+    let mut error =
+        Error::not_found(format!("there is no backup {}; GET /api/backups lists them", quote_truncated(name)));
     if request.query.flag("here")? {
         return Err(error);
     }

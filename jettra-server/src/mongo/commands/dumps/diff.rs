@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use bson::{RawArray, RawArrayBuf, RawBson, RawBsonRef, RawDocument, RawDocumentBuf};
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::mongo::decode::invalid;
 use crate::mongo::fields::integer;
@@ -125,7 +125,7 @@ fn check_size(bson: &[u8]) -> Result<()> {
 }
 
 fn malformed(field: &str) -> Error {
-    Error::bad_request(format!("the field {} in the diff of an oplog entry is invalid", shown(field)))
+    Error::bad_request(format!("the field {} in the diff of an oplog entry is invalid", quote_truncated(field)))
 }
 
 #[cfg(test)]

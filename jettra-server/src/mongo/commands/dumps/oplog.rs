@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::diff;
 use super::nested::{batch, extended, run};
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::mongo::client::Channel;
 use crate::mongo::decode::invalid;
@@ -71,7 +71,7 @@ async fn apply(request: &Request<'_>, entry: &RawDocument) -> Result<()> {
         "i" => entry.insert().await,
         "u" => entry.update(fields.document("o2")?.ok_or_else(|| missing("o2"))?, fields.is_set("b")?).await,
         "d" => entry.write(rawdoc! { "delete": collection, "deletes": [{ "q": (by_id(object)?), "limit": 1 }] }).await,
-        _ => Err(unsupported(format_args!("the oplog entry {}", shown(kind)))),
+        _ => Err(unsupported(format_args!("the oplog entry {}", quote_truncated(kind)))),
     }
 }
 
@@ -150,7 +150,7 @@ impl Entry<'_> {
                 command.append(cstr!("dropTarget"), drops_target);
                 Cause::NAMESPACE_NOT_FOUND
             }
-            _ => return Err(unsupported(format_args!("the command {} in an oplog entry", shown(name)))),
+            _ => return Err(unsupported(format_args!("the command {} in an oplog entry", quote_truncated(name)))),
         };
         match run(self.request, self.db, command).await {
             Err(error) if Cause::of(&error) == harmless => Ok(()),

@@ -6,7 +6,7 @@
 
 use bson::{RawBsonRef, RawDocument};
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, write_brief_error, write_error};
 use crate::mongo::request::{Reply, Request, qualified};
@@ -35,8 +35,10 @@ pub fn reject_users(request: &Request<'_>, documents: &[&RawDocument]) -> Result
     out.count("n", 0);
     out.array("writeErrors");
     for (n, id) in ids.into_iter().enumerate() {
-        let error =
-            fail(Cause::VALIDATION_FAILED, format!("JettraDB does not restore the {kind} {}: {ADVICE}", shown(id)));
+        let error = fail(
+            Cause::VALIDATION_FAILED,
+            format!("JettraDB does not restore the {kind} {}: {ADVICE}", quote_truncated(id)),
+        );
         out.document(n);
         out.count("index", n as u64);
         if n < MAX_MESSAGES {

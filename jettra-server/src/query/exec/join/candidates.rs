@@ -133,7 +133,7 @@ impl Candidates {
         // The scan for a table would make a transaction conflict with every write to the collection.
         let name = collection.name.as_str();
         match self.executor.collections.for_estimates(name) {
-            Some(source) if !self.executor.collections.is_observed(name) => cost >= source.about(),
+            Some(source) if !self.executor.collections.is_observed(name) => cost >= source.estimated_count(),
             _ => is_frequent,
         }
     }

@@ -32,7 +32,7 @@ pub(super) fn prepare(candidates: &mut Candidates, mut input: Rows) -> Result<Ro
     let Some(source) = candidates.executor.collections.for_estimates(collection.name.as_str()) else {
         return Ok(input);
     };
-    let documents = source.about();
+    let documents = source.estimated_count();
 
     let mut memory = candidates.memory.sibling();
     let mut rows = Vec::new();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::reader::{Hit, Reader, SCAN_COST, items};
 use crate::document::index::PRIMARY;
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
 use crate::document::sort::SortPart;
@@ -148,8 +148,8 @@ fn key(bound: Value<'_>, parts: &[SortPart], collation: &Collation) -> Result<Ve
         collation.push_key(&mut key, Some(&value), part.is_descending, bound.model());
     }
     // Longer keys are stored with a hash in place of their end.
-    if key.len() > KEPT {
-        return Err(Error::bad_request(format!("min or max exceeds {KEPT} bytes as a key: use a filter")));
+    if key.len() > KEY_PREFIX_BYTES {
+        return Err(Error::bad_request(format!("min or max exceeds {KEY_PREFIX_BYTES} bytes as a key: use a filter")));
     }
     Ok(key)
 }

@@ -9,7 +9,7 @@ use super::ordered::Stream;
 use super::reader::{Hit, Pending, Reader, items};
 use crate::document::extended::id;
 use crate::document::index::contents::Contents;
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::path::Path;
 use crate::document::sort::NaturalOrder;
 use crate::document::value::Kind;
@@ -47,7 +47,7 @@ pub fn stand_in(reader: &Reader, path: &Access, hit: &Hit) -> Option<Bytes> {
 /// Writes the top-level field at a position of a key, if it can be restored exactly.
 fn write_field(object: &mut ObjectWriter<'_>, access: &IndexAccess, key: &[u8], position: usize) -> Option<()> {
     let path = &access.keys()[position].path;
-    if key.len() >= KEPT || path.names().len() > 1 || access.index.contents.has(Contents::VARIANTS) {
+    if key.len() >= KEY_PREFIX_BYTES || path.names().len() > 1 || access.index.contents.has(Contents::VARIANTS) {
         return None;
     }
     let json = access.key_part(key, position + 1)?.to_json()?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::reader::{Hit, Pending, Reader, SEEK_COST};
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::index::key_conditions::RejectedRun;
 use crate::document::index::special::geo_key::{self, RegionKeys, Verdict};
 use crate::document::value::Kind;
@@ -88,7 +88,7 @@ impl Entries {
             return Ok(Step::Rejected);
         };
         self.reader.count_key()?;
-        let pending = if key.len() >= KEPT {
+        let pending = if key.len() >= KEY_PREFIX_BYTES {
             Pending::Filter
         } else if !self.access.key_filters.is_empty() && !self.accepts(&key)? {
             return Ok(Step::Rejected);
@@ -179,7 +179,7 @@ impl Entries {
 
     /// The value at a position of a key; `None` if it may be truncated.
     pub fn part<'k>(&self, key: &'k [u8], position: usize) -> Option<KeyPart<'k>> {
-        self.access.key_part(&key[..key.len().min(KEPT - 1)], position + 1)
+        self.access.key_part(&key[..key.len().min(KEY_PREFIX_BYTES - 1)], position + 1)
     }
 
     fn accepts(&mut self, key: &[u8]) -> Result<bool> {
@@ -250,7 +250,7 @@ impl Entries {
                 Order::Descending => previous_end.flatten(),
             };
             match next {
-                Some(bound) if part.prefix.len() + bound.len() <= KEPT => {
+                Some(bound) if part.prefix.len() + bound.len() <= KEY_PREFIX_BYTES => {
                     self.seek(Some([part.prefix, bound].concat()))
                 }
                 Some(_) => {}

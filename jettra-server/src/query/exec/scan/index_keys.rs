@@ -8,9 +8,9 @@ use bytes::Bytes;
 
 use super::reader::Reader;
 use crate::document::expression::Expression;
-use crate::document::index::key::CUT;
+use crate::document::index::key::TRUNCATED_KEY_BYTES;
 use crate::document::index::pattern::KeyType;
-use crate::document::parsing::context::Place;
+use crate::document::parsing::context::ParseContext;
 use crate::document::projection::metadata::{self, Meta};
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::key_parts;
@@ -98,7 +98,7 @@ fn value_at<'a>(index: &IndexDefinition, key: &[u8], position: usize, document: 
     part.path.sort_values(document, &mut |value| {
         let mut encoded = Vec::new();
         index.collation().push_key(&mut encoded, Some(&value), part.is_descending, index.model);
-        if key.len() >= CUT || wanted.as_ref().is_some_and(|wanted| wanted.bytes == encoded) {
+        if key.len() >= TRUNCATED_KEY_BYTES || wanted.as_ref().is_some_and(|wanted| wanted.bytes == encoded) {
             found.get_or_insert(value);
         }
     });
@@ -108,6 +108,6 @@ fn value_at<'a>(index: &IndexDefinition, key: &[u8], position: usize, document: 
 fn hashed(value: Value<'_>) -> Result<Vec<u8>> {
     let model = value.model();
     let call = [br#"{"$toHashedIndexKey":{"$literal":"#, value.bytes(), b"}}"].concat();
-    let expression = Expression::parse(model.value(&call), &Place::query(model))?;
+    let expression = Expression::parse(model.value(&call), &ParseContext::query(model))?;
     Ok(expression.evaluate(b"{}")?.as_deref().unwrap_or(b"null").to_vec())
 }

@@ -228,14 +228,14 @@ fn known_count(reader: Arc<Reader>, count: u64, path: Access) -> (Items<Found>, 
 fn sample(reader: &Reader) -> Result<Option<Items<Hit>>> {
     let Reader { source, scan, budget, .. } = reader;
     let Demand::Sample { size } = scan.demand else { return Ok(None) };
-    if size as u64 > (source.about() / (2 * FETCH_COST)).min(MAX_SAMPLE) {
+    if size as u64 > (source.estimated_count() / (2 * FETCH_COST)).min(MAX_SAMPLE) {
         return Ok(None);
     }
 
     let mut positions = BTreeSet::new();
     let mut state = fresh_seed();
     while positions.len() < size {
-        positions.insert(next_random(&mut state) % source.about());
+        positions.insert(next_random(&mut state) % source.estimated_count());
     }
     let ids = source.at_positions(&Vec::from_iter(positions), budget)?;
     Ok(ids.map(|ids| Box::new(ids.into_iter().map(|id| Ok(Hit { id, ..Hit::default() }))) as Items<Hit>))

@@ -30,7 +30,7 @@ pub fn candidates(reader: &Arc<Reader>, direction: Order) -> Items<Hit> {
 /// The matching documents. Each one costs a lookup, so if few match, the rest come from a scan by id and a sort.
 pub fn hits(reader: Arc<Reader>, direction: Order) -> Items<Hit> {
     let max_rejected = match reader.source.natural_order() {
-        NaturalOrder::ByInsertion => MIN_REJECTED.max(reader.source.about() / REJECTED_DIVISOR),
+        NaturalOrder::ByInsertion => MIN_REJECTED.max(reader.source.estimated_count() / REJECTED_DIVISOR),
         // A tail reads only the end of its collection.
         _ => u64::MAX,
     };

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::entries::Entries;
 use super::reader::{Hit, Pending, Reader, items};
 use super::{lookahead, natural};
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::value::{key_parts, order_key};
 use crate::error::Result;
 use crate::query::memory::{Reservation, Sorter};
@@ -93,7 +93,9 @@ fn merge(reader: Arc<Reader>, mut streams: Vec<(Items<Hit>, Option<Arc<IndexAcce
 fn sort_key_of_entry(reader: &Reader, access: &IndexAccess, hit: &Hit) -> Option<Vec<u8>> {
     let (order, (paths, ids), model) = (access.order.as_ref()?, reader.sorted_paths(), reader.scan.sort.model());
     // A unique `json` index has a missing field under null.
-    if order.sorted.len() < paths.len() || hit.key.len() >= KEPT || (access.index.definition.unique && model.is_json())
+    if order.sorted.len() < paths.len()
+        || hit.key.len() >= KEY_PREFIX_BYTES
+        || (access.index.definition.unique && model.is_json())
     {
         return None;
     }
@@ -130,9 +132,9 @@ impl Stream {
         let mut entries = Entries::new(reader, access, ranges, order.direction);
         if let Some(values) = last_page_values(reader, access, order) {
             let key = [prefix.as_slice(), &values].concat();
-            entries.seek_to(&key[..key.len().min(KEPT)]);
+            entries.seek_to(&key[..key.len().min(KEY_PREFIX_BYTES)]);
         }
-        let constant = if prefix.len() < KEPT { order.sorted.start } else { 0 };
+        let constant = if prefix.len() < KEY_PREFIX_BYTES { order.sorted.start } else { 0 };
         let has_repeats = (constant..access.keys().len()).any(|position| access.index.is_multikey_at(position));
         let repeats = has_repeats.then(|| Repeats {
             ranges: ranges.clone(),
@@ -156,7 +158,7 @@ impl Stream {
                 None if !self.short_run.is_empty() => self.short_run.pop(),
                 None => {
                     let Some(first) = self.entries.next_hit()? else { return Ok(None) };
-                    if self.ties != Ties::InOrder || first.key.len() >= KEPT {
+                    if self.ties != Ties::InOrder || first.key.len() >= KEY_PREFIX_BYTES {
                         self.start_run(first)?;
                         continue;
                     }
@@ -197,7 +199,7 @@ impl Stream {
             .filter(|_| self.ties != Ties::InOrder)
             .map(|part| part.end());
         // Keys that share their kept part are in no order.
-        let prefix = first.key.slice(..end.unwrap_or(KEPT.min(first.key.len())));
+        let prefix = first.key.slice(..end.unwrap_or(KEY_PREFIX_BYTES.min(first.key.len())));
         let order = match self.ties {
             Ties::Reversed if end.is_some() => direction(self.entries.access.direction() == Order::Ascending),
             Ties::SortIds(order) if end.is_some() => order,
@@ -283,7 +285,7 @@ fn last_page_values(reader: &Reader, access: &IndexAccess, order: &IndexOrder) -
     let sort = &reader.scan.sort;
     let keys = access.keys()[order.sorted.clone()].iter();
     let common = keys.zip(&sort.parts).take_while(|(key, part)| key.path == part.path).count();
-    let values = &values[..values.len().min(KEPT)];
+    let values = &values[..values.len().min(KEY_PREFIX_BYTES)];
     let end = key_parts::last_of(values, &sort.parts[..common], sort.model()).map_or(values.len(), |part| part.end());
     let mut values = values[..end].to_vec();
     if order.direction == Order::Descending {

@@ -20,7 +20,7 @@ const MIN_IDS: u64 = 1_000;
 
 /// The number of documents from which a scan of the whole collection is cheaper than reading them by id.
 pub fn max_ids(reader: &Reader) -> u64 {
-    (reader.source.about() * SCAN_COST / FETCH_COST).max(MIN_IDS)
+    (reader.source.estimated_count() * SCAN_COST / FETCH_COST).max(MIN_IDS)
 }
 
 enum Branch {

@@ -11,7 +11,7 @@ use crate::document::expression::Expression;
 use crate::document::model::caused_by;
 use crate::document::number::percentile::{self, Fractions, Percentile, Sample};
 use crate::document::number::statistics::{Deviation, Sum};
-use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::context::{ParseContext, quoted, unknown};
 use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::field_set::FieldSet;
 use crate::document::projection::reshape::placed;
@@ -155,7 +155,7 @@ enum Count {
 }
 
 impl Count {
-    fn parse(json: Value<'_>, at: &Place) -> Result<Count> {
+    fn parse(json: Value<'_>, at: &ParseContext) -> Result<Count> {
         if json.kind() != Kind::Number && !at.semantics.has(feature::VIEW_SYNTAX) {
             return Err(at.error(format!("n must be a number, not {}", quoted(json))));
         }
@@ -279,7 +279,7 @@ impl Collate for Accumulator {
 }
 
 impl Accumulator {
-    pub fn parse(json: Value<'_>, at: &Place) -> Result<Accumulator> {
+    pub fn parse(json: Value<'_>, at: &ParseContext) -> Result<Accumulator> {
         let mut members = json.members();
         let (Some((name, operand)), None) = (members.next(), members.next()) else {
             return Err(at.error(format!(
@@ -438,7 +438,7 @@ fn positive(count: &Expression, document: &[u8]) -> Result<usize> {
     })
 }
 
-fn parse_fractions(json: Value<'_>, at: &Place) -> Result<Fractions> {
+fn parse_fractions(json: Value<'_>, at: &ParseContext) -> Result<Fractions> {
     match Fractions::parse(at.model.value(&constant(json, at)?)) {
         Err(_) if at.has_placeholders => Ok(Fractions::Median),
         parsed => parsed.map_err(|error| at.error(error.message())),

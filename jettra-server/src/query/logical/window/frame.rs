@@ -3,7 +3,7 @@
 use super::KeyType;
 use crate::document::expression::Unit;
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::logical::arguments::{check_members, constant, integer, parse_unit};
@@ -41,7 +41,7 @@ impl Frame {
     }
 
     /// Parses the argument `window`. For a range, it also returns the type that the sort key must have.
-    pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<(Frame, Option<KeyType>)> {
+    pub(super) fn parse(json: Value<'_>, at: &ParseContext) -> Result<(Frame, Option<KeyType>)> {
         check_members(json, &["documents", "range", "unit"], at)?;
         let unit = json.member("unit").map(|name| parse_unit(name, &at.below("unit"))).transpose()?;
 
@@ -65,7 +65,7 @@ impl Frame {
     }
 }
 
-fn bounds(pair: Value<'_>, at: &Place, of_offset: impl Fn(Value<'_>) -> Result<FrameBound>) -> Result<Frame> {
+fn bounds(pair: Value<'_>, at: &ParseContext, of_offset: impl Fn(Value<'_>) -> Result<FrameBound>) -> Result<Frame> {
     let invalid =
         || at.error(format!("expected two bounds, each a number, \"current\" or \"unbounded\", not {}", quoted(pair)));
     let parse = |json: Value<'_>| -> Result<(FrameBound, Option<Vec<u8>>)> {

@@ -4,7 +4,7 @@ use super::WindowFunction;
 use crate::document::date::DAY;
 use crate::document::expression::{Expression, Unit};
 use crate::document::number::numeric::Numeric;
-use crate::document::parsing::context::{Place, quoted, unknown};
+use crate::document::parsing::context::{ParseContext, quoted, unknown};
 use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::query::logical::Accumulator;
 use crate::query::logical::arguments::{check_members, constant, constant_expression, integer, parse_unit};
 
-type Parse = fn(Value<'_>, &Place) -> Result<WindowFunction>;
+type Parse = fn(Value<'_>, &ParseContext) -> Result<WindowFunction>;
 
 /// The functions that are not accumulators.
 static FUNCTIONS: &[Entry<Parse>] = &[
@@ -54,7 +54,7 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
 }
 
 /// Parses the function of the output field at `at`.
-pub(super) fn parse(name: &str, operand: Value<'_>, at: &Place) -> Result<WindowFunction> {
+pub(super) fn parse(name: &str, operand: Value<'_>, at: &ParseContext) -> Result<WindowFunction> {
     let here = at.below(name);
     if let Some(function) = table::find(FUNCTIONS, name) {
         return (function.value)(operand, &here);
@@ -79,15 +79,15 @@ pub(super) fn parse(name: &str, operand: Value<'_>, at: &Place) -> Result<Window
     Ok(WindowFunction::Aggregate(accumulator))
 }
 
-fn check_empty(json: Value<'_>, at: &Place) -> Result<()> {
+fn check_empty(json: Value<'_>, at: &ParseContext) -> Result<()> {
     if json == b"{}" { Ok(()) } else { Err(at.error(format!("expected {{}}, not {}", quoted(json)))) }
 }
 
-fn required<'a>(json: Value<'a>, name: &str, at: &Place) -> Result<Value<'a>> {
+fn required<'a>(json: Value<'a>, name: &str, at: &ParseContext) -> Result<Value<'a>> {
     json.member(name).ok_or_else(|| at.error(format!("the argument {name} is missing")))
 }
 
-fn shift(json: Value<'_>, at: &Place) -> Result<WindowFunction> {
+fn shift(json: Value<'_>, at: &ParseContext) -> Result<WindowFunction> {
     check_members(json, &["output", "by", "default"], at)?;
 
     let value = Expression::parse(required(json, "output", at)?, &at.below("output"))?;
@@ -97,7 +97,7 @@ fn shift(json: Value<'_>, at: &Place) -> Result<WindowFunction> {
     Ok(WindowFunction::Shift { value, by, default })
 }
 
-fn moving_average(json: Value<'_>, at: &Place) -> Result<WindowFunction> {
+fn moving_average(json: Value<'_>, at: &ParseContext) -> Result<WindowFunction> {
     check_members(json, &["input", "N", "alpha"], at)?;
     let input = Expression::parse(required(json, "input", at)?, &at.below("input"))?;
 
@@ -120,7 +120,7 @@ fn moving_average(json: Value<'_>, at: &Place) -> Result<WindowFunction> {
 }
 
 /// The unit is in milliseconds.
-fn input_and_unit(json: Value<'_>, at: &Place) -> Result<(Expression, Option<i64>)> {
+fn input_and_unit(json: Value<'_>, at: &ParseContext) -> Result<(Expression, Option<i64>)> {
     check_members(json, &["input", "unit"], at)?;
     let input = Expression::parse(required(json, "input", at)?, &at.below("input"))?;
     let Some(name) = json.member("unit") else { return Ok((input, None)) };

@@ -2,7 +2,7 @@
 
 use super::{Frame, KeyType, Window, WindowFunction, WindowOrder, WindowOutput, functions};
 use crate::document::expression::Expression;
-use crate::document::parsing::context::{Place, quoted};
+use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::parsing::limits::OPERATOR_PARTS;
 use crate::document::path::field_set::FieldSet;
 use crate::document::projection::reshape::Shape;
@@ -12,7 +12,7 @@ use crate::query::logical::arguments::check_members;
 
 impl Window {
     /// Parses the operand of `$setWindowFields`.
-    pub(crate) fn parse(json: Value<'_>, at: &Place) -> Result<Window> {
+    pub(crate) fn parse(json: Value<'_>, at: &ParseContext) -> Result<Window> {
         check_members(json, &["partitionBy", "sortBy", "output"], at)?;
         let given = |name: &str| json.member(name).filter(|value| !value.is_null());
 
@@ -47,7 +47,12 @@ impl Window {
 }
 
 /// Parses one field, and adds its requirements on the sort key to `key_types`.
-fn output(json: Value<'_>, sort: Option<&Sort>, key_types: &mut Vec<KeyType>, at: &Place) -> Result<WindowOutput> {
+fn output(
+    json: Value<'_>,
+    sort: Option<&Sort>,
+    key_types: &mut Vec<KeyType>,
+    at: &ParseContext,
+) -> Result<WindowOutput> {
     use WindowFunction::{DenseRank, Derivative, ExpMovingAvg, Integral, LinearFill, Locf, Rank, RowNumber, Shift};
 
     let mut calls = json.members().filter(|(name, _)| name != "window");

@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(in crate::service) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
 use crate::document::budget::steps::StepBudget;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
@@ -251,7 +251,7 @@ impl Loader {
         if is_repeated && self.mode == Mode::Insert {
             return Err(Error::conflict(format!(
                 "the id {} occurs earlier in the file",
-                shown_in(document.id.as_str(), self.model)
+                quote_for_model(document.id.as_str(), self.model)
             )));
         }
         trial.existing += u64::from(exists);

@@ -11,7 +11,7 @@ use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::service::catalog::rules::may_link_documents;
 use crate::service::job::slice_size;
-use crate::state::{Answer, Outcome, is_operation_error};
+use crate::state::{CommandResult, Outcome, is_operation_error};
 
 /// The minimum number of documents in a step to which rejections can shrink a batch.
 const MIN_STEP_DOCUMENTS: usize = 16;
@@ -44,7 +44,7 @@ impl Loader {
             let Ok(answer) = committed.outcome.result else { break };
 
             self.report.index = Some(committed.index);
-            if let Answer::Sequence(outcomes) = answer {
+            if let CommandResult::Sequence(outcomes) = answer {
                 self.record_each(batch, outcomes)?;
             } else {
                 self.record(&batch[..count], &answer, committed.outcome.rev);
@@ -63,7 +63,7 @@ impl Loader {
             let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
             let next =
                 match done.and_then(|done| done.outcome.result.map(|result| (result, done.index, done.outcome.rev))) {
-                    Ok((Answer::Sequence(outcomes), index, _)) => {
+                    Ok((CommandResult::Sequence(outcomes), index, _)) => {
                         self.report.index = Some(index);
                         self.size.resize(2 * outcomes.len());
                         self.record_each(&mut batch, outcomes)?;
@@ -119,14 +119,16 @@ impl Loader {
     }
 
     /// Counts documents that were written at revision `rev`.
-    fn record(&mut self, documents: &[NumberedDocument], answer: &Answer, rev: u64) {
+    fn record(&mut self, documents: &[NumberedDocument], answer: &CommandResult, rev: u64) {
         if let Some(written) = &mut self.report.written {
             documents.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
         }
         self.report.count += documents.len() as u64;
         self.report.replaced += match answer {
-            Answer::Loaded { replaced } => *replaced,
-            Answer::Written(results) if self.is_unordered => results.iter().filter(|one| one.existed).count() as u64,
+            CommandResult::Loaded { replaced } => *replaced,
+            CommandResult::Written(results) if self.is_unordered => {
+                results.iter().filter(|one| one.existed).count() as u64
+            }
             _ => self.expected_replaced,
         };
     }

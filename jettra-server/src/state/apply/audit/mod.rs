@@ -13,7 +13,7 @@ use crate::error::{Cause, Error};
 use crate::state::command::Op;
 use crate::state::model::access::audit::{MAX_BYTES, MAX_ENTRIES};
 use crate::state::model::{
-    Answer, AnswerOrHalt, Audit, AuditDoc, AuditEvent, FieldChange, Halt, Outcome, event_id, system,
+    ApplyError, Audit, AuditDoc, AuditEvent, CommandResult, FieldChange, Halt, Outcome, event_id, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -29,7 +29,7 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op, entry: &Audit) -> Result<Outco
     let outcome = super::run(stage, op)?;
 
     match (op, failure(&outcome)) {
-        _ if matches!(outcome.result, Ok(Answer::Done { changed: false })) => {}
+        _ if matches!(outcome.result, Ok(CommandResult::Done { changed: false })) => {}
         // The node reads again and proposes a new command.
         (Op::Amend { .. } | Op::SetUser { .. }, Some(error)) if error.has_cause(Cause::RevisionMismatch) => {}
         // The protocol records a denial, which must not displace changes.
@@ -49,24 +49,24 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op, entry: &Audit) -> Result<Outco
 /// The first error of a command of which no part has succeeded.
 fn failure(outcome: &Outcome) -> Option<&Error> {
     match &outcome.result {
-        Ok(Answer::Sequence(parts)) if !outcome.has_success() => parts.iter().find_map(failure),
+        Ok(CommandResult::Sequence(parts)) if !outcome.has_success() => parts.iter().find_map(failure),
         result => result.as_ref().err(),
     }
 }
 
 /// `audit`: records an administrative request that no command carried.
-pub(super) fn separate_entry(stage: &mut Stage<'_>, entry: &Audit) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn separate_entry(stage: &mut Stage<'_>, entry: &Audit) -> Result<CommandResult, ApplyError> {
     append_change(stage, system::AUDIT, entry, Vec::new())?;
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
 /// `audit_events`: records denials, logins and exports.
-pub(super) fn events(stage: &mut Stage<'_>, events: &[AuditEvent]) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn events(stage: &mut Stage<'_>, events: &[AuditEvent]) -> Result<CommandResult, ApplyError> {
     for event in events {
         let id = event_id(stage.rev, stage.next_event());
         append(stage, event.kind.collection(), &id, event)?;
     }
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
 fn append_change(

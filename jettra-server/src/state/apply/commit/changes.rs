@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, Change, ChangeRecord, Changed};
+use crate::state::model::{ApplyError, Change, ChangeRecord, Changed};
 use crate::state::stage::Stage;
 use crate::storage::{ChunkLimit, keys};
 
@@ -21,8 +21,8 @@ pub(in crate::state::apply) fn visit_changes_since(
     stage: &Stage<'_>,
     since: u64,
     is_relevant: impl Fn(&str, &str) -> bool,
-    mut look: impl FnMut(&ChangeRecord<'_>, &Change) -> Result<(), AnswerOrHalt>,
-) -> Result<bool, AnswerOrHalt> {
+    mut look: impl FnMut(&ChangeRecord<'_>, &Change) -> Result<(), ApplyError>,
+) -> Result<bool, ApplyError> {
     // This uses the replicated floors, not the records that this replica still has, so all replicas decide alike.
     if since + 1 < stage.meta.changes_floor.max(stage.meta.redacted_below()) {
         return Ok(false);

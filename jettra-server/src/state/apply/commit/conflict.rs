@@ -1,11 +1,11 @@
 //! The errors of a failed validation. They are stored for retries, so their text is replicated.
 
 use crate::document::ValueModel;
-use crate::document::names::{shown, shown_in};
+use crate::document::names::{quote_for_model, quote_truncated};
 use crate::error::Error;
 use crate::feature;
 use crate::state::command::{Reads, Write};
-use crate::state::model::AnswerOrHalt;
+use crate::state::model::ApplyError;
 use crate::state::stage::Stage;
 
 /// A document that another client has written since the snapshot.
@@ -32,14 +32,17 @@ impl<'a> ChangedDocument<'a> {
         let model = stage.core.catalog.model(db).unwrap_or(ValueModel::Json);
         let message = conflict_message(
             stage,
-            &format!("document {} in {db}/{col} was {what} after the transaction read it", shown_in(id, model)),
-            &format!("document {} in {db}/{col} was {what} by others since the transaction read it", shown(id)),
+            &format!("document {} in {db}/{col} was {what} after the transaction read it", quote_for_model(id, model)),
+            &format!(
+                "document {} in {db}/{col} was {what} by others since the transaction read it",
+                quote_truncated(id)
+            ),
         );
         Error::conflict(message).with("lost_to", self.detail())
     }
 }
 
-pub(super) fn range_conflict(stage: &Stage<'_>, read: &Reads, rev: u64) -> AnswerOrHalt {
+pub(super) fn range_conflict(stage: &Stage<'_>, read: &Reads, rev: u64) -> ApplyError {
     let (db, col) = (read.db.as_str(), read.col.as_str());
     let message = conflict_message(
         stage,

@@ -10,7 +10,7 @@ use crate::feature;
 use crate::planted::inject;
 use crate::state::apply::charge_read;
 use crate::state::command::Reads;
-use crate::state::model::{AnswerOrHalt, Envelope, id_text, named_at, system};
+use crate::state::model::{ApplyError, Envelope, id_text, named_at, system};
 use crate::state::stage::Stage;
 
 /// The changed documents that one conflict names, so that a retry can wait for all of them.
@@ -18,7 +18,7 @@ const MAX_REPORTED: usize = 16;
 /// A digest costs as much as this many scans of the document at each level.
 const DIGEST_SCANS: u64 = 4;
 
-pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), ApplyError> {
     inject!(SkipWhatWasRead => return Ok(()));
     let mut changed = Vec::new();
     let result = reads.iter().try_for_each(|read| {
@@ -28,8 +28,8 @@ pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<()
     });
 
     match (result, &changed[..]) {
-        (Ok(()) | Err(AnswerOrHalt::Answer(_)), [only]) => Err(only.conflict(stage).into()),
-        (Ok(()) | Err(AnswerOrHalt::Answer(_)), [first, others @ ..]) => {
+        (Ok(()) | Err(ApplyError::Answer(_)), [only]) => Err(only.conflict(stage).into()),
+        (Ok(()) | Err(ApplyError::Answer(_)), [first, others @ ..]) => {
             let others: Vec<_> = others.iter().map(ChangedDocument::detail).collect();
             Err(first.conflict(stage).with("also_lost_to", others).into())
         }
@@ -44,7 +44,7 @@ fn report<'a>(
     id: &'a str,
     rev: u64,
     changed: &mut Vec<ChangedDocument<'a>>,
-) -> Result<(), AnswerOrHalt> {
+) -> Result<(), ApplyError> {
     changed.push(ChangedDocument { db: read.db.as_str(), col: read.col.as_str(), id, rev });
     if changed.len() == MAX_REPORTED || stage.core.feature_level < feature::OBSERVED_READS {
         return Err(changed[0].conflict(stage).into());
@@ -52,7 +52,7 @@ fn report<'a>(
     Ok(())
 }
 
-fn current(stage: &Stage<'_>, read: &Reads, id: &str) -> Result<Option<Envelope>, AnswerOrHalt> {
+fn current(stage: &Stage<'_>, read: &Reads, id: &str) -> Result<Option<Envelope>, ApplyError> {
     Ok(collection(stage, read).map(|collection| stage.live(collection, id)).transpose()?.flatten())
 }
 
@@ -60,7 +60,7 @@ fn check_revisions<'a>(
     stage: &Stage<'_>,
     read: &'a Reads,
     changed: &mut Vec<ChangedDocument<'a>>,
-) -> Result<(), AnswerOrHalt> {
+) -> Result<(), ApplyError> {
     for (id, rev) in &read.seen.documents {
         let document = current(stage, read, id)?;
         charge_read(stage, document.as_ref())?;
@@ -79,7 +79,7 @@ fn check_values<'a>(
     since: u64,
     read: &'a Reads,
     changed: &mut Vec<ChangedDocument<'a>>,
-) -> Result<(), AnswerOrHalt> {
+) -> Result<(), ApplyError> {
     if read.seen.values.is_empty() || !has_changed(stage, read) {
         return Ok(());
     }
@@ -117,7 +117,7 @@ fn has_digest(stage: &Stage<'_>, document: Value<'_>, paths: &PathSet, digest: &
 }
 
 /// Fails if another collection has taken the name since the snapshot: its documents may have the same revisions.
-fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), AnswerOrHalt> {
+fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), ApplyError> {
     let has_read = read.seen.documents.iter().any(|(_, rev)| *rev > 0) || !read.seen.values.is_empty();
     if !has_read || stage.core.feature_level < feature::RENAMES {
         return Ok(());

@@ -10,20 +10,20 @@ use crate::error::{Cause, Error};
 use crate::state::apply::charge_read;
 use crate::state::apply::documents::{self, MAX_TOUCHED_BYTES};
 use crate::state::command::{Action, DeferredUpdate, Write};
-use crate::state::model::{AnswerOrHalt, Envelope};
+use crate::state::model::{ApplyError, Envelope};
 use crate::state::stage::Stage;
 
 /// The updated documents that another client has written since the snapshot, by the position of the update.
 type Merged<'a> = BTreeMap<u64, ChangedDocument<'a>>;
 
-pub(super) fn write(stage: &mut Stage<'_>, since: u64, writes: &[Write]) -> Result<(), AnswerOrHalt> {
+pub(super) fn write(stage: &mut Stage<'_>, since: u64, writes: &[Write]) -> Result<(), ApplyError> {
     if !writes.iter().any(|write| matches!(write.action, Action::Edit { .. })) {
         return documents::writes(stage, writes).map(drop);
     }
 
     let mut merged = Merged::new();
     let result = evaluate(stage, since, writes, &mut merged).and_then(|writes| documents::writes(stage, &writes));
-    let Err(AnswerOrHalt::Answer(error)) = result else { return result.map(drop) };
+    let Err(ApplyError::Answer(error)) = result else { return result.map(drop) };
     if error.has_cause(Cause::NeedsMemory) {
         return Err(error.into());
     }
@@ -42,7 +42,7 @@ fn evaluate<'a>(
     since: u64,
     writes: &'a [Write],
     merged: &mut Merged<'a>,
-) -> Result<Vec<Write>, AnswerOrHalt> {
+) -> Result<Vec<Write>, ApplyError> {
     let mut evaluated = Vec::with_capacity(writes.len());
     // The stored revision and the latest body. A commit defers either all writes of a document or none.
     let mut versions: HashMap<_, (u64, Bytes)> = HashMap::new();
@@ -79,7 +79,7 @@ fn evaluate<'a>(
     Ok(evaluated)
 }
 
-fn stored(stage: &Stage<'_>, write: &Write) -> Result<(u64, Bytes), AnswerOrHalt> {
+fn stored(stage: &Stage<'_>, write: &Write) -> Result<(u64, Bytes), ApplyError> {
     let collection = stage.core.catalog.collection(write.db.as_str(), write.col.as_str());
     let document =
         collection.map(|collection| stage.live(collection, write.action.id().as_str())).transpose()?.flatten();

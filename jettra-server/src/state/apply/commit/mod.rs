@@ -18,7 +18,7 @@ mod queries;
 
 pub(super) use self::changes::visit_changes_since;
 use crate::state::command::{Reads, Write};
-use crate::state::model::{Answer, AnswerOrHalt};
+use crate::state::model::{ApplyError, CommandResult};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -27,7 +27,7 @@ pub(super) fn commit(
     since: u64,
     reads: &[Reads],
     writes: &[Write],
-) -> Result<Answer, AnswerOrHalt> {
+) -> Result<CommandResult, ApplyError> {
     // Validation and the writes belong to one log entry, so no other write can come between them. The order of the
     // checks matters: `phantoms` assumes that the values which `documents` checks are unchanged.
     documents::check(stage, since, reads)?;
@@ -35,7 +35,7 @@ pub(super) fn commit(
     definitions::check(stage, reads)?;
 
     merge::write(stage, since, writes)?;
-    Ok(Answer::Done { changed: true })
+    Ok(CommandResult::Done { changed: true })
 }
 
 fn collection(stage: &Stage<'_>, read: &Reads) -> Option<CollectionId> {

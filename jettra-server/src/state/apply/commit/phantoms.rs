@@ -14,11 +14,11 @@ use crate::feature;
 use crate::planted::inject;
 use crate::state::apply::charge_read;
 use crate::state::command::{Ranges, Reads};
-use crate::state::model::{AnswerOrHalt, Change, made_at};
+use crate::state::model::{ApplyError, Change, created_revision};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
-pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), ApplyError> {
     inject!(SkipRanges => return Ok(()));
     for read in reads {
         no_new_arrays(stage, since, read)?;
@@ -27,7 +27,7 @@ pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<()
     check_scans(stage, since, reads)
 }
 
-fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
+fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), ApplyError> {
     let now = || collection(stage, read).map_or(0, |collection| stage.stats(collection).count);
     if read.seen.count.is_none_or(|count| count == now()) {
         Ok(())
@@ -38,7 +38,7 @@ fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
 
 /// No path that a query plan assumed to be single-key has become multikey: a document with an array can match the query
 /// without having a key in the ranges that were read.
-fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), AnswerOrHalt> {
+fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), ApplyError> {
     let Some(collection) = collection(stage, read) else { return Ok(()) };
     if stage.core.feature_level < feature::MULTIKEY_CONFLICTS || stage.stats(collection).mark() == read.seen.mark {
         return Ok(());
@@ -52,7 +52,7 @@ fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), Answ
 }
 
 /// Fails if a change since the snapshot falls into a scanned range or matches a query.
-fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), ApplyError> {
     // A collection with the same live documents as in the snapshot has no phantoms, so its changes need not be read.
     let is_changed = |read: &&Reads| {
         let has_scans = !read.seen.ids.is_empty() || !read.seen.keys.is_empty() || !read.seen.queries.is_empty();
@@ -94,14 +94,14 @@ struct Scans<'a> {
 }
 
 impl<'a> Scans<'a> {
-    fn of(stage: &Stage<'_>, since: u64, read: &'a Reads) -> Result<Self, AnswerOrHalt> {
+    fn of(stage: &Stage<'_>, since: u64, read: &'a Reads) -> Result<Self, ApplyError> {
         let conflict = || range_conflict(stage, read, stage.rev);
         let catalog = &stage.core.catalog;
         let model = catalog.model(read.db.as_str()).unwrap_or(ValueModel::Json);
 
         // In a collection that is newer than the snapshot, the queries may have another collation, order or model.
         let has_new_options =
-            collection(stage, read).is_some_and(|id| made_at(id.0) > since && catalog.options(id).is_some());
+            collection(stage, read).is_some_and(|id| created_revision(id.0) > since && catalog.options(id).is_some());
         if read.seen.model.is_some_and(|expected| expected != model || has_new_options) {
             return Err(conflict());
         }
@@ -121,7 +121,7 @@ impl<'a> Scans<'a> {
         since: u64,
         id: &str,
         known: &mut HashSet<(CollectionId, SmolStr)>,
-    ) -> Result<bool, AnswerOrHalt> {
+    ) -> Result<bool, ApplyError> {
         if self.ids.contains(id) {
             return Ok(true);
         }

@@ -16,7 +16,7 @@ use crate::document::path::member_cache::MemberCache;
 use crate::document::path::set::PathSet;
 use crate::document::{Collation, Sort, Value, ValueModel};
 use crate::error::Result;
-use crate::state::command::{ObservedQuery, Seen};
+use crate::state::command::{ObservedQuery, ReadSet};
 use crate::state::model::InsertPosition;
 
 /// Steps to prepare a query or its sort, apart from the filter.
@@ -44,7 +44,7 @@ struct Query<'a> {
 
 impl<'a> Queries<'a> {
     /// Prepares the queries of a read set whose values have passed validation.
-    pub fn parse(seen: &'a Seen, level: u64, model: ValueModel, budget: &StepBudget) -> Result<Self> {
+    pub fn parse(seen: &'a ReadSet, level: u64, model: ValueModel, budget: &StepBudget) -> Result<Self> {
         let mut queries = Queries { groups: BTreeMap::new(), unchanged: HashMap::new(), level, model };
         // The queries are sorted by their text, so lookups on the same paths are usually adjacent.
         let mut rest = &seen.queries[..];
@@ -220,7 +220,7 @@ mod tests {
                     let filter = LoggedFilter { json: json.clone(), environment: Environment { now_ms, ..Environment::default() } };
                     ObservedQuery { filter, paths: PathSet::All, last: None }
                 };
-                let seen = Seen { queries: filters.iter().map(query).collect(), ..Seen::default() };
+                let seen = ReadSet { queries: filters.iter().map(query).collect(), ..ReadSet::default() };
                 let budget = StepBudget::new(u64::MAX);
                 let queries = Queries::parse(&seen, feature::OBSERVED_READS, model, &budget).unwrap();
 

@@ -12,19 +12,19 @@ use bytes::Bytes;
 use super::documents;
 use crate::document::budget::steps::StepBudget;
 use crate::document::index::duplicate_key::duplicate_id;
-use crate::document::names::shown_in;
+use crate::document::names::quote_for_model;
 use crate::document::update::UpdateTime;
 use crate::document::value::size::{self, BsonSize, bson_bytes_over};
 use crate::document::{Environment, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error};
 use crate::state::command::{Action, Image, Modify, Write};
-use crate::state::model::{Answer, AnswerOrHalt};
+use crate::state::model::{ApplyError, CommandResult};
 use crate::state::stage::Stage;
 
 pub use program::Program;
 use search::{Match, Search};
 
-type Result<T> = std::result::Result<T, AnswerOrHalt>;
+type Result<T> = std::result::Result<T, ApplyError>;
 
 /// The steps that searching and updating may take.
 const MAX_STEPS: u64 = 1 << 25;
@@ -47,7 +47,7 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     // If this thread's allowance is the lower limit, exceeding it fails the charge below, which defers the command.
     let budget = StepBudget::new(MAX_STEPS.min(stage.budget.available()));
     let evaluation = evaluate_within(stage, command, &budget);
-    if matches!(evaluation, Err(AnswerOrHalt::Halt(_))) {
+    if matches!(evaluation, Err(ApplyError::Halt(_))) {
         return evaluation;
     }
 
@@ -94,7 +94,7 @@ fn has_right_collation(stage: &Stage<'_>, program: &Program<'_>) -> bool {
     }
 }
 
-pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> {
+pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<CommandResult> {
     let (found, action) = evaluate(stage, command)?;
     // The history keeps one version per revision, so a second change of a document needs the next entry.
     if stage.has_earlier_commands()
@@ -118,7 +118,9 @@ pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<Answer> 
     let write =
         action.map(|action| Write { db: command.db.clone(), col: command.col.clone(), action, condition: None });
     match documents::writes_showing_ids(stage, write.as_slice(), command.model)? {
-        Answer::Written(written) => Ok(Answer::Amended { matched: found.is_some().into(), written, document }),
+        CommandResult::Written(written) => {
+            Ok(CommandResult::Amended { matched: found.is_some().into(), written, document })
+        }
         other => Ok(other),
     }
 }
@@ -134,7 +136,8 @@ fn returned<'a>(command: &Modify, found: Option<&'a Match>, action: Option<&'a A
 /// The error of an upsert whose new document has the id of one that does not match the filter.
 pub fn upsert_conflict(document: &IdentifiedDocument, model: ValueModel) -> Error {
     let id = document.id.as_str();
-    let message = format!("document {} exists but does not match the filter: nothing was written", shown_in(id, model));
+    let message =
+        format!("document {} exists but does not match the filter: nothing was written", quote_for_model(id, model));
     let id = crate::document::extended::id::for_client(id, Some(&document.json), model);
     duplicate_id(Error::conflict(message).with("id", id), model.value(&document.json))
 }

@@ -6,13 +6,13 @@
 use bytes::Bytes;
 
 use super::{Program, Result, declined};
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::{DocumentId, Sort};
 use crate::error::Cause;
 use crate::state::apply::LOOKUP_STEPS;
 use crate::state::apply::amend::check_no_phantoms;
 use crate::state::command::{Access, Range};
-use crate::state::model::{AnswerOrHalt, Envelope, Index, InsertPosition};
+use crate::state::model::{ApplyError, Envelope, Index, InsertPosition};
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
@@ -64,13 +64,13 @@ impl Search<'_> {
     /// Checks that the result of the proposer's search is still valid.
     fn confirm(&self, stage: &Stage<'_>, id: &str, only_since: Option<u64>) -> Result<Match> {
         let command = self.program.command;
-        let outdated = || AnswerOrHalt::from(declined().because(Cause::RevisionMismatch, stage.rev));
+        let outdated = || ApplyError::from(declined().because(Cause::RevisionMismatch, stage.rev));
         let found = self.by_id(stage, id)?.ok_or_else(outdated)?;
         let Some(since) = only_since else { return Ok(found) };
 
         let may_match = |document: &Envelope| document.body().is_some_and(|body| self.test(body).unwrap_or(true));
         match check_no_phantoms(stage, &command.db, &command.col, since, [id.to_owned()].into(), may_match) {
-            Err(AnswerOrHalt::Answer(_)) => Err(outdated()),
+            Err(ApplyError::Answer(_)) => Err(outdated()),
             checked => checked.map(|()| found),
         }
     }
@@ -205,7 +205,10 @@ impl Search<'_> {
         let entry = stage.first_live_entry((from, to), order)?;
 
         // Keys that were truncated are not in order.
-        if entry.as_ref().is_some_and(|(place, id)| self.key_end(stage, place, id) - keys::ENTRY_KEY >= KEPT) {
+        if entry
+            .as_ref()
+            .is_some_and(|(place, id)| self.key_end(stage, place, id) - keys::ENTRY_KEY >= KEY_PREFIX_BYTES)
+        {
             return Err(declined().into());
         }
         Ok(entry)

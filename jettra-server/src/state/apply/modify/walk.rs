@@ -2,11 +2,11 @@
 
 use super::search::{Search, Visitor};
 use super::{Result, declined};
-use crate::document::index::key::KEPT;
+use crate::document::index::key::KEY_PREFIX_BYTES;
 use crate::document::index::key_conditions::{END, KeyCondition, KeyConditions, bound_past};
 use crate::document::index::key_walk::{KeyReader, KeyWalk};
 use crate::state::command::{Access, Range, Walk};
-use crate::state::model::AnswerOrHalt;
+use crate::state::model::ApplyError;
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
@@ -74,7 +74,7 @@ impl StagedKeys<'_, '_, '_, '_> {
     fn consume(&mut self, entry: Option<(Vec<u8>, String)>) -> Result<Option<Vec<u8>>> {
         let Some((mut place, id)) = entry else { return Ok(None) };
         let key = place[keys::ENTRY_KEY..self.search.key_end(self.stage, &place, &id)].to_vec();
-        if key.len() >= KEPT {
+        if key.len() >= KEY_PREFIX_BYTES {
             return Err(declined().into());
         }
 
@@ -92,7 +92,7 @@ impl StagedKeys<'_, '_, '_, '_> {
 }
 
 impl KeyReader for StagedKeys<'_, '_, '_, '_> {
-    type Error = AnswerOrHalt;
+    type Error = ApplyError;
 
     fn seek(&mut self, from: &[u8], to: &[u8]) -> Result<Option<Vec<u8>>> {
         self.from = keys::entry(self.index, from, "");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::document::{CollectionName, DatabaseName};
-use crate::state::model::{Catalog, Index, Stats, made_at};
+use crate::state::model::{Catalog, Index, Stats, created_revision};
 use crate::storage::keys::CollectionId;
 
 /// The prefix of staging names.
@@ -77,7 +77,7 @@ impl Staging {
         };
         let staged = database.collections.iter().filter(|(name, _)| self.collection().is_none_or(|only| only == *name));
         let collections = staged.map(|(name, id)| (name.clone(), (stats(*id), catalog.indexes(*id))));
-        Some(StagingContents { created_at: made_at(id), collections: collections.collect() })
+        Some(StagingContents { created_at: created_revision(id), collections: collections.collect() })
     }
 
     /// The error for a restore whose staging area was changed by another client.

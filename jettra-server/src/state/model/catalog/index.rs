@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::document::IndexDefinition;
 use crate::document::index::contents::Contents;
 use crate::document::index::multikey::Multikey;
-use crate::state::model::{CatalogDoc, Halt, id_text, made_at, parse_id};
+use crate::state::model::{CatalogDoc, Halt, created_revision, id_text, parse_id};
 use crate::storage::keys::CollectionId;
 
 #[derive(Debug, Clone)]
@@ -53,12 +53,12 @@ pub enum IndexState {
 
 impl Index {
     /// The revision that created the index.
-    pub fn made_at(&self) -> u64 {
-        made_at(self.id.0)
+    pub fn created_revision(&self) -> u64 {
+        created_revision(self.id.0)
     }
 
     /// Whether writes maintain the index, which they do unless its build has failed.
-    pub fn is_kept(&self) -> bool {
+    pub fn is_maintained(&self) -> bool {
         !matches!(self.state, IndexState::Failed { .. })
     }
 
@@ -122,14 +122,14 @@ impl Index {
 
 /// The value of an index entry: the revisions in which it existed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Lives {
+pub struct EntrySpans {
     /// The length in bytes of the document id, which ends the entry's key.
     pub id_length: u16,
     /// Half-open ranges of revisions, newest first. The first ends with 0 if the entry is live.
     pub spans: Vec<(u64, u64)>,
 }
 
-impl Lives {
+impl EntrySpans {
     /// Whether the entry exists at the newest revision.
     pub fn is_alive(&self) -> bool {
         self.spans.first().is_some_and(|(_, gone)| *gone == 0)
@@ -145,12 +145,12 @@ impl Lives {
         out.into()
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Lives, Halt> {
+    pub fn decode(bytes: &[u8]) -> Result<EntrySpans, Halt> {
         let (id_length, spans) = split_lives(bytes)?;
-        Ok(Lives { id_length, spans: spans.collect() })
+        Ok(EntrySpans { id_length, spans: spans.collect() })
     }
 
-    /// The id length of a stored entry, if the entry existed at `rev`. Unlike [`Lives::decode`], it does not allocate.
+    /// The id length of a stored entry, if the entry existed at `rev`. Unlike [`EntrySpans::decode`], it does not allocate.
     #[inline]
     pub fn id_length_at(bytes: &[u8], rev: u64) -> Result<Option<u16>, Halt> {
         let (id_length, mut spans) = split_lives(bytes)?;
@@ -158,7 +158,7 @@ impl Lives {
     }
 }
 
-/// The id length and the spans of a stored [`Lives`].
+/// The id length and the spans of a stored [`EntrySpans`].
 #[inline]
 fn split_lives(bytes: &[u8]) -> Result<(u16, impl Iterator<Item = (u64, u64)>), Halt> {
     let broken = || Halt::damage("an index entry is invalid");
@@ -181,14 +181,14 @@ mod tests {
 
     #[test]
     fn an_entry_knows_when_it_was_there() {
-        let lives = Lives { id_length: 3, spans: vec![(9, 0), (2, 5)] };
-        assert_eq!(Lives::decode(&lives.encode()).unwrap(), lives);
+        let lives = EntrySpans { id_length: 3, spans: vec![(9, 0), (2, 5)] };
+        assert_eq!(EntrySpans::decode(&lives.encode()).unwrap(), lives);
         let there: Vec<u64> =
-            (0..12).filter(|rev| Lives::id_length_at(&lives.encode(), *rev).unwrap() == Some(3)).collect();
+            (0..12).filter(|rev| EntrySpans::id_length_at(&lives.encode(), *rev).unwrap() == Some(3)).collect();
         assert_eq!(there, [2, 3, 4, 9, 10, 11]);
 
         for broken in [&[][..], &[0, 3], &[0; 20]] {
-            assert!(Lives::decode(broken).is_err() && Lives::id_length_at(broken, 9).is_err());
+            assert!(EntrySpans::decode(broken).is_err() && EntrySpans::id_length_at(broken, 9).is_err());
         }
     }
 }

@@ -43,7 +43,7 @@ pub const DEFAULT_ENGINE: &str = "JettraBasicStore";
 pub const OTHER_ENGINE: &str = "JettraEngineStore";
 
 /// The revision that created the object with this id.
-pub fn made_at(id: u64) -> u64 {
+pub fn created_revision(id: u64) -> u64 {
     id >> 16
 }
 
@@ -345,7 +345,7 @@ impl Catalog {
     /// The ids that own index entries: maintained indexes, their expiry indexes, and insertion orders.
     pub fn entry_ids(&self) -> std::collections::BTreeSet<CollectionId> {
         self.all_indexes()
-            .filter(|index| index.is_kept())
+            .filter(|index| index.is_maintained())
             .flat_map(|index| [Some(index.id), index.due])
             .chain(self.options.values().map(StoredOptions::order))
             .flatten()
@@ -366,7 +366,7 @@ impl Catalog {
         for (db, database) in self.databases().filter(|(db, _)| !is_paused(db.as_str())) {
             for (col, &collection) in database.collections.iter().filter(|(col, _)| !is_paused(col.as_str())) {
                 let Some(indexes) = self.indexes.get(&collection) else { continue };
-                let ids = indexes.iter().filter(|index| index.is_kept()).filter_map(|index| index.due);
+                let ids = indexes.iter().filter(|index| index.is_maintained()).filter_map(|index| index.due);
                 all.extend(ids.map(|id| ExpiryIndex { id, db: db.clone(), col: col.clone(), collection }));
             }
         }

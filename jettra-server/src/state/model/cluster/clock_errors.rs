@@ -134,12 +134,12 @@ impl ClockErrors {
         let mut message = format!(
             "cannot tell which writes precede {}, because the clocks were set back to {} when cluster time was already \
              {}: give a revision instead of a time",
-            shown(at_ms),
-            shown(period.from_ms),
-            shown(period.cluster_ms)
+            format_time(at_ms),
+            format_time(period.from_ms),
+            format_time(period.cluster_ms)
         );
         if let Some(Neighbours { before, .. }) = neighbours {
-            message.push_str(&format!("; revision {} has the time {}", before.rev, shown(before.time_ms)));
+            message.push_str(&format!("; revision {} has the time {}", before.rev, format_time(before.time_ms)));
         }
         Err(message)
     }
@@ -162,7 +162,7 @@ impl Period {
     }
 }
 
-fn shown(ms: u64) -> String {
+fn format_time(ms: u64) -> String {
     i64::try_from(ms).ok().and_then(Moment::of_ms).map_or_else(|| ms.to_string(), |time| time.to_string())
 }
 

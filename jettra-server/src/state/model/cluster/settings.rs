@@ -6,7 +6,7 @@ use jettra_client::wire::AutopilotPolicy;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::options::INSERTION_ORDER;
 use crate::error::{Error, Result};
 use crate::sys::{age_key, s3};
@@ -251,11 +251,12 @@ impl Settings {
             }
             let Some((_, least, most)) = BOUNDS.iter().find(|(known, ..)| known == name) else {
                 let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();
-                let message = format!("unknown setting {}: the settings are {}", shown(name), names.join(", "));
+                let message =
+                    format!("unknown setting {}: the settings are {}", quote_truncated(name), names.join(", "));
                 return Err(Error::bad_request(message));
             };
             if !value.as_u64().is_some_and(|value| (*least..=*most).contains(&value)) {
-                let value = shown(&value.to_string()).to_string();
+                let value = quote_truncated(&value.to_string()).to_string();
                 return Err(Error::bad_request(format!("{name}: {value} is not an integer from {least} to {most}")));
             }
             if name == Self::AUTOPILOT_VOTERS && matches!(value.as_u64(), Some(1 | 2)) {
@@ -358,7 +359,7 @@ impl Settings {
     }
 
     /// Truncates long values for an event or an audit entry.
-    pub fn told(mut changes: Map<String, Value>) -> Map<String, Value> {
+    pub fn for_report(mut changes: Map<String, Value>) -> Map<String, Value> {
         for value in changes.values_mut() {
             if let Some(long) = value.as_str().filter(|text| text.len() > MAX_REPORTED_CHARS) {
                 *value = long.chars().take(MAX_REPORTED_CHARS).chain(['…']).collect::<String>().into();
@@ -397,7 +398,7 @@ fn check_bucket_url(place: &Value) -> Result<()> {
     if place.as_str().is_some_and(fits) {
         return Ok(());
     }
-    let place = shown(&place.to_string()).to_string();
+    let place = quote_truncated(&place.to_string()).to_string();
     Err(Error::bad_request(format!(
         "{BACKUP_TO}: {place} is not a bucket URL: use \"s3://bucket/folder\", or \"\" to disable copies"
     )))

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use super::delta::{self, push_number, take_number};
 use super::point::RestorePoint;
 use crate::state::model::catalog::insertion::InsertPosition;
-use crate::state::model::envelope::{Content, Envelope, Kept};
+use crate::state::model::envelope::{Content, Envelope, HistorySummary};
 use crate::state::model::halt::Halt;
 
 const FORMAT: u8 = 2;
@@ -39,13 +39,13 @@ pub struct StoredVersion {
     pub is_unconverted: bool,
 }
 
-impl Kept {
+impl HistorySummary {
     /// The chain after one more version of `length` bytes. A count of 0 means that this version must be stored in full.
-    pub fn extended(self, length: u64) -> Kept {
+    pub fn extended(self, length: u64) -> HistorySummary {
         if self.count >= MAX_CHAIN_LENGTH || self.bytes + length > MAX_CHAIN_BYTES {
-            return Kept { count: 0, bytes: 0, ..self };
+            return HistorySummary { count: 0, bytes: 0, ..self };
         }
-        Kept { count: self.count + 1, bytes: self.bytes + length, ..self }
+        HistorySummary { count: self.count + 1, bytes: self.bytes + length, ..self }
     }
 }
 
@@ -102,7 +102,7 @@ impl StoredVersion {
         if base.map_or(length != rest.len() as u64, |base| base <= rev) {
             return Err(invalid());
         }
-        let kept = Kept { count: count as u32, bytes: kept_bytes, oldest };
+        let kept = HistorySummary { count: count as u32, bytes: kept_bytes, oldest };
         let envelope = Envelope { rev, time_ms, created, ordinal, kept, content: Content::Live(bytes.slice_ref(rest)) };
         Ok(StoredVersion { envelope, base, length: Some(length), is_unconverted: false })
     }

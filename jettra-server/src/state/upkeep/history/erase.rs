@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::ops::Bound;
 
 use crate::state::machine::State;
-use crate::state::model::{Change, Changed, Halt, made_at, system};
+use crate::state::model::{Change, Changed, Halt, created_revision, system};
 use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order};
@@ -34,7 +34,7 @@ type KeyRange = (Vec<u8>, Vec<u8>);
 /// Whether a collection was purged after the purge at the revision `erased`.
 pub(super) fn awaits_erasure(view: &View, collection: CollectionId, erased: u64) -> bool {
     let purged = view.core.policies.of(collection).purged.rev;
-    purged > erased && purged >= made_at(collection.0)
+    purged > erased && purged >= created_revision(collection.0)
 }
 
 /// The key ranges that may hold data of the purges after `erased`. The ids of released collections and dropped indexes
@@ -112,7 +112,9 @@ impl State {
         let is_swept = |id: CollectionId| {
             let (census, purged) =
                 (self.ledger().lock().account(id).census, view.core.policies.of(id).purged.rev.min(rev));
-            system::is_system(id) || purged < made_at(id.0) || census.is_some_and(|census| census.policy >= purged)
+            system::is_system(id)
+                || purged < created_revision(id.0)
+                || census.is_some_and(|census| census.policy >= purged)
         };
         if !view.core.stored_collections().into_iter().all(is_swept) {
             return Ok(false);

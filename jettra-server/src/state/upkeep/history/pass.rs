@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use crate::state::machine::State;
 use crate::state::model::{
-    Account, Census, Content, Envelope, Halt, Kept, RestorePoint, RetentionRule, StoredVersion, Verdict, VersionWalk,
-    system,
+    Account, Census, Content, Envelope, Halt, HistorySummary, RestorePoint, RetentionRule, StoredVersion, Verdict,
+    VersionWalk, system,
 };
 use crate::state::upkeep::reclaim::move_tombstone;
 use crate::state::versions::Versions;
@@ -44,7 +44,7 @@ struct Document {
     /// The last version whose body is known: the likely base of the next delta.
     successor: Option<Envelope>,
     /// The deltas since the last full body.
-    chain: Kept,
+    chain: HistorySummary,
     /// The first and last key of the expired versions that remain to be deleted.
     expired: Option<(Vec<u8>, Vec<u8>)>,
 }
@@ -272,7 +272,7 @@ impl Step<'_> {
             walk: retained.map(|newest| self.rule.clone().walk(newest)),
             tombstone: retained.filter(|newest| newest.body().is_none()).cloned(),
             successor: newest,
-            chain: Kept::default(),
+            chain: HistorySummary::default(),
             expired: None,
         })
     }

@@ -98,7 +98,7 @@ impl World {
     async fn wait_for_no_transactions(&self, limit: Duration) {
         eventually(limit, "no transaction is open", async || {
             for node in &self.cluster.nodes {
-                if let open @ 1.. = node.figure::<u64>("jettra_transactions").await? {
+                if let open @ 1.. = node.metric::<u64>("jettra_transactions").await? {
                     return Err(format!("{} has {open}", node.id));
                 }
             }

@@ -62,7 +62,7 @@ pub(super) fn candidates(reader: &Arc<Reader>, near: &Near) -> Result<Candidates
         queue: BinaryHeap::new(),
         returned: (index.multikey.is_set() || reader.source.unrecorded().is_some()).then(HashSet::new),
         measured: HashSet::new(),
-        dense_levels: (reader.source.about() / CELL_ENTRIES as u64).max(1).ilog(4),
+        dense_levels: (reader.source.estimated_count() / CELL_ENTRIES as u64).max(1).ilog(4),
         memory: reader.budget.reservation(Consumer::Named("the search for the nearest points")),
     };
     search.add_node(Node::root(None))?;

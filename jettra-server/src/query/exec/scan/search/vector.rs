@@ -7,7 +7,7 @@ use super::{other_conditions, quantized};
 use crate::document::Sort;
 use crate::document::geo::float_json;
 use crate::document::index::fault::IndexFault;
-use crate::document::names::shown;
+use crate::document::names::quote_truncated;
 use crate::document::path::set::PathSet;
 use crate::document::projection::metadata::{self, Meta};
 use crate::document::value::compose::ObjectWriter;
@@ -81,7 +81,7 @@ pub fn prefilter(scan: &Scan, query: &VectorQuery) -> Scan {
 /// The id of the index that a query names, and its field.
 fn find_field<'s>(source: &'s dyn Source, scan: &Scan, query: &VectorQuery) -> Result<(u64, &'s VectorField)> {
     let all = source.indexes().iter().filter_map(|index| Some((index, index.definition.vector()?)));
-    let name = || shown(&query.index);
+    let name = || quote_truncated(&query.index);
     let Some((index, layout)) = all.clone().find(|(index, _)| index.definition.name == query.index) else {
         let known: Vec<&str> = all.map(|(index, _)| index.definition.name.as_str()).collect();
         let advice = match known[..] {

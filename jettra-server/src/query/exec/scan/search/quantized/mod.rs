@@ -33,7 +33,7 @@ const CONSUMER: Consumer = Consumer::Named("the vector search");
 /// Offers every match of `prefilter` that may be among the results. Returns `None`, having offered nothing, if the
 /// caller must scan.
 pub fn rank(search: &Reader, prefilter: &Scan, top: &mut TopVectors<'_>) -> Result<Option<Choice>> {
-    let documents = search.source.about();
+    let documents = search.source.estimated_count();
     let Some(limit) = search.scan.end().filter(|limit| *limit as u64 <= documents / 4) else { return Ok(None) };
     if prefilter.hint.is_some() || prefilter.after.is_some() {
         return Ok(None);
@@ -107,7 +107,7 @@ fn read(source: &dyn Source, vectors: &VectorReader, memory: &mut Reservation) -
 
 /// Whether the size of the collection or an index shows that the filter has at most about `count` matches.
 fn matches_at_most(reader: &Arc<Reader>, count: u64) -> Result<bool> {
-    if reader.source.about() <= count {
+    if reader.source.estimated_count() <= count {
         return Ok(true);
     }
 

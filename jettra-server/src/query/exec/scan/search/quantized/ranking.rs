@@ -106,7 +106,7 @@ impl<'a, 't> CachedRanking<'a, 't> {
     /// Returns false if it gives up while unread rows may still be among the results.
     fn read_candidates(&mut self, limit: usize) -> Result<bool> {
         let expected = 4 * limit + SPARE_CANDIDATES;
-        let max_candidates = expected + self.reader.source.about() as usize / DOCUMENTS_PER_CANDIDATE;
+        let max_candidates = expected + self.reader.source.estimated_count() as usize / DOCUMENTS_PER_CANDIDATE;
         let turn = 1 + limit + self.unread.count() * self.top.field.dimensions / BYTES_PER_CANDIDATE;
 
         for count in 0..max_candidates {
