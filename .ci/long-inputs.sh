@@ -13,7 +13,8 @@ exploring_steps=(fuzz advisories)
 # Prints the inputs of a step as git pathspecs. The files of a `name:` pathspec are readable, but only their names count.
 inputs_of() {
     local product=(Cargo.{toml,lock} .cargo patches ':!patches/*/README.md' jettra-{client,server,shell}/Cargo.toml
-        'jettra-*/src/*' jettra-server/{build.rs,ui} .ci/{conda-tools,find-rclone,prerequisites,test-runner})
+        'jettra-*/src/*' jettra-server/{build.rs,ui} .ci/{conda-tools,find-rclone,prerequisites,test-runner}
+        tests/watchdog)
     local without_unit_tests=(':!jettra-*/src/*tests.rs' ':!jettra-*/src/*/tests/*')
     local unit_tests=(jettra-server/{tests,proptest-regressions} fuzz/seeds packaging/jettra.env)
 
