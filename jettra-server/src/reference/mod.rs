@@ -6,6 +6,7 @@
 
 pub mod configuration;
 mod errors;
+mod feature_levels;
 mod limits;
 mod metrics;
 mod mongodb;
