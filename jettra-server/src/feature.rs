@@ -12,7 +12,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The highest level that this version supports.
-pub const LEVEL: u64 = 12;
+pub const LEVEL: u64 = 13;
 
 // Level 2
 

@@ -8,6 +8,9 @@ use serde_json::{Map, Value};
 
 use super::rng::Rng;
 
+/// The lowest feature level at which a random run starts.
+const OLDEST_LEVEL: u64 = 10;
+
 pub const ADMIN_PASSWORD: &str = "simulated password";
 pub const CLUSTER_SECRET: &str = "the secret of a simulated cluster";
 pub const DATA_DIR: &str = "/simulated/data";
@@ -60,7 +63,7 @@ impl Settings {
         let heartbeat_ms = *rng.pick(&[50, 100, 100, 250, 250]);
         let max_latency = *rng.pick(&[1, 3, heartbeat_ms / 10, heartbeat_ms * 3 / 10]);
         let max_sync_latency = *rng.pick(&[2, 10, 30, heartbeat_ms / 2]);
-        let older_level = feature::LEVEL - rng.fork("level").range(1..=2);
+        let older_level = rng.fork("level").range(OLDEST_LEVEL..=feature::LEVEL - 1);
 
         let mut settings = Settings {
             founders: nodes > 1 && rng.percent(50),
