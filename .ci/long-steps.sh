@@ -133,7 +133,7 @@ step_shipped() {
 step_guest() {
     local old_server
     .ci/prerequisites qemu-system-x86 e2fsprogs
-    old_server=$(tests/released/build b257d43f)
+    old_server=$(tests/released/build c5d2bbce)
     packaging/release --fast
     as_root packaging/test-guest "$target/ship/artifacts" "$target/ship/base.tar" "$old_server"
 }

@@ -11,7 +11,8 @@ from control_plane import NAMESPACE, ZONE_LABEL, eventually
 from pods import run
 from release import CHART, PASSWORD, RELEASE, ROOT, helm, helm_fails
 
-RELEASED_COMMIT = "b257d43f"
+LAST_RELEASE = "0.6.0"
+RELEASED_COMMITS = {"0.5.0": "b257d43f", LAST_RELEASE: "c5d2bbce"}
 FIRST_SECRET = "s" * 32
 
 
@@ -22,10 +23,24 @@ def printed(start, word=""):
 
 
 def upgrade_from_the_released_chart(release, directory):
-    archive = directory / "released.tgz"
-    run(
-        "git", "-c", f"safe.directory={ROOT}", "-C", ROOT, "archive", "-o", archive, f"{RELEASED_COMMIT}:packaging/helm"
-    )
+    """The rollback runs the released chart's hook."""
+    upgrade_from(LAST_RELEASE, release, directory)
+
+
+def upgrade_from_the_chart_of_0_5(release, directory):
+    """This chart lacks many values, so the later upgrades with --reuse-values depend on the templates' defaults."""
+    upgrade_from("0.5.0", release, directory)
+
+
+def upgrade_from(version, release, directory):
+    if release.stateful_set():
+        release.uninstall()
+    release.orders = 0
+
+    archive = directory / f"{version}.tgz"
+    chart = f"{RELEASED_COMMITS[version]}:packaging/helm"
+    run("git", "-c", f"safe.directory={ROOT}", "-C", ROOT, "archive", "-o", archive, chart)
+
     # Kubernetes sets this variable for a Service named jettra, unless service links are off.
     link = "--set=extraEnv[0].name=JETTRA_PORT,extraEnv[0].value=tcp://10.77.0.100:8080"
     auth = f"--set-string=auth.adminPassword={PASSWORD},auth.clusterSecret={FIRST_SECRET}"
@@ -37,7 +52,7 @@ def upgrade_from_the_released_chart(release, directory):
     release.wait_until_healthy()
     helm("rollback", RELEASE)
     release.wait_until_healthy()
-    assert release.pod(0).container["image"].endswith(":0.5.0")
+    assert release.pod(0).container["image"].endswith(f":{version}")
 
     # --reuse-values hides the new chart's defaults.
     release.upgrade(f"--set=auth.adminPassword={PASSWORD}")
@@ -304,8 +319,9 @@ def restore_a_cluster(release, directory):
 
 # The first scenario of each group installs the release that the others use.
 GROUPS = [
+    [upgrade_from_the_released_chart],
     [
-        upgrade_from_the_released_chart,
+        upgrade_from_the_chart_of_0_5,
         update_while_a_pod_is_down,
         update_on_delete,
         scale,

@@ -34,6 +34,7 @@ from released_corrections import (
     SINCE_0_3,
     SINCE_0_4,
     SINCE_0_5,
+    SINCE_0_6,
     Case,
     Recognizer,
     follows_latest_beyond_a_limit,
@@ -77,13 +78,19 @@ RELEASES = {
     "0.3.0": Release("2094c82a", SINCE_0_3, CommandsOf03, {STRICT: True}),
     "0.4.0": Release("ae1c8a1e", SINCE_0_4, CommandsOf04),
     "0.5.0": Release("b257d43f", SINCE_0_5, CommandsOf04),
+    "0.6.0": Release("c5d2bbce", SINCE_0_6, CommandsOf04),
 }
 
 
 def corrections_since(release: Release) -> dict[str, Recognizer]:
-    """The corrections of 0.5.0 also apply to the releases before 0.4.0, and this version's apply to every release."""
-    inherited = {} if release is RELEASES["0.5.0"] else SINCE_0_4
-    return release.corrections | inherited | SINCE_0_5
+    """From 0.4.0 on, the corrections of a release's results also apply to every earlier release."""
+    versions = list(RELEASES)
+    first = max(list(RELEASES.values()).index(release), versions.index("0.4.0"))
+
+    corrections = dict(release.corrections)
+    for version in versions[first:]:
+        corrections |= RELEASES[version].corrections
+    return corrections
 
 
 def released_server(commit: str) -> str:

@@ -130,6 +130,14 @@ class Released(RecordedCase):
                     with self.subTest(name, commit=release.commit):
                         self.assertIsNone(recognized(release.corrections, replace(case, new=wrong)), wrong)
 
+    def test_a_release_inherits_only_later_corrections(self):
+        releases = released.RELEASES
+        self.assertEqual(released.corrections_since(releases["0.6.0"]), releases["0.6.0"].corrections)
+        self.assertEqual(
+            released.corrections_since(releases["0.2.0"]).keys(),
+            {name for version in releases.keys() - {"0.3.0"} for name in releases[version].corrections},
+        )
+
     def test_beyond_a_lifted_limit_only_the_outcome_of_the_latest_release_is_accepted(self) -> None:
         failure = Outcome(code="2", message="$add would give a date outside the years 0 to 9999")
         right = Outcome(json.dumps([{"v": {"$date": {"$numberLong": "253402300800000"}}}]))

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::released::{Release, V0_3, V0_4, V0_5};
+use super::released::{Release, V0_3, V0_4, V0_5, V0_6};
 use crate::common::{LIMIT, Node, eventually};
 use crate::storage::archive_forks::{copy_of, reported_timeline};
 use crate::storage::archive_recovery::{Site, insert};
@@ -57,6 +57,12 @@ async fn soak_released_ae1c8a1e_archive_continues_through_a_rollback_and_an_upgr
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
 async fn soak_released_b257d43f_archive_continues_through_a_rollback_and_an_upgrade() {
     assert!(!roll_back_and_upgrade(&V0_5).await.contains("before feature level 10"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
+async fn soak_released_c5d2bbce_archive_continues_through_a_rollback_and_an_upgrade() {
+    assert!(!roll_back_and_upgrade(&V0_6).await.contains("before feature level 10"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

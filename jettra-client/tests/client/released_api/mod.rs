@@ -1,4 +1,4 @@
-//! A program that uses the whole public API of the client of each release from a7c10c3 to b257d43f. It stops
+//! A program that uses the whole public API of the client of each release from a7c10c3 to c5d2bbce. It stops
 //! compiling if a change breaks it.
 //!
 //! It was generated from the declarations of those commits. It calls every function with its argument and return
@@ -25,6 +25,7 @@ mod items_of_0_2;
 mod items_of_0_3;
 mod items_of_0_4;
 mod items_of_0_5;
+mod items_of_0_6;
 mod types_items;
 mod wire_items;
 mod wire_items_of_0_3;
