@@ -100,7 +100,6 @@
 // connections to them only after an `address_check`.
 
 #![deny(missing_docs)]
-#![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod import;
 pub mod spreadsheet;

@@ -28,8 +28,6 @@
 //! | `failure` | the error type and its exit codes |
 //! | `text` | terminal-safe text, error carets, timestamps and file encodings |
 
-#![cfg_attr(test, allow(clippy::unwrap_used))]
-
 mod bench;
 mod cli;
 mod commands;

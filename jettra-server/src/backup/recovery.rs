@@ -360,7 +360,6 @@ fn stopped(why: &str, reached: Point) -> String {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::state::Fingerprint;

@@ -264,7 +264,6 @@ pub fn failed(path: &Path, e: &std::io::Error) -> Error {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::sys::environment::{Environment, SystemDisk};

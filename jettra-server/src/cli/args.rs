@@ -163,8 +163,6 @@ fn argument(key: &'static Key) -> Option<Arg> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use std::collections::BTreeMap;
 
     use clap::CommandFactory;

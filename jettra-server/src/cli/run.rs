@@ -266,7 +266,6 @@ async fn forever_unless(ended: Option<oneshot::Receiver<()>>) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::time::Duration;
 

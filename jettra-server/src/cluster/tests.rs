@@ -1,5 +1,4 @@
 //! A node's own work.
-#![allow(clippy::unwrap_used)]
 
 use super::*;
 use crate::cluster::local::identity::Membership;

@@ -28,7 +28,6 @@ mod scalar;
 mod select;
 mod sql;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod text;
 

@@ -23,7 +23,6 @@ pub mod extended;
 pub mod filter;
 pub mod geo;
 #[cfg(test)]
-#[allow(clippy::unwrap_used, clippy::expect_used)]
 mod golden;
 pub mod index;
 pub mod json;

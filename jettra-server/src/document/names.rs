@@ -386,7 +386,6 @@ fn reserved(what: &str, name: &str) -> Error {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

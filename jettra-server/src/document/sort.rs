@@ -370,7 +370,6 @@ pub(crate) fn extreme<'a>(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

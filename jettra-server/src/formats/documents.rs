@@ -110,7 +110,6 @@ pub fn documents<'r>(input: impl Read + 'r, format: Format, types: &str, max_byt
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -88,7 +88,6 @@ fn single(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

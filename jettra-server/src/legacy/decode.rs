@@ -241,7 +241,6 @@ fn engine(input: &mut &[u8], out: &mut Vec<u8>, depth: usize) -> Result<()> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::io::Write as _;
 

@@ -43,7 +43,6 @@ mod statement;
 mod stream_state;
 mod tail_state;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod topology;
 mod transaction_tag;

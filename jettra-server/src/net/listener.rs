@@ -149,8 +149,6 @@ fn describe_listeners(address: SocketAddr) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use tokio::net::TcpStream;
 
     use super::*;

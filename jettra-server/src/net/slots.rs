@@ -216,8 +216,6 @@ fn network(ip: IpAddr) -> Option<Network> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
 
     fn from(ip: &str, port: u16) -> SocketAddr {

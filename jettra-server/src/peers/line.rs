@@ -142,7 +142,6 @@ impl<R: AsyncRead + Unpin> Receiver<R> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::super::Key;
     use super::*;

@@ -19,13 +19,11 @@ mod explain;
 pub mod logical;
 pub mod memory;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod model;
 mod optimize;
 mod outline;
 pub mod source;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod view;
 pub mod views;

@@ -304,8 +304,6 @@ pub(super) async fn run<Head: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
     use crate::sys::environment::Environment;
 

@@ -61,7 +61,6 @@ mod read;
 mod salvage;
 mod stage;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod timeline;
 mod upkeep;

@@ -216,7 +216,6 @@ fn join(space: u8, parts: &[&[u8]]) -> Vec<u8> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -50,7 +50,6 @@ mod sled;
 mod sorted;
 mod store;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod suite;
 mod throttle;
 #[cfg(test)]

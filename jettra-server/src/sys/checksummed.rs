@@ -91,7 +91,6 @@ pub fn damaged(path: &Path) -> io::Error {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

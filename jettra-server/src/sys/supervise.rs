@@ -82,8 +82,6 @@ impl<F: FnOnce()> Drop for DropGuard<F> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[tokio::test]

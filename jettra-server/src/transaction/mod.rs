@@ -26,7 +26,6 @@ mod recorded_scan;
 mod session;
 mod source;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod unique;
 mod work;

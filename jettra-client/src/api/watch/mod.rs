@@ -382,7 +382,6 @@ fn unreadable(what: impl ToString) -> Error {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::testing::FakeNode;

@@ -250,8 +250,6 @@ fn mongo_ports(nodes: u16, first_http_port: u16) -> Vec<u16> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use std::collections::BTreeSet;
 
     use super::*;

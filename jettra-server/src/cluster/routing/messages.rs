@@ -121,7 +121,6 @@ pub fn wrong_answer() -> Error {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

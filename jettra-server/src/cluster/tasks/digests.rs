@@ -371,7 +371,6 @@ pub fn digests(local: &LocalNode, request: DigestRequest) -> Result<DigestAnswer
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -8,7 +8,6 @@ mod lower;
 mod redact;
 mod superset;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 pub(super) use crate::document::expression::sql::{

@@ -295,7 +295,6 @@ fn after(rest: &mut &[u8], separators: &[u8], count: usize) -> Option<i64> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use proptest::prelude::*;
 

@@ -28,7 +28,6 @@ mod hash;
 mod hoist;
 mod invariant;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod loop_tests;
 mod mathematics;
 mod numeric_text;
@@ -45,7 +44,6 @@ pub(crate) mod sql;
 mod strings;
 mod summaries;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod values;
 

@@ -15,7 +15,6 @@ pub mod id;
 pub(crate) mod nan;
 mod normalize;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod typed;
 mod types;

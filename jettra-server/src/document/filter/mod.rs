@@ -21,7 +21,6 @@ mod redact;
 mod search;
 mod show;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 pub(crate) use dates::{DateCondition, DateOperands, sorted};

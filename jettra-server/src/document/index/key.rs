@@ -204,7 +204,6 @@ pub(in crate::document) fn values(
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::document::sort::Sort;

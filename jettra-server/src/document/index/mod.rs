@@ -530,7 +530,6 @@ fn parse_collation(definition: Value<'_>) -> Result<Option<Collation>> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -36,5 +36,4 @@ impl JsonError {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;

@@ -199,7 +199,6 @@ fn exponent_of(text: &[u8]) -> i128 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -16,7 +16,6 @@ pub use query::TextQuery;
 pub const ANALYZER: &str = "1; rust-stemmers 1.2.0; stop-words 0.10.1; icu_properties_data 2.4.0";
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -25,7 +25,6 @@ pub(super) mod patch;
 mod pipeline;
 mod positional;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod time;
 

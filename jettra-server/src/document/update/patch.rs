@@ -115,7 +115,6 @@ fn push_key(out: &mut Vec<u8>, empty: usize, raw_key: &str) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use proptest::prelude::*;
     use serde_json::{Map, Value};

@@ -185,7 +185,6 @@ fn check_within(bytes: usize, limit: usize) -> Result<()> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

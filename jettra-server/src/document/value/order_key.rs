@@ -205,7 +205,6 @@ fn push_bytes(out: &mut Vec<u8>, mut rest: &[u8]) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use proptest::prelude::*;
 

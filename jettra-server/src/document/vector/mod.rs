@@ -9,7 +9,6 @@ mod read;
 mod score;
 mod similarity;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::sync::Arc;

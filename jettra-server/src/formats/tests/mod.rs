@@ -1,7 +1,5 @@
 //! Properties of export and import together.
 
-#![allow(clippy::unwrap_used)]
-
 mod tools;
 
 use proptest::prelude::*;

@@ -192,7 +192,6 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for RequestLineFilter<S> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::net::SocketAddr;
 

@@ -25,26 +25,22 @@ mod group;
 mod join;
 mod join_table;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod large_row_tests;
 mod lookup;
 mod lookup_unwind;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod model;
 mod redact;
 mod row;
 pub(super) mod scan;
 mod seek;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod series_tests;
 mod set_operation;
 mod sort;
 mod subquery;
 mod suspended;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod unwind;
 mod window;

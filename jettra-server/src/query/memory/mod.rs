@@ -18,7 +18,6 @@ mod spill;
 mod spool;
 mod table;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 pub(crate) mod tests;
 mod time_slices;
 

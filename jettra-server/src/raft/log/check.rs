@@ -210,7 +210,6 @@ impl End {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use raft_log::codeq::Encode as _;
 

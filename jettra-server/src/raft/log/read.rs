@@ -138,7 +138,6 @@ fn entries_in(path: &Path, first: u64) -> io::Result<BTreeMap<u64, Entry>> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use openraft::EntryPayload;
 

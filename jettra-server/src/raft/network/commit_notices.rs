@@ -58,7 +58,6 @@ impl CommitNotices {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use futures_util::stream;
     use openraft::EntryPayload;

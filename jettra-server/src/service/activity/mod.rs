@@ -15,6 +15,5 @@ pub mod reports;
 mod slow_log;
 pub(super) mod subject;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 pub(super) mod tracker;

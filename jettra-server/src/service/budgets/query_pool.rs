@@ -183,7 +183,6 @@ impl Drop for Queued<'_> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::sync::Barrier;
 

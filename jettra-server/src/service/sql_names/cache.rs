@@ -75,7 +75,6 @@ impl EvidenceCache {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::dialect::{self, Catalog, Environment};

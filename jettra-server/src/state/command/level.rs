@@ -269,7 +269,6 @@ fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::state::model::Settings;

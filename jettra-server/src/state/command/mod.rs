@@ -30,7 +30,6 @@ mod properties;
 mod reads;
 mod rejection;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod write;
 

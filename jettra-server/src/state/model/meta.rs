@@ -183,7 +183,6 @@ impl ChangeBytes {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -179,7 +179,6 @@ impl Near {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::storage::{Batch, Options};

@@ -17,7 +17,6 @@ mod rows;
 mod segment;
 mod table;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 pub(super) use self::cache::{CacheKey, VectorCache};

@@ -88,7 +88,6 @@ impl Extents {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::storage::keys::{self, CollectionId};

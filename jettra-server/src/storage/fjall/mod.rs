@@ -30,7 +30,6 @@ mod checkpoint;
 mod compaction;
 mod cursor;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod cursor_tests;
 mod extents;
 mod failure;
@@ -47,20 +46,16 @@ mod rewrite;
 mod run;
 pub(super) mod salvage;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod scale_tests;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod space_tests;
 mod split;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod stress;
 mod survey;
 mod table;
 mod tables;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 mod tombstones;
 mod tree;

@@ -9,7 +9,6 @@
 mod cores;
 mod parts;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::sync::Arc;

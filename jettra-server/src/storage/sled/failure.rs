@@ -25,7 +25,6 @@ pub(super) fn panicked(path: &Path, when: &str, panic: &(dyn std::any::Any + Sen
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -478,7 +478,6 @@ fn try_open_db(config: &SledConfig, name: &str) -> Result<Db> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

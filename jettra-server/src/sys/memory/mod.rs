@@ -9,7 +9,6 @@
 mod class;
 mod ledger;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::sync::Arc;

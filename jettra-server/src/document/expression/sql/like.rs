@@ -189,8 +189,6 @@ fn folded(c: char) -> char {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     fn fits(text: &str, pattern: &str, ignores_case: bool) -> bool {

@@ -7,7 +7,6 @@ pub mod geo;
 pub mod geo_key;
 mod keys;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 pub mod text;
 pub mod vector;

@@ -7,7 +7,6 @@ mod node;
 mod parse;
 pub(in crate::document) mod report;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::sync::atomic::Ordering;

@@ -13,7 +13,6 @@ mod check;
 mod indexes;
 mod parse;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -294,7 +294,6 @@ fn push_text(key: &mut Vec<u8>, text: &str) {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use serde_json::json;
 

@@ -6,8 +6,6 @@
 //! - `schemas`: JSON Schemas from Rust types
 //! - `assemble`, `markdown`: the two outputs
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 mod assemble;
 mod headers;
 mod markdown;

@@ -129,7 +129,6 @@ fn malformed(field: &str) -> Error {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use bson::rawdoc;
 

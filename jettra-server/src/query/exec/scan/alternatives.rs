@@ -125,7 +125,6 @@ fn equality<'t>(test: &'t Test, collation: &Collation) -> Option<(&'t Path, Vec<
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
     use crate::document::ValueModel;

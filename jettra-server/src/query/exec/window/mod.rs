@@ -24,7 +24,6 @@ mod selection;
 mod series;
 mod sums;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::sync::Arc;

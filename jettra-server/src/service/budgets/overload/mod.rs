@@ -10,7 +10,6 @@
 mod footprint;
 mod lane;
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::collections::BTreeMap;

@@ -2,7 +2,6 @@
 //! operators are deferred to the commit.
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests;
 
 use std::cell::RefCell;

@@ -175,7 +175,6 @@ fn split_lives(bytes: &[u8]) -> Result<(u16, impl Iterator<Item = (u64, u64)>), 
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

@@ -417,7 +417,6 @@ fn check_recipients(keys: &Value) -> std::result::Result<(), String> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 

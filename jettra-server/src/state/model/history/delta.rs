@@ -110,7 +110,6 @@ pub(in crate::state::model) fn decode(mut delta: &[u8], base: &[u8], length: usi
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use proptest::prelude::*;
 
