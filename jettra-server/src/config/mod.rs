@@ -7,7 +7,6 @@
 //! - `build`: validates the merged values and builds a [`Config`]
 //! - `file`: finds and reads `config.json` and the environment
 //! - `variables`: warnings about unknown environment variables
-//! - `old_keys`: the obsolete keys of JettraDBVM, the predecessor of JettraDB
 //! - `types`: [`NodeName`], [`NodeUrl`], [`Secret`]; `mongo_version`: [`MongoVersion`]
 //!
 //! Flags override the environment, which overrides the file, which overrides the defaults. [`Config::load`] reads the
@@ -18,7 +17,6 @@ mod file;
 mod keys;
 mod memory;
 mod mongo_version;
-mod old_keys;
 #[cfg(test)]
 mod tests;
 mod timings;

@@ -10,7 +10,15 @@ use serde_json::{Map, Value};
 use super::ConfigError;
 use super::keys::{KEYS, Key, Kind};
 use super::types::Secret;
-use super::{old_keys, variables};
+use super::variables;
+
+/// The key that configured a cluster of JettraDBVM, the predecessor of JettraDB. Its keys are recognized so that its
+/// configuration files can be reused.
+const FEDERATED_SERVERS: &str = "FederatedServers";
+/// Keys of JettraDBVM that are ignored. The cluster itself and the stored users replace these settings.
+const OBSOLETE_KEYS: [&str; 4] = ["Role", "SessionTimeout", "ClusterID", "Mode"];
+/// The prefixes of other obsolete keys.
+const OBSOLETE_PREFIXES: [&str; 2] = ["system_", "admin"];
 
 /// The source of a configuration value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,11 +97,11 @@ impl Values {
                             meant: key.name,
                         });
                     }
-                    if let Some(instead) = old_keys::needs_another_cluster(&name, &value) {
+                    if let Some(instead) = needs_another_cluster(&name, &value) {
                         let origin = Source::File(file.path.clone());
                         return Err(ConfigError::Replaced { name, origin, instead });
                     }
-                    if old_keys::is_without_meaning(&name) {
+                    if is_without_meaning(&name) {
                         old.push(name);
                         continue;
                     }
@@ -221,4 +229,25 @@ fn unknown_key(name: &str, path: &Path) -> String {
         None => "see --help for the keys".to_owned(),
     };
     format!("unknown key {name:?} in {} is ignored: {hint}", path.display())
+}
+
+/// Returns the settings to use instead if the key is a non-empty `FederatedServers`. If that key were ignored, each node
+/// would silently create its own standalone database.
+fn needs_another_cluster(name: &str, value: &Value) -> Option<&'static str> {
+    let is_empty = match value {
+        Value::Array(servers) => servers.is_empty(),
+        Value::String(servers) => servers.trim().is_empty(),
+        Value::Null => true,
+        _ => false,
+    };
+    (name.eq_ignore_ascii_case(FEDERATED_SERVERS) && !is_empty).then_some(
+        "\"distributed\": true on every node, \"Bootstrap\": true on the first node only, and \"Peers\" to the URLs \
+         of the other nodes",
+    )
+}
+
+/// Whether `name` is an obsolete key that can be ignored.
+fn is_without_meaning(name: &str) -> bool {
+    let known = OBSOLETE_KEYS.iter().chain(&[FEDERATED_SERVERS]).any(|key| key.eq_ignore_ascii_case(name));
+    known || OBSOLETE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

@@ -2,7 +2,7 @@
 //!
 //! - `sql`: SQL, and JQL's `FIND`, translated from the syntax tree of `sqlparser`
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: their shared reader and positions;
-//!   `parameters`: the values of `?` placeholders; `conversions`: the typed values in shell text
+//!   `parameters`: the values of `?` placeholders
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
 //! - `action`, `operation`, `change`, `insert`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `diagnostics`: SQL that probably misreads a name or an operand
@@ -15,7 +15,6 @@ mod action;
 mod ambiguity;
 mod change;
 pub mod command;
-mod conversions;
 mod data_type;
 pub mod diagnostics;
 mod insert;

@@ -7,7 +7,6 @@ use std::cell::Cell;
 use jettra_client::syntax::{self, Kind, Language};
 use sqlparser::tokenizer::Location;
 
-use super::conversions::Conversions;
 use super::parameters::{Dollars, Parameters};
 use crate::document::names::quote_truncated;
 use crate::document::{Notations, ParseMode, ValueModel};
@@ -330,5 +329,30 @@ impl<'a> Reader<'a> {
             }
             Some(_) => Err(self.unexpected("the end")),
         }
+    }
+}
+
+/// Where ObjectIds, UUIDs and dates have occurred in the text that was read so far. A `json` database stores them
+/// as strings.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Conversions {
+    /// Whether the reader is in a filter or in options, rather than in data to store.
+    pub is_in_filter: bool,
+    /// An upsert stores the values of its filter.
+    pub has_upsert: bool,
+    occur_in_data: bool,
+    occur_in_filter: bool,
+}
+
+impl Conversions {
+    /// Records a typed value at the current position.
+    pub fn record(&mut self) {
+        self.occur_in_filter |= self.is_in_filter;
+        self.occur_in_data |= !self.is_in_filter;
+    }
+
+    /// Whether writing the text stores a typed value.
+    pub fn are_in_data(self) -> bool {
+        self.occur_in_data || (self.occur_in_filter && self.has_upsert)
     }
 }

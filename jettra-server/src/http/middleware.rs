@@ -19,8 +19,7 @@ use crate::http::app::App;
 use crate::http::audit::RequestAudit;
 use crate::http::body;
 use crate::http::conn::info::ConnectionInfo;
-use crate::http::expected_cluster;
-use crate::http::header_names::{INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
+use crate::http::header_names::{CLUSTER, EXPECTED_CLUSTER, INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
 use crate::http::request::{self, Query, Request, RequestHead};
@@ -46,7 +45,7 @@ pub(super) async fn serve(
     let started = Instant::now();
     let id = app.request_ids.assign(&parts.headers);
     let span = span::of(route, &id, info.ends.peer);
-    let expected = expected_cluster::of(&parts.headers).cloned();
+    let expected = expected_cluster(&parts.headers).cloned();
 
     let audit = RequestAudit::new(&app.service.cluster, route, &parts, info.ends.peer);
     let mut exchange =
@@ -107,7 +106,7 @@ impl Exchange<'_> {
         }
 
         // Before authentication, so that another cluster's credentials do not count as a failed login.
-        expected_cluster::check(self.app, self.expected)?;
+        check_cluster(self.app, self.expected)?;
         check_one_host(&parts.headers)?;
         if route.kind != Kind::Page || route.access == Access::Machine {
             check_page(&parts.headers, authority(parts))?;
@@ -242,7 +241,7 @@ impl Exchange<'_> {
         if !self.is_known
             && let Some(expected) = self.expected
         {
-            expected_cluster::confirm(self.app, expected, response.headers_mut());
+            confirm_cluster(self.app, expected, response.headers_mut());
         }
         finish(self.app, response, self.is_known)
     }
@@ -331,7 +330,7 @@ pub(super) fn finish(app: &App, mut response: HttpResponse, known: bool) -> Http
         headers.remove(INDEX);
         return response;
     }
-    expected_cluster::announce(app, headers);
+    announce_cluster(app, headers);
     insert(headers, NODE, app.service.cluster.name());
     let (role, leader) = app.service.cluster.status.renderer.standing();
     insert(headers, ROLE, role.as_str());
@@ -344,4 +343,38 @@ pub(super) fn finish(app: &App, mut response: HttpResponse, known: bool) -> Http
         insert(headers, LEADER, url);
     }
     response
+}
+
+/// Rejects a request for another cluster. A node without a cluster has no data, and reports that itself.
+fn check_cluster(app: &App, expected: Option<&HeaderValue>) -> Result<()> {
+    let Some(expected) = expected else { return Ok(()) };
+    if own_cluster_id(app).is_none_or(|own| own == *expected) {
+        return Ok(());
+    }
+
+    let message = "this node belongs to another cluster than the header Jettra-Cluster names: check the URL";
+    Err(Error::unavailable(message).with("otherCluster", true))
+}
+
+/// The header `Jettra-Cluster`, with which a client names the only cluster that may execute its request.
+fn expected_cluster(request: &HeaderMap) -> Option<&HeaderValue> {
+    request.get(EXPECTED_CLUSTER)
+}
+
+/// Confirms the cluster to an unauthenticated caller, who learns only an id that it has sent.
+fn confirm_cluster(app: &App, expected: &HeaderValue, response: &mut HeaderMap) {
+    if let Some(own) = own_cluster_id(app).filter(|own| own == expected) {
+        response.insert(CLUSTER, own);
+    }
+}
+
+/// Names the cluster to an authenticated caller.
+fn announce_cluster(app: &App, response: &mut HeaderMap) {
+    if let Some(own) = own_cluster_id(app) {
+        response.insert(CLUSTER, own);
+    }
+}
+
+fn own_cluster_id(app: &App) -> Option<HeaderValue> {
+    HeaderValue::try_from(app.service.cluster.local.identity.cluster_id()?).ok()
 }

@@ -17,7 +17,6 @@ mod body;
 mod body_fields;
 mod cluster_feed;
 mod conn;
-mod expected_cluster;
 mod fingerprint;
 mod header_names;
 mod meter;
@@ -36,7 +35,6 @@ mod rpc;
 mod span;
 mod sse;
 mod upload;
-mod warning_header;
 
 pub use self::app::App;
 pub use self::conn::server::serve;

@@ -22,6 +22,10 @@ use crate::service::query::QueryResult;
 use crate::service::stream::{Chunk, ChunkStream, Output};
 use crate::sys::environment::Random;
 
+/// Proxies commonly limit all headers of a response to 4 KiB.
+const MAX_WARNING_BYTES: usize = 2 << 10;
+const WARNING_SEPARATOR: &str = " | ";
+
 /// A response as the HTTP library takes it.
 pub type HttpResponse = axum::http::Response<Body>;
 
@@ -171,7 +175,7 @@ impl Response {
     /// Adds the header `X-Jettra-Warning` if there are warnings.
     #[must_use]
     pub fn warning<'a>(mut self, warnings: impl IntoIterator<Item = &'a str>) -> Self {
-        self.headers.extend(super::warning_header::encode(warnings.into_iter()).map(|text| ("x-jettra-warning", text)));
+        self.headers.extend(warning_header(warnings.into_iter()).map(|text| ("x-jettra-warning", text)));
         self
     }
 
@@ -289,6 +293,30 @@ fn with_log_id(e: Error, random: &Random) -> Error {
     let id = random.hex::<6>();
     tracing::error!(id, error = e.message(), "a request failed with an internal error");
     Error::internal(format!("internal error: the node's log has the cause under the id {id}")).with("id", id)
+}
+
+/// The value of `X-Jettra-Warning`: as many warnings as fit. Clients read only printable ASCII in a header, so other
+/// characters are escaped.
+fn warning_header<'a>(warnings: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut header = String::new();
+    for warning in warnings {
+        let complete = header.len();
+        if complete > 0 {
+            header.push_str(WARNING_SEPARATOR);
+        }
+        for character in warning.chars() {
+            match character {
+                ' '..='~' if character != '|' => header.push(character),
+                _ => header.extend(character.escape_unicode()),
+            }
+        }
+
+        if header.len() > MAX_WARNING_BYTES {
+            header.truncate(if complete > 0 { complete } else { MAX_WARNING_BYTES });
+            break;
+        }
+    }
+    (!header.is_empty()).then_some(header)
 }
 
 #[cfg(test)]

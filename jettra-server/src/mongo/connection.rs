@@ -15,7 +15,7 @@ use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
 use super::memory::{self, SMALL_MESSAGE_BYTES, reserve_growth};
 use super::server::Server;
-use super::{dispatch, monitoring};
+use super::{commands, dispatch, fields};
 use crate::auth::{FarEnd, Origin};
 use crate::error::Error;
 use crate::limits;
@@ -23,6 +23,11 @@ use crate::net::acceptor::Accepted;
 use crate::net::connection::{Connection, Wire};
 
 const READ_BUFFER_BYTES: usize = 4 << 10;
+
+/// Limits the rate of replies that a single request can cause.
+const MIN_HELLO_WAIT: Duration = Duration::from_millis(100);
+/// After an error, a driver avoids the node until the next reply, so that reply must come soon.
+const MAX_HELLO_WAIT: Duration = Duration::from_secs(1);
 
 /// Serves a connection until it ends, or until it is idle after `stop`.
 pub async fn serve(
@@ -92,7 +97,7 @@ async fn converse(
         };
 
         // A monitor counts as idle, and holds no part of the memory budget.
-        if let Some(interval) = monitoring::reply_interval(server, &message).filter(|_| memory.is_none()) {
+        if let Some(interval) = reply_interval(server, &message).filter(|_| memory.is_none()) {
             drop(asking);
             serve_monitor(server, client, &mut stream, &header, &message, interval).await?;
             continue;
@@ -128,18 +133,18 @@ async fn serve_monitor(
     message: &Message<'_>,
     interval: Duration,
 ) -> io::Result<()> {
-    let mut version = monitoring::topology_version(message.body.as_bytes());
+    let mut version = topology_version(message.body.as_bytes());
     loop {
         tokio::select! {
-            () = monitoring::topology_changed(server, version) => {}
+            () = topology_changed(server, version) => {}
             () = tokio::time::sleep(interval) => {}
             () = server.service.cluster.local.lifecycle.draining() => {}
             // The client has closed the connection.
             Ok(true) = async { stream.fill_buf().await.map(<[u8]>::is_empty) } => return Ok(()),
         }
         let reply = dispatch::execute(server, client, message).await;
-        version = monitoring::topology_version(&reply);
-        let continues = message.allows_stream && monitoring::is_success(&reply);
+        version = topology_version(&reply);
+        let continues = message.allows_stream && is_success(&reply);
         stream.write_all(&if continues { header.streamed_reply(&reply) } else { header.reply(&reply) }).await?;
         stream.flush().await?;
         if !continues {
@@ -153,4 +158,37 @@ async fn reject(stream: &mut (impl AsyncWrite + Unpin), header: &Header, error: 
     stream.write_all(&header.reply(&failure::reply(&error, "", Recovery::RetryWrite).finish())).await?;
     stream.shutdown().await?;
     Err(io::Error::other(error))
+}
+
+/// How long to delay each reply, if `message` is an awaitable `hello` from a driver that already knows this process.
+/// This is the streaming protocol of MongoDB's server monitoring specification.
+///
+/// A driver that polls would notice a draining node only at its next `hello`, 10 s later by default. If the reply has a
+/// `topologyVersion`, the driver keeps an awaitable `hello` pending instead, which the node fails as soon as it drains.
+fn reply_interval(server: &Server, message: &Message<'_>) -> Option<Duration> {
+    let (name, _) = message.body.iter().next()?.ok()?;
+    if !commands::is_hello(name.as_str()) || !message.wants_reply {
+        return None;
+    }
+    let process = message.body.get_document("topologyVersion").ok()?.get_object_id("processId").ok()?;
+    let wait = u64::try_from(fields::integer(message.body.get("maxAwaitTimeMS").ok()??)?).ok()?;
+    (process == server.process_id).then(|| Duration::from_millis(wait).clamp(MIN_HELLO_WAIT, MAX_HELLO_WAIT))
+}
+
+/// Whether a reply reports success. A failure ends the stream.
+fn is_success(reply: &[u8]) -> bool {
+    bson::RawDocument::from_bytes(reply).is_ok_and(|reply| reply.get_f64("ok").is_ok_and(|ok| ok > 0.0))
+}
+
+/// The version of the topology that a request or a reply describes.
+fn topology_version(document: &[u8]) -> Option<i64> {
+    bson::RawDocument::from_bytes(document).ok()?.get_document("topologyVersion").ok()?.get_i64("counter").ok()
+}
+
+/// Completes once a monitor that knows this version needs a new reply. A router's topology never changes.
+async fn topology_changed(server: &Server, version: Option<i64>) {
+    match server.replica_set.as_ref().zip(version) {
+        Some((set, version)) => set.changed_since(version).await,
+        None => std::future::pending().await,
+    }
 }

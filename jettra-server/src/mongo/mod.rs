@@ -5,7 +5,7 @@
 //!
 //! - `listener`, `connection`: accepting connections, and the messages of one; `memory`: their budgets
 //! - `server`, `client`, `stream_state`: the state of the node, of a connection and of a change stream; `counters`: statistics
-//! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
+//! - `frame`: OP_MSG and OP_QUERY; `cluster_time`: log indexes as times
 //! - `decode`, `encode`, `transcode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `first_write`: identifies the write that begins a transaction; `transaction_tag`: its session in change events
@@ -34,7 +34,6 @@ mod frame;
 mod listener;
 mod listing_state;
 mod memory;
-mod monitoring;
 mod recent_sessions;
 mod request;
 mod server;

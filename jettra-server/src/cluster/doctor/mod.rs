@@ -3,14 +3,12 @@
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
 //! - `votes`, `faults`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `copies`, `non_member`: the checks
-//! - `notices`, `definitions`, `zones`: conditions that do not affect health
+//! - `notices`, `zones`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
-mod cluster_time;
 mod copies;
 mod data;
-mod definitions;
 mod diagnose;
 mod faults;
 mod finding;
@@ -35,10 +33,10 @@ use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, Finding, HealthRep
 use parking_lot::Mutex;
 use serde_json::json;
 
-use self::definitions::DefinitionNotices;
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
 use self::input::{HealthInput, MemberHealth, NodePhase};
+use self::notices::DefinitionNotices;
 use super::local::clock::ClusterClock;
 use super::local::node::LocalNode;
 use super::status::alarms::{concerns, open_alarms};
@@ -80,7 +78,9 @@ impl Doctor {
         let members = self.gather().await.members;
         notices.extend(members.iter().filter_map(notices::slowed_writes));
         notices.extend(members.iter().filter_map(notices::garbage));
-        notices.extend(self.local.state().ok().and_then(|state| cluster_time::ahead(&state, self.clock.time_ms())));
+        notices.extend(
+            self.local.state().ok().and_then(|state| notices::cluster_time_ahead(&state, self.clock.time_ms())),
+        );
         notices.extend(self.local.state().ok().as_ref().and_then(limits::shortened_window));
         notices.extend(limits::memory(&self.local, self.clock.time_ms()));
         HealthReport::new(diagnosis.findings, notices)

@@ -1,16 +1,23 @@
 //! Notices: conditions that may be intended, and so do not make a cluster unhealthy.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use jettra_client::wire::{ClusterEvent, Finding};
+use parking_lot::Mutex;
 
 use super::input::MemberHealth;
 use super::text::gib;
+use crate::backup::file::moment;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::events::recent_events;
-use crate::cluster::status::remaining_roles;
 use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::type_losses::{self, TypeLoss};
+use crate::cluster::status::{changed_definitions, remaining_roles};
+use crate::feature;
 use crate::raft::Consensus;
-use crate::state::Settings;
+use crate::state::{Settings, State};
+use crate::sys::environment::Environment;
 
 /// The notices in this node's copy of the replicated state.
 pub(super) async fn all(consensus: &Consensus, now_ms: u64) -> Vec<Finding> {
@@ -117,5 +124,65 @@ fn lost_types(TypeLoss { database, collection, since }: TypeLoss) -> Finding {
         at_risk: "applications and dumps get strings in place of these values".to_owned(),
         next: "to keep the types, load the original data into a new database: create db NAME --model bson".to_owned(),
         collection: Some(format!("{database}/{collection}")),
+    }
+}
+
+/// The notice for cluster time that is ahead of the clocks. `clock_ms` is the time on which most voters agree.
+pub(super) fn cluster_time_ahead(state: &State, clock_ms: u64) -> Option<Finding> {
+    let now = state.clock_reading(clock_ms);
+    if !now.is_ahead() {
+        return None;
+    }
+
+    let lead = humantime::format_duration(Duration::from_secs((now.cluster_ms - clock_ms) / 1000));
+    let mut finding = Finding {
+        since: state.clock_errors().open_since_ms().unwrap_or(clock_ms),
+        what: format!(
+            "cluster time is {lead} ahead of the clocks, because they were set back; it stands still until {}",
+            moment(now.cluster_ms)
+        ),
+        works: "reads, writes, logins, backups and restores by revision".to_owned(),
+        at_risk: "a restore to a time in this period is rejected, and history does not expire by age".to_owned(),
+        next: "check that the clocks are right now, and restore by revision until they reach cluster time".to_owned(),
+        collection: None,
+    };
+
+    if state.feature_level() < feature::CLOCK_ERRORS {
+        finding.at_risk.push_str("; TTL indexes delete nothing, tokens are not renewed, and $currentDate can be ahead");
+        finding.next.push_str("; to resume expiry, raise the feature level: cluster upgrade");
+    }
+    Some(finding)
+}
+
+/// The notices about views and validators whose meaning differs between releases.
+#[derive(Default)]
+pub(super) struct DefinitionNotices {
+    /// When this node first reported each collection. The catalog has no such time.
+    first_seen: Mutex<BTreeMap<String, u64>>,
+}
+
+impl DefinitionNotices {
+    pub async fn current(&self, state: &State, environment: &Environment) -> Vec<Finding> {
+        let definitions = changed_definitions::find(state, &environment.blocking).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "failed to check the definitions of views and validators");
+            Vec::new()
+        });
+
+        let mut first_seen = self.first_seen.lock();
+        let previous = std::mem::take(&mut *first_seen);
+        let mut notices = Vec::new();
+        for definition in definitions {
+            let since = previous.get(&definition.collection).copied().unwrap_or_else(|| environment.clock.now_ms());
+            first_seen.insert(definition.collection.clone(), since);
+            notices.push(Finding {
+                since,
+                what: definition.what,
+                works: "everything, if the path leads only through objects".to_owned(),
+                at_risk: "for arrays, a view returns other rows, and a validator accepts other documents".to_owned(),
+                next: definition.next,
+                collection: Some(definition.collection),
+            });
+        }
+        notices
     }
 }

@@ -28,7 +28,6 @@ mod split_event;
 mod stable_api;
 mod statistics;
 mod tailable;
-mod timestamps;
 mod top;
 mod transactions;
 mod type_loss;

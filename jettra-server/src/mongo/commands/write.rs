@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
-use bson::{RawBsonRef, RawDocument};
+use bson::{RawBsonRef, RawDocument, Timestamp};
 
 use super::arguments::{admit, parse_cost};
 use super::hint::hinted_index;
-use super::{timestamps, type_loss};
+use super::type_loss;
 use crate::dialect::command::{
     Arguments, Parser, bypasses_validation, is_ordered, parse_delete, parse_find_and_modify, parse_update,
     returning_document,
 };
-use crate::dialect::{BulkOperation, BulkOperations, Modification, Operation};
+use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operation};
 use crate::document::ValueModel;
-use crate::document::extended::id;
+use crate::document::extended::{Typed, id};
+use crate::document::value::compose::ObjectWriter;
 use crate::error::Result;
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
@@ -53,7 +54,7 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
         let convert = || decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model));
         let mut json = if documents[n].as_bytes().len() > MAX_INLINE_BYTES { off_runtime(convert) } else { convert() }?;
         let sent_bytes = json.len();
-        timestamps::fill(request, documents[n], &mut json)?;
+        fill_timestamps(request, documents[n], &mut json)?;
         Ok(BulkOperation::Insert { generated_bytes: json.len() - sent_bytes, json: json.into() })
     };
     // Documents stay text, which needs no admission.
@@ -113,7 +114,7 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     let (cost, _permit) = admit(request).await?;
     let (mut modification, model) = (cost.run(|| parse_find_and_modify(&parser, fields))?, parser.model);
     hint.steer(&mut modification);
-    timestamps::fill_replacement(request, fields.get("update"), &mut modification)?;
+    fill_replacement_timestamps(request, fields.get("update"), &mut modification)?;
     let operation = cost.run(|| returning_document(&parser, &namespace.1, fields, modification))?;
     let Outcome::Modified(result) = request.execute(namespace.0.clone(), model, operation).await? else {
         return Err(Outcome::unexpected());
@@ -161,7 +162,7 @@ async fn modify(
     let parse = |n: usize| {
         let (hint, mut modification) = (hints[n].clone()?, parse(parser, &statements[n].0)?);
         hint.steer(&mut modification);
-        timestamps::fill_replacement(request, statements[n].0.get("u"), &mut modification)?;
+        fill_replacement_timestamps(request, statements[n].0.get("u"), &mut modification)?;
         Ok(BulkOperation::Modify(Box::new(modification)))
     };
     let bytes = costs.iter().map(|cost| cost.bytes).sum();
@@ -208,4 +209,45 @@ fn write_id(out: &mut Writer, name: &str, text: &str, model: ValueModel) -> Resu
         return Ok(());
     }
     out.json(name, &id::parse(text)?, model)
+}
+
+/// Replaces the empty timestamps in `json`, which is the text of `document`.
+/// As in MongoDB, a top-level `Timestamp(0, 0)` in an inserted or replacing document stands for the current time.
+fn fill_timestamps(request: &Request<'_>, document: &RawDocument, json: &mut Vec<u8>) -> Result<()> {
+    const EMPTY: RawBsonRef<'_> = RawBsonRef::Timestamp(Timestamp { time: 0, increment: 0 });
+    let is_timestamp =
+        |element: &bson::raw::RawElement<'_>| element.element_type() == bson::spec::ElementType::Timestamp;
+    let mut timestamps = document.iter_elements().map_while(Result::ok).filter(is_timestamp);
+    if !timestamps.any(|element| element.value().is_ok_and(|value| value == EMPTY))
+        || request.fields.is_set("bypassEmptyTsReplacement")?
+    {
+        return Ok(());
+    }
+    let (empty, original) = (Typed::Timestamp { seconds: 0, increment: 0 }.to_json(), std::mem::take(json));
+    let seconds = (request.service.cluster.time_ms() / 1000) as u32;
+    let mut object = ObjectWriter::new(json);
+    for (name, value) in ValueModel::Bson.value(&original).members() {
+        if name != "_id" && value.bytes() == empty {
+            let increment = request.server.counters.timestamps.add(1) as u32;
+            Typed::Timestamp { seconds, increment }.write(object.key(&name));
+        } else {
+            object.key(&name).extend_from_slice(&value);
+        }
+    }
+    object.end();
+    Ok(())
+}
+
+/// Applies [`fill_timestamps`] to a replacement, which was parsed from `update`.
+fn fill_replacement_timestamps(
+    request: &Request<'_>,
+    update: Option<RawBsonRef<'_>>,
+    modification: &mut Modification,
+) -> Result<()> {
+    match (update, &mut modification.change) {
+        (Some(RawBsonRef::Document(document)), Some(Change::Replacement(json))) => {
+            fill_timestamps(request, document, json)
+        }
+        _ => Ok(()),
+    }
 }

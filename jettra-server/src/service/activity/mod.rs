@@ -1,7 +1,6 @@
 //! Running operations, slow queries and index usage. Each node keeps its own in memory, and any node reports all of them.
 //!
 //! - `subject`: the query of an operation, and its description without values
-//! - `kill_switch`: stops an operation that runs or waits
 //! - `slow_log`, `contention_log`, `index_usage`: the records that operations leave
 //! - `tracker`: the operations of this node
 //! - `node`: this node's part of a report, and the calls that fetch the other parts
@@ -9,7 +8,6 @@
 
 pub(super) mod contention_log;
 mod index_usage;
-mod kill_switch;
 pub mod node;
 pub mod reports;
 mod slow_log;

@@ -2,22 +2,25 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::pin::Pin;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock, Weak};
+use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::task::AtomicWaker;
 use jettra_client::wire::{ErrorCode, QueryShape, RunningOperation, SlowQuery};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::contention_log::{ContentionLog, Delay};
 use super::index_usage::IndexCounters;
-use super::kill_switch::KillSwitch;
 use super::slow_log::{Entry, SlowLog};
 use super::subject::{Description, Subject};
 use crate::cluster::Cluster;
 use crate::document::DatabaseName;
-use crate::error::{Cause, Error};
+use crate::error::{Cause, Error, Result};
 use crate::query::Budget;
 use crate::query::advice::is_wasteful;
 use crate::service::budgets::inline::InlineRuns;
@@ -355,5 +358,38 @@ impl Drop for Tracked {
         if elapsed >= self.tracker.threshold || matches!(ending, Ending::Killed | Ending::Failed(ErrorCode::Timeout)) {
             self.record_slow(elapsed, ending);
         }
+    }
+}
+
+/// Stops an operation, whether it runs on a thread or waits in a task.
+#[derive(Default)]
+pub struct KillSwitch {
+    is_killed: AtomicBool,
+    /// An operation has only one task.
+    waker: AtomicWaker,
+}
+
+impl KillSwitch {
+    pub fn kill(&self) {
+        self.is_killed.store(true, Release);
+        self.waker.wake();
+    }
+
+    /// Fails after a kill. The code is `bad_request`, because clients retry a `timeout` or a `conflict`.
+    pub fn check(&self) -> Result<()> {
+        if self.is_killed.load(Acquire) {
+            let message = "the operation was killed by its user or an administrator";
+            return Err(Error::bad_request(message).because(Cause::Killed, true));
+        }
+        Ok(())
+    }
+
+    /// Waits for `work`, which must be safe to cancel, or for a kill.
+    pub async fn unless_killed<T>(&self, mut work: Pin<&mut impl Future<Output = Result<T>>>) -> Result<T> {
+        std::future::poll_fn(|task| {
+            self.waker.register(task.waker());
+            self.check().map_or_else(|killed| Poll::Ready(Err(killed)), |()| work.as_mut().poll(task))
+        })
+        .await
     }
 }

@@ -5,9 +5,7 @@
 //! - [`update_many`]: an update that this node evaluates; `update_writes`: the writes that it computes
 //! - `update_parts`, `update_slices`: an update that takes several commands
 //! - `transactional_update`: an update inside a transaction
-//! - `match_rule`: the document that an update of one document changes if several match
 
-pub(super) mod match_rule;
 mod modify_command;
 mod transactional_update;
 pub mod update_many;

@@ -8,7 +8,6 @@
 //! - `digests`: compares replicas; `scrub`: checks a running store against its digests
 //! - `verify`: checks an offline store; `begin`: prepares an offline store for a new cluster
 //! - `backlog`, `replay`: the redo records of the continuous backup, on a node and during a restore
-//! - `replay_space`: frees disk space during a replay
 //! - `vectors`: keeps the vector cache ready
 
 mod backlog;
@@ -18,7 +17,6 @@ mod drop_files;
 mod history;
 mod reclaim;
 mod replay;
-mod replay_space;
 mod scrub;
 mod vectors;
 mod verify;

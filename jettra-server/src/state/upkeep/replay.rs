@@ -5,20 +5,30 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use super::history::HistorySweep;
 use crate::state::machine::State;
 use crate::state::model::{
-    CatalogDoc, Effect, EffectKind, FEATURE_DOC, Halt, Note, Redo, SETTINGS_DOC, SettingsDoc, Stats, checksum,
+    Account, CatalogDoc, Effect, EffectKind, FEATURE_DOC, Halt, Note, Redo, SETTINGS_DOC, SettingsDoc, Stats, checksum,
     options_of_doc, parse_id, system,
 };
 use crate::state::read::{RestoreSelection, Saved};
 use crate::state::stage::Stage;
 use crate::state::view::{Core, View};
+use crate::storage::Urgency;
 use crate::storage::keys::{self, CollectionId};
 
 /// A changed catalog is loaded after records of this many times its size, and of at least [`MIN_RELOAD_BYTES`].
 const RELOAD_FACTOR: u64 = 4;
 const MIN_RELOAD_BYTES: u64 = 1 << 20;
+
+/// Space is freed after writes of this fraction of the state, so the work is proportional to the writes.
+const GROWTH_DIVISOR: u64 = 4;
+const MIN_GROWTH_BYTES: u64 = 16 << 20;
+/// The engine postpones its steps during a compaction. These are the pause between steps and their total time.
+const RELEASE_PAUSE: Duration = Duration::from_millis(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A replay in progress. The state is usable only after [`Replay::finish`]. All methods block.
 pub struct Replay<'a> {
@@ -205,5 +215,36 @@ fn stage_effect(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effec
         EffectKind::Enter => stage.enter(*target, data, id),
         EffectKind::Leave => stage.leave(*target, data, id),
         EffectKind::Check | EffectKind::SetWindow | EffectKind::Link => Ok(()),
+    }
+}
+
+// A replay frees disk space as the background tasks of a running node would.
+impl State {
+    /// Calls [`Self::free_replay_space`] if enough has been written since the last call.
+    fn limit_replay_space(&self) -> Result<(), Halt> {
+        let due_bytes = self.ledger().lock().replay_cleanup_bytes;
+        if self.store().applied_bytes() < due_bytes { Ok(()) } else { self.free_replay_space() }
+    }
+
+    /// Removes expired history, released collections and overwritten documents from the disk. No node may use the
+    /// state. Blocks.
+    #[allow(clippy::disallowed_methods, reason = "offline restores are not simulated")]
+    fn free_replay_space(&self) -> Result<(), Halt> {
+        while self.reclaim_owed()? > 0 {}
+        let mut sweep = HistorySweep::without_routine_work();
+        while sweep.step(self)? {}
+
+        let store = self.store();
+        store.compress_writes(true)?;
+        let began = Instant::now();
+        while store.release_space(Urgency::Quiet)? && began.elapsed() < RELEASE_TIMEOUT {
+            std::thread::sleep(RELEASE_PAUSE);
+        }
+
+        let data_bytes = self.data_bytes();
+        let mut ledger = self.ledger().lock();
+        let bytes = data_bytes + ledger.accounts.values().map(Account::bytes).sum::<u64>();
+        ledger.replay_cleanup_bytes = store.applied_bytes() + MIN_GROWTH_BYTES.max(bytes / GROWTH_DIVISOR);
+        Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! The leader's side: makes requests wait as the table decides, and expires leases.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,15 +10,18 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::claims::Claims;
+use super::inserts;
 use super::table::{LeaseId, MAX_LEASES, Table, Ticket};
-use super::{inserts, targets};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::{Attempt, wait_as_leader};
 use crate::cluster::routing::messages::{LeaseRequest, Namespace};
+use crate::document::budget::steps::StepBudget;
+use crate::document::filter::MeteredFilter;
 use crate::error::Error;
 use crate::feature;
 use crate::raft::Consensus;
-use crate::state::Op;
+use crate::state::{Modify, Op, State};
+use crate::sys::environment::Blocking;
 use crate::sys::task;
 
 /// The duration of a lease, not counting round trips, fsyncs and the holder's own work.
@@ -27,6 +30,9 @@ const MIN_TERM: Duration = Duration::from_secs(1);
 pub const MAX_TERM: Duration = Duration::from_secs(3);
 /// After this time, or half of its own, a write proceeds in spite of leases.
 const MAX_WRITE_WAIT: Duration = Duration::from_secs(4);
+
+/// The leased documents that are tested for one command. It waits for the leases on any further ones.
+const MAX_TESTED_LEASES: usize = 64;
 
 /// The leases that this node enforces as the leader.
 pub struct Gate {
@@ -157,8 +163,8 @@ impl Gate {
 
         let db = modify.db.as_str();
         let col = modify.col.as_str();
-        let leased = self.queue.lock().table.leased_documents(db, col).take(targets::MAX_TESTED).cloned().collect();
-        let unaffected = targets::unaffected(consensus.state(), modify, leased, &self.local.environment.blocking).await;
+        let leased = self.queue.lock().table.leased_documents(db, col).take(MAX_TESTED_LEASES).cloned().collect();
+        let unaffected = unaffected(consensus.state(), modify, leased, &self.local.environment.blocking).await;
         Claims::all_except(db, col, unaffected)
     }
 
@@ -266,4 +272,34 @@ fn not_granted() -> Error {
 
 fn count(event: &'static str) {
     metrics::counter!("jettra_leases_total", "event" => event).increment(1);
+}
+
+/// The documents among `leased` that do not match the command's filter now. This is a prediction, since only `apply`
+/// determines the target of a `modify`. A wrong one costs a holder a retry.
+async fn unaffected(
+    state: State,
+    modify: &Modify,
+    mut leased: BTreeSet<String>,
+    blocking: &Blocking,
+) -> BTreeSet<String> {
+    if leased.is_empty() {
+        return leased;
+    }
+
+    let modify = modify.clone();
+    let test = blocking.spawn(move || {
+        let level = state.feature_level();
+        let budget = StepBudget::at_level(level);
+        let environment = modify.extension.map(|extension| extension.environment).unwrap_or_default();
+        let filter = MeteredFilter::parse(&modify.filter, &environment, level, modify.model, &budget).ok()?;
+        let collection = state.collection_at(&modify.db, modify.col.as_str(), &state.pin());
+
+        leased.retain(|id| match collection.document_with_rev(id) {
+            Ok(Some((_, body))) => filter.matches(&body, &budget).is_ok_and(|matches| !matches),
+            Ok(None) => modify.upsert_id.is_none(),
+            Err(_) => false,
+        });
+        Some(leased)
+    });
+    test.await.ok().flatten().unwrap_or_default()
 }

@@ -3,7 +3,7 @@
 //! While a lease is held, other writes to its documents wait before they are proposed. Leases provide only progress:
 //! `apply` validates every command regardless. They are not replicated, and losing one costs its holder a retry.
 //!
-//! - `claims`: the documents of a lease or a command; `targets`: those of a `modify` with a filter
+//! - `claims`: the documents of a lease or a command
 //! - `inserts`: the inserts that pass a lease on the results of queries
 //! - `table`: the order of leases and writes, as a pure core
 //! - `gate`: waiting and expiry on the leader
@@ -14,7 +14,6 @@ mod gate;
 mod inserts;
 mod requester;
 mod table;
-mod targets;
 #[cfg(test)]
 mod tests;
 

@@ -10,10 +10,12 @@ use super::walker::Walker;
 use crate::dialect::relaxed;
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar};
 use crate::dialect::sql::clause::Clause;
-use crate::dialect::sql::term::{Kind, Term};
+use crate::dialect::sql::term::{Kind, Term, Typed};
 use crate::document::date::literal;
 use crate::document::expression::sql::{REGEXP_LIKE, similarity_of};
 use crate::document::parsing::table;
+use crate::document::vector::{self, Defect, Similarity};
+use crate::document::{ValueModel, json, value};
 use crate::error::Result;
 
 /// The constructors of mongosh that are constants in a `bson` database, so that a printed value can be pasted into SQL.
@@ -231,4 +233,39 @@ impl Walker<'_, '_> {
         }
         Ok(self.operation(Kind::Expansion, vec![array]))
     }
+}
+
+impl Walker<'_, '_> {
+    /// Checks the constants that a distance function compares, and turns text such as `'[1,2]'` into an array.
+    fn vector_constants(&self, function: &str, similarity: Similarity, operands: &mut [Term]) -> Result<()> {
+        let mut lengths = Vec::new();
+        for operand in operands {
+            let length = vector_constant(operand, similarity, self.input.model());
+            lengths.extend(length.map_err(|defect| self.input.error(format!("the vector in {function} {defect}")))?);
+        }
+
+        match lengths[..] {
+            [one, other] if one != other => {
+                Err(self.input.error(format!("{function} cannot compare vectors of {one} and {other} dimensions")))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns the length of a constant vector; `None` for NULL and for an operand that depends on the row.
+fn vector_constant(operand: &mut Term, similarity: Similarity, model: ValueModel) -> Result<Option<usize>, Defect> {
+    let given = operand.as_value().and_then(|value| value.constant(model));
+    if let Some(text) = given.filter(|value| value.kind() == value::Kind::String) {
+        let array = json::compact(text.text().as_bytes(), model).map_err(|_| Defect::NotVector)?.into_owned();
+        *operand = Term::value(Typed::constant(Scalar::Literal(Some(array.into())), model), operand.place);
+    }
+    let Some(value) = operand.as_value().and_then(|value| value.constant(model)) else { return Ok(None) };
+
+    let mut components = Vec::new();
+    vector::read(value, &mut components)?;
+    if similarity.distance(&components, &components).is_nan() {
+        return Err(Defect::Zero);
+    }
+    Ok(Some(components.len()))
 }

@@ -1,7 +1,7 @@
 //! The first pass: turns an expression of the syntax tree into a [`Term`](super::term::Term) whose names are resolved.
 //!
 //! - `walker`: the state of the pass; `expression`: names, constants and operators; `operands`: words in double quotes
-//! - `call`, `cast`, `time_zone`, `vector`: functions
+//! - `call`, `cast`, `time_zone`: functions
 //! - `aggregate`, `window`, `window_definition`, `subquery`: expressions that read other rows
 
 mod aggregate;
@@ -12,7 +12,6 @@ mod operands;
 mod subquery;
 mod tables;
 mod time_zone;
-mod vector;
 mod walker;
 mod window;
 mod window_definition;

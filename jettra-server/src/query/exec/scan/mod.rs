@@ -5,14 +5,13 @@
 //! - `lookahead`: documents that are looked up together
 //! - `natural`: a whole collection in insertion order
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
-//! - `covered`, `counted`: scans that read no documents
+//! - `covered`: scans that read no documents
 //! - `bounded`: scans between two keys of an index; `index_keys`: the key of each result
 //! - `observed`: scans whose results a transaction records
 //! - `search`: scans with `$text`, `$near` or `$vectorSearch`
 
 mod alternatives;
 mod bounded;
-mod counted;
 mod covered;
 mod cutoff;
 mod entries;
@@ -31,6 +30,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
+
+use bytes::Bytes;
 
 use self::covered::Runs;
 use self::entries::Entries;
@@ -134,7 +135,7 @@ fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Resu
         paths = vec![Access::all(&scan.sort)];
     }
     if let [path] = &paths[..]
-        && let Some(count) = counted::count_entries(&reader, path)?
+        && let Some(count) = count_entries(&reader, path)?
     {
         return Ok(known_count(reader, count, path.clone()));
     }
@@ -221,7 +222,7 @@ fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
 fn known_count(reader: Arc<Reader>, count: u64, path: Access) -> (Items<Found>, Choice) {
     reader.record_use(&path);
     let choice = Choice { path, work: reader.work.clone(), losers: Vec::new() };
-    (counted::stand_ins(reader, count), choice)
+    (stand_ins(reader, count), choice)
 }
 
 /// The hits for a small sample of the whole collection, if the scan asks for one.
@@ -272,4 +273,41 @@ fn page(
         Ok(None)
     });
     (found, choice)
+}
+
+/// The number of matches, if it is the number of entries of an index path and the source can count those.
+fn count_entries(reader: &Reader, path: &Access) -> Result<Option<u64>> {
+    let is_count = reader.scan.demand == Demand::Count && !reader.scan.is_paged();
+    let Some(access) = path.as_index().filter(|access| is_count && access.is_exact() && !access.is_special()) else {
+        return Ok(None);
+    };
+    // A document may have several keys, but none of them twice.
+    let is_one_key = access.has_whole_keys() && access.ranges.len() == 1;
+    if access.index.multikey.is_set() && !is_one_key {
+        return Ok(None);
+    }
+
+    let mut total = 0;
+    for (from, to) in &access.ranges {
+        let Some(count) = reader.source.count_entries(access.index.id, from, to.as_deref(), &reader.budget)? else {
+            return Ok(None);
+        };
+        total += count;
+    }
+    reader.count_keys(total);
+    Ok(Some(total))
+}
+
+/// This many empty documents, for a scan of which only the number of documents matters.
+fn stand_ins(reader: Arc<Reader>, count: u64) -> Items<Found> {
+    /// Passing one on takes less time than counting a step.
+    const ROWS_PER_STEP: u64 = 8;
+
+    Box::new((0..count).map(move |n| {
+        if n.is_multiple_of(ROWS_PER_STEP) {
+            reader.budget.step()?;
+        }
+        reader.work.count_returned();
+        Ok(Found { id: String::new(), body: Bytes::from_static(b"{}") })
+    }))
 }
