@@ -79,7 +79,7 @@ impl Consistency {
 /// # let client = node.client();
 /// use jettra_client::{Consistency, ReadOptions};
 ///
-/// // Read what was just written, from any node, without a round to the leader.
+/// // Read the preceding write from any node, without a round trip to the leader.
 /// let saved = client.save_document("shop", "users", r#"{"_id":"ada"}"#).await?;
 /// let read = ReadOptions::new().consistency(Consistency::Local).min_index(saved.rev);
 /// assert!(client.get_document_with("shop", "users", "ada", &read).await?.is_some());

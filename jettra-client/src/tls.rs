@@ -19,7 +19,7 @@ use crate::tls_failure::{Caller, cause_and_remedy};
 /// ```no_run
 /// use jettra_client::{JettraClient, Tls};
 ///
-/// // what `jettra-server certs` has made
+/// // Trust the CA that `jettra-server certs` created.
 /// let tls = Tls::default().authority(&std::fs::read("certs/ca.pem")?)?;
 /// let client = JettraClient::builder().url("https://localhost:8080").tls(tls).build()?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())

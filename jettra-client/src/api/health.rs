@@ -33,7 +33,7 @@ impl JettraClient {
     /// let elected = all.iter().find(|event| event.kind == EventKind::Elected).expect("somebody leads");
     /// assert_eq!(elected.node.as_deref(), Some("node1"));
     ///
-    /// // Only what came since.
+    /// // Request only the events after a known revision.
     /// assert!(client.get_cluster_events(&EventOptions::new().after(all.last().unwrap().rev)).await?.is_empty());
     /// # Ok(())
     /// # }

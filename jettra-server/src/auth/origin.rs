@@ -61,7 +61,7 @@ impl Origin {
         Network::of(self.address).to_string()
     }
 
-    /// The origin of a request that came over a connection from `far`.
+    /// The origin of a request on a connection whose remote end is `far`.
     pub fn of(far: &Arc<FarEnd>, headers: &HeaderMap) -> Self {
         let is_forwarded = headers.keys().any(|name| is_proxy_header(name.as_str()));
         Origin { address: far.far.ip().to_canonical(), is_forwarded, misnamed: None, far: Some(far.clone()) }

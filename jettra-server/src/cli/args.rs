@@ -35,7 +35,7 @@ impl Cli {
     }
 }
 
-/// What the program does.
+/// The subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Task {
     /// Run a node (the default)
@@ -69,7 +69,7 @@ pub enum Task {
     Clone(CloneArgs),
 }
 
-/// How to run a node.
+/// The arguments of `run`.
 #[derive(Debug, Args)]
 pub struct RunArgs {
     /// The configuration file [default: config.json in the working directory, then in the data directory]
@@ -92,7 +92,7 @@ pub struct RunArgs {
     pub flags: Flags,
 }
 
-/// How to start a cluster to try.
+/// The arguments of `demo`.
 #[derive(Debug, Clone, Args)]
 pub struct DemoArgs {
     /// Number of nodes

@@ -25,7 +25,7 @@ const SYSTEM: &str = "_system";
 /// The fields of a user that are imported, in addition to the name.
 const USER_FIELDS: [&str; 3] = ["password", "role", "allowed_dbs"];
 
-/// What to bring over, and where to.
+/// The arguments of `import-jettradbvm`.
 #[derive(Debug, Clone, Args)]
 pub struct ImportArgs {
     /// JettraDBVM's data directory; stop its server first

@@ -361,7 +361,8 @@ pub struct MemberRequest {
     pub node: Option<String>,
     #[cfg_attr(test, schemars(skip))]
     pub url: Option<String>,
-    /// Deregister or stop the member even if the cluster loses its majority.
+    /// Stop the member even if the cluster loses its majority. Deregister it even if the remaining voters are not
+    /// ready or cannot be elected, but only if they have an active majority.
     #[serde(default)]
     pub force: bool,
 }

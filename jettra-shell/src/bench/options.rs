@@ -7,7 +7,7 @@ use crate::output::Format;
 
 use super::closed_loop::Mode;
 
-/// What to measure, and how.
+/// The arguments of `bench`.
 #[derive(Debug, Clone, Args)]
 pub struct BenchOptions {
     /// Node URLs, repeated or comma-separated; clients are assigned to them round-robin
@@ -78,11 +78,11 @@ pub struct BenchOptions {
     #[arg(short, long, env = "JETTRA_USER")]
     pub user: Option<String>,
 
-    /// Where the user's password comes from.
+    /// The source of the user's password.
     #[command(flatten)]
     pub password: Password,
 
-    /// Whom to believe by https.
+    /// The certificate files for `https` URLs.
     #[command(flatten)]
     pub tls: TlsFiles,
 
@@ -102,7 +102,7 @@ fn own_collection(name: &str) -> Result<String, String> {
     Err(format!("expected the collection of an earlier run, whose name starts with {COLLECTION_PREFIX}"))
 }
 
-/// What a stream of bulk writes writes.
+/// The kind of write in a bulk benchmark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Workload {
     /// Insert new documents

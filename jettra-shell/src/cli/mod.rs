@@ -78,7 +78,7 @@ pub struct Cli {
     pub task: Option<Task>,
 }
 
-/// What the program does beside running commands.
+/// The subcommands, which run instead of shell commands.
 #[derive(Debug, Subcommand)]
 pub enum Task {
     /// Print a completion script for bash, zsh or another shell

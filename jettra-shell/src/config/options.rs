@@ -45,7 +45,7 @@ fn seconds(text: &str) -> Result<f64, String> {
     }
 }
 
-/// Whom to believe by https, and what to show.
+/// The trusted CA and the client certificate for `https` URLs.
 #[derive(Debug, Clone, Default, Args)]
 pub struct TlsFiles {
     /// CA certificate (PEM) that signed the nodes' certificates, if the system does not trust it
@@ -98,7 +98,7 @@ impl TlsFiles {
     }
 }
 
-/// Where the user's password comes from.
+/// The source of the user's password.
 #[derive(Debug, Clone, Args)]
 pub struct Password {
     /// Password; prefer --password-file or JETTRA_PASSWORD, or give only --user to be prompted

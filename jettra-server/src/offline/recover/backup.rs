@@ -34,7 +34,7 @@ pub const SALVAGE_REPORT: &str = "salvage";
 /// of a node that failed to start, and the file system's own directory.
 const IGNORED_ENTRIES: [&str; 3] = [STAGING_DIR, "lock", "lost+found"];
 
-/// What to do with a backup.
+/// The subcommands of `backup`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum BackupTask {
     /// Read a complete backup and verify its checksums
@@ -67,7 +67,7 @@ pub enum BackupTask {
     },
 }
 
-/// What to restore, and where.
+/// The arguments of `restore`.
 #[derive(Debug, Clone, Args)]
 pub struct RestoreArgs {
     /// A backup of all databases, or a directory or s3://bucket/folder with scheduled backups
