@@ -121,9 +121,6 @@ pub struct Shell {
 
 impl Shell {
     /// Creates a session for the nodes in `settings`, without sending a request.
-    ///
-    /// # Errors
-    /// If a URL is invalid.
     pub fn new(mut settings: Settings) -> Result<Shell, Failure> {
         settings.url = full_urls(&settings.url);
         let client = client(&settings, settings.timeout)?;
@@ -314,9 +311,6 @@ impl Shell {
 }
 
 /// Creates a client for the nodes in `settings`.
-///
-/// # Errors
-/// If a URL is invalid.
 pub fn client(settings: &Settings, deadline: Duration) -> Result<JettraClient, Failure> {
     let mut builder =
         JettraClient::builder().urls(settings.url.split(',')).deadline(deadline).tls(settings.tls.clone());

@@ -13,9 +13,6 @@ use crate::error::{Error, Result};
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Rejects two `Host` headers, because a proxy may have used the other one.
-///
-/// # Errors
-/// `bad_request`.
 pub fn check_one_host(headers: &HeaderMap) -> Result<()> {
     if headers.get_all(HOST).iter().nth(1).is_some() {
         return Err(Error::bad_request("there are two Host headers: send one"));

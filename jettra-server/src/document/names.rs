@@ -166,9 +166,6 @@ impl NodeName {
 
 impl CollectionName {
     /// Parses the name of a collection in a database of this model.
-    ///
-    /// # Errors
-    /// `invalid_name`.
     pub(crate) fn parse_in(name: &str, model: ValueModel) -> Result<Self> {
         let name = Self::parse(name)?;
         name.check_in(model).map(|()| name)
@@ -229,17 +226,11 @@ impl DocumentId {
     }
 
     /// The id of the document that a client names by this text. In a `bson` database the text may be Extended JSON.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub(crate) fn of_text(text: &str, model: ValueModel) -> Result<Self> {
         if model.is_bson() { Self::of_value(&id::parse(text)?) } else { Self::of_string(text) }
     }
 
     /// The id of a document in a `bson` database whose `_id` is this value.
-    ///
-    /// # Errors
-    /// `bad_request`.
     pub(crate) fn of_value(json: &[u8]) -> Result<Self> {
         Self::of_value_at(json, crate::feature::LEVEL)
     }

@@ -46,9 +46,6 @@ pub struct Loader {
 
 impl Loader {
     /// The entry with its command.
-    ///
-    /// # Errors
-    /// The log cannot be read.
     pub async fn complete(&mut self, entry: Entry, log: &LogStore) -> io::Result<Entry> {
         if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
             return Ok(entry);

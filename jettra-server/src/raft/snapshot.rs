@@ -107,9 +107,6 @@ impl Writer {
     }
 
     /// The next chunk, or `None` after the end marker. Blocks.
-    ///
-    /// # Errors
-    /// The state cannot be read.
     pub fn next_chunk(&mut self) -> Result<Option<Chunk>, Halt> {
         let started = Instant::now();
         while self.framer.ready.is_empty()

@@ -19,9 +19,6 @@ const SCHEME: &str = "s3://";
 const REQUEST_TIMEOUT: &str = "10m";
 
 /// The bucket and the folder in `url`.
-///
-/// # Errors
-/// The URL is invalid.
 pub fn parse(url: &str) -> Result<(&str, Key), String> {
     let (bucket, folder) = url
         .strip_prefix(SCHEME)
