@@ -117,7 +117,6 @@ pub fn start(format: LogFormat, level: &str) -> Result<LogControl, String> {
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use std::path::Path;
 

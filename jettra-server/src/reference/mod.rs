@@ -2,7 +2,6 @@
 //!
 //! A page in `docs/reference/` is ordinary Markdown with regions between `<!-- generated: NAME -->` and `<!-- end -->`.
 //! `JETTRA_WRITE_EXPECTED=1 cargo test --workspace --lib reference::` rewrites the regions.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 pub mod configuration;
 mod errors;
