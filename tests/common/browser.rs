@@ -4,7 +4,7 @@
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use fantoccini::{Client, ClientBuilder, Locator};
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::common::{SECOND, eventually};
+use crate::common::{SECOND, eventually, process};
 
 /// Allows one browser at a time, since a small machine cannot run more in addition to a cluster.
 static TURN: Semaphore = Semaphore::const_new(1);
@@ -50,8 +50,8 @@ impl Drop for Driver {
 impl Driver {
     fn start() -> Driver {
         let dir = tempfile::tempdir().unwrap();
-        let mut command = Command::new("chromedriver");
-        command.arg("--port=0").process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut command = process::command("chromedriver");
+        command.arg("--port=0").process_group(0).stdout(Stdio::piped()).stderr(Stdio::null());
         command.env("TMPDIR", dir.path()).env("HOME", dir.path());
         let mut process = command.spawn().expect("chromedriver is missing: install chromium and chromium-driver");
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();

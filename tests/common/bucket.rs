@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use parking_lot::Mutex;
 
-use crate::common::{LIMIT, Node, program};
+use crate::common::{LIMIT, Node, process, program};
 
 /// Every access key that begins like this has full access.
 pub const KEY: &str = "AKIATEST";
@@ -79,9 +79,9 @@ impl Bucket {
 
     /// Runs `jettra-server` in `dir` with access to the bucket, and with `variables` on top of that.
     pub async fn run(&self, dir: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Output {
-        let mut command = tokio::process::Command::new(program());
+        let mut command = process::async_command(program());
         command.args(arguments).current_dir(dir).envs(self.environment()).envs(variables.iter().copied());
-        tokio::time::timeout(2 * LIMIT, command.kill_on_drop(true).output()).await.unwrap().unwrap()
+        tokio::time::timeout(2 * LIMIT, command.output()).await.unwrap().unwrap()
     }
 
     /// Stores an empty file.

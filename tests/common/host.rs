@@ -2,7 +2,8 @@
 //! marked `#[ignore = "needs …"]`.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+
+use super::{Node, process};
 
 /// A tmpfs of a fixed size. Mounting it needs root.
 pub struct SmallDisk(tempfile::TempDir);
@@ -12,7 +13,7 @@ impl SmallDisk {
         let dir = tempfile::tempdir().unwrap();
         let options = format!("size={mebibytes}m,mode=0700");
         let output =
-            Command::new("mount").args(["-t", "tmpfs", "-o", &options, "tmpfs"]).arg(dir.path()).output().unwrap();
+            process::command("mount").args(["-t", "tmpfs", "-o", &options, "tmpfs"]).arg(dir.path()).output().unwrap();
         assert!(output.status.success(), "cannot mount a tmpfs: {}", String::from_utf8_lossy(&output.stderr));
         SmallDisk(dir)
     }
@@ -43,7 +44,7 @@ impl SmallDisk {
 impl Drop for SmallDisk {
     fn drop(&mut self) {
         // Unmount lazily, because a node that is being killed may still have open files.
-        drop(Command::new("umount").arg("-l").arg(self.path()).status());
+        drop(process::command("umount").arg("-l").arg(self.path()).status());
     }
 }
 
@@ -54,6 +55,15 @@ pub fn faketime() -> PathBuf {
         .into_iter()
         .find(|path| path.exists())
         .expect("libfaketime is missing: install the package libfaketime")
+}
+
+/// Shifts a node's wall clock, from its next start, by the offset in `file`, such as `+1d`. It may change at any time.
+pub fn follow_clock_file(node: &mut Node, file: &Path) {
+    node.preload(faketime());
+    node.set_env("FAKETIME_TIMESTAMP_FILE", file.to_str().unwrap());
+    for name in ["FAKETIME_NO_CACHE", "FAKETIME_DONT_FAKE_MONOTONIC", "DONT_FAKE_MONOTONIC"] {
+        node.set_env(name, "1");
+    }
 }
 
 /// Panics unless the test runs as root.

@@ -3,6 +3,8 @@
 //! # Layout
 //!
 //! - `wait`: [`eventually`], which polls for a condition instead of sleeping for a fixed time
+//! - `process`: creates every command, so that a child inherits nothing by accident
+//! - `blocking`: time limits for blocking waits and reads
 //! - `http`: the HTTP client, and the checks that apply to every response
 //! - `host`: small disks, wrong clocks and other facilities that need root or a package
 //! - `slow_disk`, `slow_resolver`: libraries that delay `fsync` and name lookups; `preload` builds them
@@ -19,6 +21,7 @@
 #![allow(dead_code, unused_imports, clippy::unwrap_used, clippy::expect_used)]
 
 pub mod activity;
+mod blocking;
 mod checkout;
 mod cluster;
 pub mod contention;
@@ -27,6 +30,7 @@ mod http;
 mod nginx;
 mod node;
 mod preload;
+pub mod process;
 mod programs;
 mod routes;
 mod shifted_clock;
@@ -36,16 +40,17 @@ mod tunnel;
 mod wait;
 mod writers;
 
+pub use blocking::{TimedChild, block_until};
 pub use checkout::{read_file, repository};
 pub use cluster::{Cluster, LIMIT};
-pub use host::{SmallDisk, faketime, require_root};
+pub use host::{SmallDisk, faketime, follow_clock_file, require_root};
 pub use http::{Answer, Http, send};
 pub use nginx::Nginx;
 pub use node::{Node, ProcessInfo, free_ports, member_config, run_to_end, signal};
-pub use programs::{Version, program, shell_program, supported_level};
+pub use programs::{Version, program, programs_dir, shell_program, supported_level};
 pub use routes::{Route, declared_routes};
 pub use shifted_clock::ShiftedClock;
-pub use slow_disk::slow_fsync_library;
+pub use slow_disk::SlowDisk;
 pub use slow_resolver::slow_resolver_library;
 pub use tunnel::Tunnel;
 pub use wait::{SECOND, eventually};
@@ -71,24 +76,18 @@ pub fn assert_private(path: &std::path::Path) {
     }
 }
 
-/// A command that finds `curl`: the installed one, or else the substitute in `tests/curl`.
-pub fn command_with_curl(name: &str) -> tokio::process::Command {
-    let mut path = std::env::var_os("PATH").unwrap();
-    path.push(":");
-    path.push(program().with_file_name("examples"));
-
-    let mut command = tokio::process::Command::new(name);
-    command.env("PATH", path);
-    command
-}
-
 /// Runs `curl` with these arguments and returns its output.
 pub async fn curl(arguments: &[&str]) -> String {
-    let output = command_with_curl("curl").args(["-sS", "--max-time", "60"]).args(arguments).output().await;
+    let output = process::async_command("curl").args(["-sS", "--max-time", "60"]).args(arguments).output().await;
     let output = output.expect("install curl, or build its substitute with cargo build --examples");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "curl {arguments:?} failed: {errors}");
     String::from_utf8(output.stdout).expect("an answer in UTF-8")
+}
+
+/// An HTTP client that ignores the user's proxy variables, for responses that [`send`] cannot represent.
+pub fn direct_client() -> reqwest::Client {
+    reqwest::Client::builder().no_proxy().build().unwrap()
 }
 
 /// Pseudo-random letters and digits, which stay large in a compressed snapshot.

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 use super::checkout::read_file;
 use super::cluster::LIMIT;
 use super::node::{Node, free_ports, run_to_end};
+use super::process;
 use super::wait::eventually;
 
 /// A single process that writes only to its own directory. Like many sites, it compresses JSON unless told otherwise.
@@ -42,9 +43,9 @@ impl Nginx {
         std::fs::write(dir.path().join("jettra.conf"), site_config(nodes, port, &certificates, edits)).unwrap();
         std::fs::write(dir.path().join("nginx.conf"), MAIN_CONFIG).unwrap();
 
-        let mut command = Command::new("/usr/sbin/nginx");
+        let mut command = process::async_command("/usr/sbin/nginx");
         command.arg("-p").arg(dir.path()).args(["-c", "nginx.conf", "-e", "error.log", "-g", "error_log error.log;"]);
-        let mut process = command.kill_on_drop(true).spawn().expect("nginx is installed");
+        let mut process = command.spawn().expect("nginx is installed");
         eventually(LIMIT, "nginx listens", async || {
             assert_eq!(process.try_wait().unwrap(), None, "nginx has exited");
             tokio::net::TcpStream::connect(("127.0.0.1", port)).await.map_err(|error| error.to_string())

@@ -1,7 +1,7 @@
 use std::fs::{File, OpenOptions};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::process::{Child, ExitStatus, Output, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use super::http::{Answer, Http, send};
 use super::programs::program;
 use super::wait::{SECOND, eventually};
+use super::{block_until, preload, process};
 
 /// The pid and port of a node's current or last process, shared with tasks that do not own the node.
 #[derive(Debug, Default)]
@@ -33,6 +34,7 @@ pub struct Node {
     dir: PathBuf,
     config: Value,
     environment: Vec<(String, String)>,
+    preloaded: Vec<PathBuf>,
     arguments: Vec<String>,
     /// The server binary, or `None` for the build under test.
     program: Option<PathBuf>,
@@ -55,6 +57,9 @@ pub struct Node {
 impl Node {
     /// Creates a stopped node in `root/<id>`, and writes `config` to its `config.json` with a free `Port` added.
     pub fn new(root: &Path, id: &str, mut config: Value) -> Self {
+        // The server checks the modes of its files, which depend on the umask.
+        process::reset_inherited_state();
+
         let port = free_ports(1);
         config["Port"] = port.into();
         let dir = root.join(id);
@@ -65,6 +70,7 @@ impl Node {
             dir,
             config,
             environment: Vec::new(),
+            preloaded: Vec::new(),
             arguments: Vec::new(),
             program: None,
             runner: Vec::new(),
@@ -176,6 +182,11 @@ impl Node {
         self.environment.push((name.to_owned(), value.to_owned()));
     }
 
+    /// Adds a shared library that the process loads first, from its next start.
+    pub fn preload(&mut self, library: PathBuf) {
+        self.preloaded.push(library);
+    }
+
     /// Sets the command-line arguments for all later starts.
     pub fn arguments(&mut self, arguments: &[&str]) {
         self.arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
@@ -224,12 +235,16 @@ impl Node {
         let program = self.program.clone().unwrap_or_else(program);
         let mut command = match self.runner.split_first() {
             Some((runner, arguments)) => {
-                let mut command = command(runner.into(), &self.dir);
+                let mut command = process::command(runner);
                 command.args(arguments).arg(program);
                 command
             }
-            None => command(program, &self.dir),
+            None => process::command(program),
         };
+        command.current_dir(&self.dir).envs(log_level());
+        if !self.preloaded.is_empty() {
+            command.envs(preload::variables(&self.preloaded));
+        }
         // Only the tests of draining wait for it.
         if self.config["DrainMs"].is_null() {
             command.env("JETTRA_DRAIN_MS", "0");
@@ -341,9 +356,9 @@ impl Node {
             let stat = std::fs::read_to_string(task.join("stat")).unwrap_or_default();
             stat.rsplit(") ").next().is_some_and(|rest| rest.starts_with('T'))
         };
-        while !std::fs::read_dir(&tasks).expect("its threads").all(|task| stopped(&task.expect("a thread").path())) {
-            std::thread::yield_now();
-        }
+        block_until(process::EXIT_LIMIT, "every thread has stopped", || {
+            std::fs::read_dir(&tasks).expect("its threads").all(|task| stopped(&task.expect("a thread").path()))
+        });
     }
 
     /// Resumes a paused process with SIGCONT.
@@ -468,26 +483,15 @@ pub fn member_config(id: &str, bootstrap: bool) -> Value {
 
 /// Runs the server in `dir` with `arguments` and returns its output. Panics unless it exits within 20 s.
 pub async fn run_to_end(dir: &Path, arguments: &[&str]) -> Output {
-    let mut command = tokio::process::Command::from(command(program(), dir));
-    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
+    let mut command = process::async_command(program());
+    command.args(arguments).current_dir(dir).envs(log_level());
     let output = tokio::time::timeout(20 * SECOND, command.output()).await;
     output.unwrap_or_else(|_| panic!("{arguments:?} did not end")).unwrap()
 }
 
-/// Builds a command that runs `program` in `dir` without the test process's `JETTRA_*` variables.
-/// `JETTRA_TEST_LOG` sets the nodes' log level.
-fn command(program: PathBuf, dir: &Path) -> Command {
-    let mut command = Command::new(program);
-    command.current_dir(dir);
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("JETTRA_") {
-            command.env_remove(name);
-        }
-    }
-    if let Ok(level) = std::env::var("JETTRA_TEST_LOG") {
-        command.env("JETTRA_LOG_LEVEL", level);
-    }
-    command
+/// The server's variable for the log level, if `JETTRA_TEST_LOG` sets one.
+fn log_level() -> Option<(&'static str, String)> {
+    std::env::var("JETTRA_TEST_LOG").ok().map(|level| ("JETTRA_LOG_LEVEL", level))
 }
 
 /// Sends a signal to a process that the test knows to be its own. After `SIGSTOP`, waits until the process has stopped.

@@ -4,7 +4,8 @@
 //! the version or the feature level of the libraries that they link.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+
+use super::{TimedChild, process};
 
 /// The server under test.
 pub fn program() -> PathBuf {
@@ -16,9 +17,13 @@ pub fn shell_program() -> PathBuf {
     built_program("jettra-shell")
 }
 
-/// `CARGO_BIN_EXE_*` would cover only the test's own package.
+/// The folder of the programs under test. `CARGO_BIN_EXE_*` would cover only the test's own package.
+pub fn programs_dir() -> PathBuf {
+    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
+}
+
 fn built_program(name: &str) -> PathBuf {
-    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join(name);
+    let program = programs_dir().join(name);
     assert!(program.exists(), "{} is missing: build it with cargo build --workspace", program.display());
     program
 }
@@ -34,7 +39,7 @@ pub struct Version {
 impl Version {
     /// Runs the program, and panics unless it prints `NAME NUMBER (feature level LEVEL)`.
     pub fn of(program: &Path) -> Version {
-        let output = Command::new(program).env_clear().arg("--version").output().unwrap();
+        let output = TimedChild::spawn(process::command(program).arg("--version")).output();
         let text = String::from_utf8(output.stdout).unwrap();
         let name = program.file_name().unwrap().to_str().unwrap();
         Version::parse(name, &text).unwrap_or_else(|| panic!("{name} --version printed {text:?}"))

@@ -1,11 +1,11 @@
 //! A real S3 server on loopback: `rclone serve s3`, version 1.65 or newer, with the bucket `backups`. `RCLONE` may name the program.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use tempfile::TempDir;
 
-use crate::common::{LIMIT, Node, eventually, free_ports, program};
+use crate::common::{LIMIT, Node, eventually, free_ports, process, program};
 
 pub struct S3Server {
     dir: TempDir,
@@ -33,7 +33,7 @@ impl S3Server {
     }
 
     pub async fn resume(&mut self) {
-        let mut command = Command::new(std::env::var_os("RCLONE").unwrap_or_else(|| "rclone".into()));
+        let mut command = process::command(std::env::var_os("RCLONE").unwrap_or_else(|| "rclone".into()));
         // Tests change the bucket's files directly. With a cache time of zero, rclone's expiry timer would use a whole core.
         command.args(["serve", "s3", "--config", "/dev/null", "--auth-key", "key,secret", "--dir-cache-time", "2ms"]);
         command.args(["--addr", &self.address]).arg(self.dir.path()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -70,8 +70,8 @@ impl S3Server {
     }
 
     pub async fn run_program(&self, program: &Path, dir: &Path, arguments: &[&str]) -> Result<String, String> {
-        let mut command = tokio::process::Command::new(program);
-        command.args(arguments).current_dir(dir).envs(self.environment()).kill_on_drop(true);
+        let mut command = process::async_command(program);
+        command.args(arguments).current_dir(dir).envs(self.environment());
         let output = tokio::time::timeout(20 * LIMIT, command.output()).await.unwrap().unwrap();
         let text = |bytes| String::from_utf8(bytes).unwrap();
         if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }

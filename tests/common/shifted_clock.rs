@@ -3,7 +3,8 @@
 use std::os::unix::fs::FileExt as _;
 
 use super::node::Node;
-use super::preload::compile;
+use super::preload::{self, compile};
+use super::process;
 use super::programs::program;
 
 const SOURCE: &str = r#"
@@ -39,7 +40,7 @@ impl ShiftedClock {
         clock.shift(0);
 
         for node in nodes {
-            node.set_env("LD_PRELOAD", compile(SOURCE).to_str().unwrap());
+            node.preload(compile(SOURCE));
             node.set_env("CLOCK_SHIFT_FILE", clock.0.path().to_str().unwrap());
             node.restart().await;
         }
@@ -48,8 +49,8 @@ impl ShiftedClock {
 
     /// The server program under this clock, for an offline command.
     pub fn command(&self) -> tokio::process::Command {
-        let mut command = tokio::process::Command::new(program());
-        command.env("LD_PRELOAD", compile(SOURCE)).env("CLOCK_SHIFT_FILE", self.0.path()).kill_on_drop(true);
+        let mut command = process::async_command(program());
+        command.envs(preload::variables(&[compile(SOURCE)])).env("CLOCK_SHIFT_FILE", self.0.path());
         command
     }
 

@@ -1,7 +1,8 @@
 //! Slow disks: an `LD_PRELOAD` library that delays `fsync` and `fdatasync`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use super::node::Node;
 use super::preload::compile;
 
 const SOURCE: &str = r#"
@@ -37,11 +38,34 @@ int fsync(int fd) { if (is_slow(fd)) delay(); return syscall(SYS_fsync, fd); }
 int fdatasync(int fd) { if (is_slow(fd)) delay(); return syscall(SYS_fdatasync, fd); }
 "#;
 
-/// Returns the path of the library, compiling it with `cc` on first use.
+/// Controls the duration of a node's syncs, also while the node runs.
 ///
-/// Set `LD_PRELOAD` to this path and `SLOW_FSYNC_FILE` to a file that contains a delay in milliseconds. The file is read
-/// on every sync, so the delay can change while the process runs. A missing or empty file means no delay.
-/// `SLOW_FSYNC_PATH` limits the delay to the files whose path contains its value.
-pub fn slow_fsync_library() -> PathBuf {
-    compile(SOURCE)
+/// The node's variable `SLOW_FSYNC_PATH` limits the delay to the files whose path contains its value.
+pub struct SlowDisk {
+    /// Holds the delay in milliseconds, and is read on every sync. A missing or empty file means no delay.
+    delay_file: PathBuf,
+}
+
+impl SlowDisk {
+    /// Gives a node such a disk from its next start, at first without a delay.
+    pub fn install(node: &mut Node) -> SlowDisk {
+        let disk = SlowDisk::in_dir(node.dir());
+        node.preload(compile(SOURCE));
+        node.set_env("SLOW_FSYNC_FILE", disk.delay_file.to_str().unwrap());
+        disk
+    }
+
+    /// The disk that was installed for the node with this directory.
+    pub fn in_dir(dir: &Path) -> SlowDisk {
+        SlowDisk { delay_file: dir.join("fsync-ms") }
+    }
+
+    pub fn set_delay_ms(&self, milliseconds: u64) {
+        std::fs::write(&self.delay_file, milliseconds.to_string()).unwrap();
+    }
+
+    /// Makes each further sync outlast the test.
+    pub fn hang(&self) {
+        self.set_delay_ms(600_000);
+    }
 }

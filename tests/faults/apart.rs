@@ -8,6 +8,8 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
+use crate::common::process;
+
 /// The environment variable that marks the process inside the namespaces.
 const INSIDE: &str = "JETTRA_FAULTS_APART";
 
@@ -28,7 +30,7 @@ pub fn run(test: &str, body: impl AsyncFnOnce()) {
         end_with_who_began_this();
         // libfaketime leaves files in /dev/shm when its process is killed.
         mount_shared_memory();
-        Command::new("ip").args(LOOPBACK).status().expect("ip is needed for this test: install iproute2");
+        process::command("ip").args(LOOPBACK).status().expect("ip is needed for this test: install iproute2");
         on_a_runtime(body);
         return;
     }
@@ -73,6 +75,6 @@ fn end_with_who_began_this() {
 }
 
 fn mount_shared_memory() {
-    let mounted = Command::new("mount").args(["-t", "tmpfs", "tmpfs", "/dev/shm"]).status();
+    let mounted = process::command("mount").args(["-t", "tmpfs", "tmpfs", "/dev/shm"]).status();
     assert!(mounted.is_ok_and(|status| status.success()), "cannot mount a tmpfs on /dev/shm");
 }

@@ -4,14 +4,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use base64::Engine as _;
 use serde_json::{Value, json};
 
 use crate::apart;
-use crate::common::{self, Node, eventually};
+use crate::common::{self, Node, eventually, process};
 use crate::environment::separate;
 use crate::machines;
 use crate::network::Network;
@@ -57,7 +56,7 @@ fn publish_names(dir: &Path, services: &[Service], network: &Network) {
     let lines = services.iter().enumerate().map(|(place, one)| format!("{} {}\n", network.host(place).0, one.hostname));
     let hosts = dir.join("hosts");
     std::fs::write(&hosts, format!("127.0.0.1 localhost\n{}", lines.collect::<String>())).unwrap();
-    assert!(Command::new("mount").arg("--bind").arg(&hosts).arg("/etc/hosts").status().unwrap().success());
+    assert!(process::command("mount").arg("--bind").arg(&hosts).arg("/etc/hosts").status().unwrap().success());
 }
 
 fn container(dir: &Path, service: &Service, mut runner: Vec<String>) -> Node {
@@ -80,11 +79,9 @@ fn container(dir: &Path, service: &Service, mut runner: Vec<String>) -> Node {
 async fn federated_nodes(node: &Node) -> Result<BTreeMap<String, (String, String)>, String> {
     let shell = common::program().with_file_name("jettra-shell");
     assert!(shell.exists(), "{} is missing: build it with cargo build --workspace", shell.display());
-    let mut command = tokio::process::Command::new(shell);
-    command.args([&node.url(), "--format", "table", "-c", "federated nodes"]).kill_on_drop(true);
-    // No proxy of whoever runs the tests applies to these host names.
-    let output =
-        command.env_clear().env("JETTRA_USER", "admin").env("JETTRA_PASSWORD", PASSWORD).output().await.unwrap();
+    let mut command = process::async_command(shell);
+    command.args([&node.url(), "--format", "table", "-c", "federated nodes"]);
+    let output = command.env("JETTRA_USER", "admin").env("JETTRA_PASSWORD", PASSWORD).output().await.unwrap();
     if !output.status.success() {
         return Err(String::from_utf8_lossy(&output.stderr).into_owned());
     }

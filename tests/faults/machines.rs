@@ -2,7 +2,6 @@
 
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
@@ -13,7 +12,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
-use crate::common::{self, Answer, Http, LIMIT, Node, ProcessInfo, eventually, send};
+use crate::common::{self, Answer, Http, LIMIT, Node, ProcessInfo, eventually, process, send};
 use crate::network::Network;
 use crate::transport::Connector;
 use crate::workload::directory::{Directory, Target};
@@ -34,7 +33,7 @@ pub fn has_mongo_listener() -> bool {
 
 /// Whether the server to test has this command-line flag.
 pub fn has_flag(flag: &str) -> bool {
-    let help = Command::new(program()).arg("--help").output().unwrap().stdout;
+    let help = process::command(program()).arg("--help").output().unwrap().stdout;
     String::from_utf8_lossy(&help).contains(flag)
 }
 
@@ -145,7 +144,7 @@ impl Machines {
 
     /// The nodes' `ElectionMaxMs`, as the program derives it from their configuration.
     pub fn election_timeout(&self) -> Duration {
-        let output = Command::new(program()).arg("--print-config").current_dir(self.all[0].dir()).env_clear().output();
+        let output = process::command(program()).arg("--print-config").current_dir(self.all[0].dir()).output();
         let config: Value = serde_json::from_slice(&output.unwrap().stdout).expect("--print-config prints JSON");
         Duration::from_millis(config["ElectionMaxMs"].as_u64().expect("ElectionMaxMs is a number"))
     }

@@ -9,11 +9,10 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
-use crate::common::{Node, SECOND, eventually, slow_fsync_library};
+use crate::common::{Node, SECOND, SlowDisk, eventually};
 use crate::environment::{Environment, separate};
 use crate::machines::{Machine, Machines};
 use crate::network::{Network, Pair};
-use crate::places::fsync_file;
 use crate::workload::seed::Seed;
 use crate::{apart, setting};
 
@@ -156,12 +155,11 @@ async fn manual_failover_on_loopback() {
 #[ignore = "a measurement"]
 async fn manual_failover_with_slow_disks() {
     let prepare = |_, node: &mut Node| {
-        node.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-        node.set_env("SLOW_FSYNC_FILE", fsync_file(node.dir()).to_str().unwrap());
+        SlowDisk::install(node);
     };
     let lab = Lab::start(VOTERS, None, prepare).await;
     for machine in &lab.machines.all {
-        std::fs::write(fsync_file(machine.dir()), "500").unwrap();
+        SlowDisk::in_dir(machine.dir()).set_delay_ms(500);
     }
     lab.failovers("500 ms fsync, leader killed", Loss::Crash, None).await;
 }

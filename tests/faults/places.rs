@@ -1,10 +1,9 @@
 //! The special disks and clocks of individual nodes: small disks, slow disks, and a clock that can jump.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
-use crate::common::{Node, faketime, slow_fsync_library};
+use crate::common::{Node, SlowDisk, faketime, process};
 use crate::environment::{Environment, TIGHT_RESERVE_MIB};
 use crate::workload::seed::Seed;
 
@@ -48,13 +47,11 @@ impl Places {
             mount(&disk, self.disk_mebibytes);
             self.mounts.push(disk);
         }
-        let mut libraries = Vec::new();
         if self.environment == Environment::SlowDisks {
-            libraries.push(slow_fsync_library());
-            node.set_env("SLOW_FSYNC_FILE", fsync_file(node.dir()).to_str().unwrap());
+            SlowDisk::install(node);
         }
         if self.clock == Some(place) {
-            libraries.push(faketime());
+            node.preload(faketime());
             let clock = clock_file(node.dir());
             std::fs::write(&clock, "+0").unwrap();
             node.set_env("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap());
@@ -65,9 +62,6 @@ impl Places {
                 node.set_env(name, "1");
             }
         }
-        if !libraries.is_empty() {
-            node.set_env("LD_PRELOAD", std::env::join_paths(libraries).unwrap().to_str().unwrap());
-        }
     }
 }
 
@@ -75,7 +69,7 @@ impl Drop for Places {
     fn drop(&mut self) {
         // The run's directory cannot be removed while it contains a mount point.
         for disk in &self.mounts {
-            drop(Command::new("umount").arg("-l").arg(disk).status());
+            drop(process::command("umount").arg("-l").arg(disk).status());
         }
     }
 }
@@ -85,14 +79,9 @@ pub fn clock_file(dir: &Path) -> PathBuf {
     dir.join("clock")
 }
 
-/// The file that holds the fsync delay of the node in `dir`, in milliseconds.
-pub fn fsync_file(dir: &Path) -> PathBuf {
-    dir.join("fsync-ms")
-}
-
 fn mount(path: &Path, mebibytes: u64) {
     std::fs::create_dir_all(path).unwrap();
     let size = format!("size={mebibytes}m,mode=0700");
-    let output = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(path).output().unwrap();
+    let output = process::command("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(path).output().unwrap();
     assert!(output.status.success(), "cannot mount a tmpfs: {}", String::from_utf8_lossy(&output.stderr));
 }

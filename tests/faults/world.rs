@@ -10,10 +10,11 @@ use tokio::sync::watch;
 
 use crate::archive::Archive;
 use crate::availability::{Availability, Exemption};
+use crate::common::SlowDisk;
 use crate::environment::Environment;
 use crate::machines::{self, Leader, Machine, Machines};
 use crate::network::{LinkGuard, Links, Network};
-use crate::places::{Places, fsync_file};
+use crate::places::Places;
 use crate::starvation::Starvation;
 use crate::timeline::Entry;
 
@@ -152,7 +153,7 @@ impl World {
     /// Sets each node's fsync delay, in milliseconds. Has an effect only in `slow-disks`.
     pub fn delay_fsync(&self, delays: &[u64]) {
         for (machine, delay) in self.machines.all.iter().zip(delays) {
-            std::fs::write(fsync_file(machine.dir()), delay.to_string()).unwrap();
+            SlowDisk::in_dir(machine.dir()).set_delay_ms(*delay);
         }
     }
 

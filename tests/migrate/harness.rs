@@ -7,9 +7,9 @@ use mongodb::Client;
 use mongodb::bson::{Document, doc};
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
-use crate::common::{LIMIT, Node, eventually};
+use crate::common::{LIMIT, Node, eventually, process};
 
 /// A node with a client. Commands use the database `shop`.
 pub struct Side {
@@ -104,9 +104,9 @@ impl Migration {
     pub fn start(source: &Side, target: &Side, options: &[&str]) -> Migration {
         let log = NamedTempFile::new().unwrap();
         let output = || log.as_file().try_clone().unwrap();
-        let mut command = Command::new(crate::common::shell_program());
-        command.env_clear().args(["migrate", &source.uri, "--to", &target.uri]).args(options);
-        command.stdin(Stdio::piped()).stdout(output()).stderr(output()).kill_on_drop(true);
+        let mut command = process::async_command(crate::common::shell_program());
+        command.args(["migrate", &source.uri, "--to", &target.uri]).args(options);
+        command.stdin(Stdio::piped()).stdout(output()).stderr(output());
         Migration { child: command.spawn().unwrap(), log }
     }
 

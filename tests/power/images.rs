@@ -6,13 +6,12 @@
 //! a disk after a power cut at that instant.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
 
 use serde_json::{Value, json};
 
-use crate::common::{Cluster, Node, member_config};
+use crate::common::{Cluster, Node, member_config, process};
 use crate::cuts;
 use crate::told::{Clients, Story, known};
 use crate::trio::{compare, name, read};
@@ -43,7 +42,7 @@ fn text(path: &Path) -> String {
 }
 
 fn run(program: &str, arguments: &[&str]) -> Result<(), String> {
-    let output = Command::new(program).args(arguments).output().map_err(|e| format!("{program}: {e}"))?;
+    let output = process::command(program).args(arguments).output().map_err(|e| format!("{program}: {e}"))?;
     if output.status.success() {
         return Ok(());
     }

@@ -5,7 +5,6 @@
 
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
@@ -16,6 +15,7 @@ use fuser::{
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 
+use crate::common::process;
 use crate::told::Moment;
 use crate::tree::{Content, Ino, Op, ROOT, Tree};
 
@@ -160,7 +160,7 @@ impl Drop for Disk {
 }
 
 fn unmount(path: &Path) {
-    let done = Command::new("umount").arg("--lazy").arg(path).output();
+    let done = process::command("umount").arg("--lazy").arg(path).output();
     let is_mounted = || mounts().iter().any(|(_, at)| at == path);
     if is_mounted() {
         eprintln!("{} could not be unmounted: {done:?}", path.display());

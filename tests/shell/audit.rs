@@ -1,11 +1,10 @@
 //! `show audit` and `show changes`.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
 
 use serde_json::json;
 
-use crate::common::{LIMIT, Node};
+use crate::common::{LIMIT, Node, TimedChild, process};
 use crate::queries::{printed, run};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -33,14 +32,13 @@ async fn the_changes_of_all_databases_are_printed_with_their_names() {
         node.post(&format!("/api/doc?db={db}&col=c"), json!({ "n": n })).await.ok();
     }
 
-    let mut shell = Command::new(crate::common::shell_program());
-    shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").arg(node.url());
-    let mut child = shell.args(["-c", "show changes from=0 {n: 1}"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut shell = process::command(crate::common::shell_program());
+    shell.arg(node.url());
+    let mut child = TimedChild::spawn(shell.args(["-c", "show changes from=0 {n: 1}"]));
     let output = BufReader::new(child.stdout.take().unwrap());
     let read = tokio::task::spawn_blocking(move || output.lines().take(2).collect::<Result<Vec<_>, _>>());
     let lines = tokio::time::timeout(LIMIT, read).await;
-    child.kill().unwrap();
-    child.wait().unwrap();
+    drop(child);
 
     let lines = lines.unwrap().unwrap().unwrap();
     assert!(lines[0].contains("north") && lines[1].contains("south"), "{lines:?}");

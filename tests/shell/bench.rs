@@ -1,18 +1,17 @@
 //! Tests that the load generator measures, reports and cleans up. The nodes are in-memory fakes, so speed is not checked.
 
-use std::process::Stdio;
-use std::time::Duration;
-
-use assert_cmd::Command;
 use jettra_client::testing::{FakeCluster, Mishap};
 use jettra_client::wire::ErrorCode;
+
+use crate::common::{LIMIT, TimedChild, block_until, process};
+use crate::program::timed_shell;
 
 #[test]
 fn puts_and_gets_are_measured_and_tidied_up() {
     let cluster = FakeCluster::start(2).unwrap();
     cluster.node(0).require_login();
     let urls = cluster.urls().join(",");
-    let mut command = Command::new(crate::common::shell_program());
+    let mut command = timed_shell();
     command.args(["bench", "--url", &urls, "--clients", "1,4", "--seconds", "1", "--keys", "20", "--format", "json"]);
     let output = command.args(["--warm-up", "0", "--password", "password"]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -40,7 +39,7 @@ fn puts_and_gets_are_measured_and_tidied_up() {
 #[test]
 fn mixed_load_is_reported_by_kind_as_a_table() {
     let cluster = FakeCluster::start(1).unwrap();
-    let mut command = Command::new(crate::common::shell_program());
+    let mut command = timed_shell();
     command.args(["bench", "--url", &cluster.urls()[0], "--clients", "2", "--seconds", "1", "--mode", "mixed"]);
     let output = command.output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -53,17 +52,15 @@ fn gets_promise_what_was_asked_for_and_errors_are_counted_with_an_example() {
     let cluster = FakeCluster::start(1).unwrap();
     let node = cluster.node(0);
     let gets = || node.received().into_iter().filter(|request| request.method == "GET").collect::<Vec<_>>();
-    let mut command = std::process::Command::new(crate::common::shell_program());
+    let mut command = process::command(crate::common::shell_program());
     command.args(["bench", "--url", &cluster.urls()[0], "--clients", "2", "--seconds", "2", "--warm-up", "0"]);
     command.args(["--mode", "get", "--consistency", "local", "--format", "json"]);
-    let load = command.stdout(Stdio::piped()).spawn().unwrap();
-    while gets().is_empty() {
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    let load = TimedChild::spawn(&mut command);
+    block_until(LIMIT, "the load begins", || !gets().is_empty());
     node.next(Mishap::LoseAnswer);
     node.next(Mishap::Refuse(ErrorCode::Busy));
 
-    let output = load.wait_with_output().unwrap();
+    let output = load.output();
     let result: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let row = &result["rows"][0];
     assert_eq!((&result["consistency"], &row["errors"]), (&"local".into(), &2.into()), "{result}");
@@ -76,7 +73,7 @@ fn a_workload_writes_so_many_documents_and_tells_each_nodes_size() {
     let cluster = FakeCluster::start(2).unwrap();
     let urls = cluster.urls().join(",");
     for workload in ["load", "overwrite"] {
-        let mut command = Command::new(crate::common::shell_program());
+        let mut command = timed_shell();
         command.args([
             "bench",
             "--url",

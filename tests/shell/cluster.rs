@@ -1,13 +1,14 @@
 //! Runs the shell against real nodes: interactively, with `-c`, and with piped input.
 
 use std::process::Stdio;
-use std::time::Duration;
 
-use crate::common::{Cluster, Node, SECOND, eventually};
-use expectrl::{ControlCode, Eof, Expect, Session};
+use crate::common::{Cluster, Node, SECOND, eventually, process};
+use crate::person::Person;
+use expectrl::{ControlCode, Eof, Expect};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt, BufReader};
-use tokio::process::Command;
+
+use crate::program::timed;
 
 /// The exit code and output of a shell process.
 struct Run {
@@ -27,14 +28,9 @@ impl Run {
 
 /// Runs the shell to completion, with `input` on stdin.
 async fn shell(arguments: &[&str], input: &str) -> Run {
-    let mut command = Command::new(crate::common::shell_program());
+    let mut command = process::async_command(crate::common::shell_program());
     // The last `--format` wins, so `arguments` can override this one.
-    command
-        .args(["--format", "table"])
-        .args(arguments)
-        .env_remove("JETTRA_USER")
-        .env_remove("JETTRA_PASSWORD")
-        .kill_on_drop(true);
+    command.args(["--format", "table"]).args(arguments);
     let mut process =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the shell");
     process.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
@@ -69,12 +65,8 @@ async fn the_pages_session_at_a_terminal() {
     let leader = cluster.nodes[cluster.leader().await].id.clone();
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let talk = move || {
-        let home = tempfile::tempdir().unwrap();
-        let mut command = std::process::Command::new(crate::common::shell_program());
-        command.env("TERM", "xterm").env("JETTRA_HISTORY", home.path().join("history"));
-        command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD");
-        let mut session = Session::spawn(command).unwrap();
-        session.set_expect_timeout(Some(Duration::from_secs(60)));
+        let mut person = Person::sits_down(&[]);
+        let session = &mut person.session;
         session.expect("jettra> ").unwrap();
         // Any node will do.
         session.send(format!("connect {}\r", urls[1])).unwrap();
@@ -313,7 +305,7 @@ fn the_shell_answers_to_its_old_name() {
     let original = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(launcher);
     std::os::unix::fs::symlink(original, root.join(launcher)).unwrap();
     let version = |program: &std::path::Path| {
-        let run = std::process::Command::new(program).arg("--version").output().unwrap();
+        let run = timed(program).arg("--version").output().unwrap();
         (run.status.success(), String::from_utf8(run.stdout).unwrap())
     };
     let old_name = root.join(launcher);
@@ -327,9 +319,9 @@ async fn a_secure_cluster_is_three_commands() {
     let made = crate::common::run_to_end(dir.path(), &["certs", "localhost"]).await;
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     let port = crate::common::free_ports(3);
-    let mut demo = Command::new(crate::common::program());
+    let mut demo = process::async_command(crate::common::program());
     demo.args(["demo", "--port", &port.to_string(), "--tls", "certs/localhost"]).current_dir(dir.path());
-    let mut demo = demo.env("TMPDIR", dir.path()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let mut demo = demo.env("TMPDIR", dir.path()).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(demo.stdout.take().unwrap()).lines();
     let welcome = async { while !lines.next_line().await.unwrap().expect("a welcome").contains("Ctrl-C") {} };
     tokio::time::timeout(90 * SECOND, welcome).await.expect("the demo is ready");
@@ -340,8 +332,7 @@ async fn a_secure_cluster_is_three_commands() {
     assert!(nodes.contains("node3") && nodes.contains("https://"), "{nodes}");
     let members = crate::common::curl(&["--cacert", authority, &format!("{url}/api/cluster")]).await;
     assert!(members.contains("\"node2\""), "{members}");
-    let stranger =
-        crate::common::command_with_curl("curl").args(["-sS", &format!("{url}/api/cluster")]).output().await.unwrap();
+    let stranger = process::output(process::async_command("curl").args(["-sS", &format!("{url}/api/cluster")])).await;
     assert!(!stranger.status.success() && stranger.stdout.is_empty());
     crate::common::signal(demo.id().unwrap(), nix::sys::signal::Signal::SIGINT);
     assert!(tokio::time::timeout(15 * SECOND, demo.wait()).await.expect("it ends").unwrap().success());

@@ -5,9 +5,9 @@ use std::process::Stdio;
 
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
-use crate::common::{SECOND, free_ports, program};
+use crate::common::{SECOND, free_ports, process, program};
 
 /// A folder on the programs' file system, so that they can be linked into it. Its name needs quoting in a command.
 fn scratch() -> TempDir {
@@ -29,10 +29,10 @@ impl Demo {
     /// Starts the server in `folder` with `path` as the only folder on `PATH`.
     async fn start(folder: &Path, path: &Path) -> Self {
         let data = tempfile::tempdir().unwrap();
-        let mut command = Command::new(folder.join("jettra-server"));
+        let mut command = process::async_command(folder.join("jettra-server"));
         command.args(["demo", "--nodes", "1", "--port", &free_ports(1).to_string()]);
-        command.env("PATH", path).env("TMPDIR", data.path()).env_remove("CARGO_MANIFEST_DIR");
-        let mut process = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        command.env("PATH", path).env("TMPDIR", data.path());
+        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let mut welcome = String::new();
         while !welcome.contains("Ctrl-C") {
@@ -48,15 +48,21 @@ impl Demo {
     }
 
     async fn assert_command_lists_nodes(&self, path: &Path) {
-        let mut sh = Command::new("/bin/sh");
-        let output = sh.args(["-c", self.shell_command()]).env("PATH", path).current_dir("/").output().await.unwrap();
+        let mut sh = process::async_command("/bin/sh");
+        let output = process::output(sh.args(["-c", self.shell_command()]).env("PATH", path).current_dir("/")).await;
         assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("node1"), "{output:?}");
     }
 
     async fn stop(mut self) {
         let pid = nix::unistd::Pid::from_raw(self.process.id().unwrap().try_into().unwrap());
         nix::sys::signal::kill(pid, nix::sys::signal::SIGTERM).unwrap();
-        assert!(self.process.wait().await.unwrap().success());
+        assert!(
+            tokio::time::timeout(process::EXIT_LIMIT, self.process.wait())
+                .await
+                .expect("the demo exits")
+                .unwrap()
+                .success()
+        );
     }
 }
 

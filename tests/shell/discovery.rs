@@ -2,13 +2,14 @@
 
 use serde_json::json;
 
-use crate::common::{Cluster, LIMIT, Node, Tunnel, eventually, shell_program};
+use crate::common::{Cluster, LIMIT, Node, Tunnel, eventually};
+use crate::program::timed_shell;
 
 const PASSWORD: &str = "the same password";
 
 fn shell(arguments: &[&str]) -> assert_cmd::Command {
-    let mut command = assert_cmd::Command::new(shell_program());
-    command.env_clear().env("JETTRA_PASSWORD", PASSWORD).args(arguments);
+    let mut command = timed_shell();
+    command.env("JETTRA_PASSWORD", PASSWORD).args(arguments);
     command
 }
 

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use serde_json::json;
 
-use crate::common::{Node, SECOND};
+use crate::common::{Node, SECOND, process};
 
 /// Runs commands in the database `shop`, with `dir` as the working and home directory. Returns the exit code, the
 /// standard output and the standard error.
 async fn run(node: &Node, dir: &Path, format: &str, commands: &str) -> (i32, String, String) {
-    let mut shell = tokio::process::Command::new(crate::common::shell_program());
-    shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env("HOME", dir).current_dir(dir).kill_on_drop(true);
+    let mut shell = process::async_command(crate::common::shell_program());
+    shell.env("HOME", dir).current_dir(dir);
     let output = shell.args([&node.url(), "--format", format, "-c", &format!("use shop\n{commands}")]).output();
     let output = tokio::time::timeout(60 * SECOND, output).await.unwrap().unwrap();
     let out = String::from_utf8(output.stdout).unwrap();

@@ -1,16 +1,16 @@
 //! Key files as editors save them, and the errors for unusable ones.
 
-use assert_cmd::Command;
 use serde_json::json;
 
-use crate::common::{Node, program, shell_program};
+use crate::common::{Node, program};
+use crate::program::{timed, timed_shell};
 use crate::queries::printed;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_key_works_in_every_common_encoding() {
     let node = &Node::standalone(json!({})).await;
     let key = node.dir().join("backup.key").display().to_string();
-    Command::new(program()).args(["backup", "key", &key]).assert().success();
+    timed(program()).args(["backup", "key", &key]).assert().success();
     let public = std::fs::read_to_string(format!("{key}.pub")).unwrap();
     let output =
         printed(node, &format!("insert c {{}}; cluster settings backupRecipients={}; backup shop", public.trim()))
@@ -28,15 +28,15 @@ async fn a_backup_key_works_in_every_common_encoding() {
     ];
     for variant in variants {
         std::fs::write(&key, variant).unwrap();
-        Command::new(program()).args(["backup", "verify", &backup, "--identity", &key]).assert().success();
-        printed(node, &format!("verify backup {name} identity={key}")).await;
+        timed(program()).args(["backup", "verify", &backup, "--identity", &key]).assert().success();
+        printed(node, &format!("verify backup {name} identity='{key}'")).await;
     }
 }
 
 #[test]
 fn the_error_names_the_unusable_tls_file() {
     let dir = tempfile::tempdir().unwrap();
-    Command::new(program()).current_dir(&dir).args(["certs", "a", "b", "--dir", "."]).assert().success();
+    timed(program()).current_dir(&dir).args(["certs", "a", "b", "--dir", "."]).assert().success();
     std::fs::write(dir.path().join("text"), "not PEM").unwrap();
 
     for (cert, key, expected) in [
@@ -44,8 +44,8 @@ fn the_error_names_the_unusable_tls_file() {
         ("text", "a/key.pem", "cannot use text: no certificate"),
         ("a/cert.pem", "b/key.pem", "cannot use b/key.pem with a/cert.pem: the private key does not belong"),
     ] {
-        let mut shell = Command::new(shell_program());
-        shell.env_clear().current_dir(&dir).args(["--cert", cert, "--key", key, "-c", "help"]);
+        let mut shell = timed_shell();
+        shell.current_dir(&dir).args(["--cert", cert, "--key", key, "-c", "help"]);
         let error = String::from_utf8(shell.output().unwrap().stderr).unwrap();
         assert!(error.contains(expected), "{error}");
     }

@@ -22,6 +22,7 @@ mod migrate;
 mod operations;
 mod person;
 mod presentation;
+mod program;
 mod proxy;
 mod queries;
 mod query_requests;

@@ -1,8 +1,10 @@
 //! The parts of `migrate` that every build has. `tests/migrate/` tests the migration itself.
 
+use crate::program::timed_shell;
+
 fn error_of(arguments: &[&str], code: i32) -> String {
-    let mut shell = assert_cmd::Command::new(crate::common::shell_program());
-    let result = shell.env_clear().args(arguments).assert().code(code);
+    let mut shell = timed_shell();
+    let result = shell.args(arguments).assert().code(code);
     String::from_utf8_lossy(&result.get_output().stderr).into_owned()
 }
 

@@ -1,14 +1,14 @@
 //! The commands for the autopilot, for health and for the log level.
 
-use assert_cmd::Command;
 use serde_json::{Value, json};
 
-use crate::common::{Cluster, LIMIT, Node, eventually, member_config, shell_program, slow_fsync_library};
+use crate::common::{Cluster, LIMIT, Node, SlowDisk, eventually, member_config};
+use crate::program::timed_shell;
 
 /// The exit code and both outputs.
 fn run(node: &Node, script: &str) -> (i32, String) {
-    let mut command = Command::new(shell_program());
-    let output = command.env_clear().args([&node.url(), "--timeout", "30", "-c", script]).output().unwrap();
+    let mut command = timed_shell();
+    let output = command.args([&node.url(), "--timeout", "30", "-c", script]).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
@@ -61,21 +61,19 @@ async fn the_autopilot_is_planned_set_and_shown() {
 async fn a_stalled_disk_is_named_and_its_node_can_still_be_examined() {
     let mut cluster = Cluster::start(2).await;
     let stalled = cluster.add("node3", member_config("node3", false));
-    let delay = stalled.dir().join("delay");
-    stalled.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-    stalled.set_env("SLOW_FSYNC_FILE", delay.to_str().unwrap());
+    let disk = SlowDisk::install(stalled);
     stalled.start().await;
     cluster.register(2).await;
     cluster.settled().await;
     let node = &cluster.nodes[0];
     assert_eq!(prints(node, "cluster health", "No faults").await, 0);
 
-    std::fs::write(delay, "600000").unwrap();
+    disk.hang();
     node.post("/api/doc?db=d&col=c", "{}").await.ok();
     assert_eq!(prints(node, "cluster health", "disk stalled").await, 1);
     assert_eq!(as_json(node, "cluster health")["faults"][0]["node"], "node3");
     assert_eq!(prints(node, "cluster status", "\nFault: ").await, 0);
-    prints(node, &format!("cluster report {}", node.dir().join("r.json").display()), "node3: complete").await;
+    prints(node, &format!("cluster report '{}'", node.dir().join("r.json").display()), "node3: complete").await;
 
     prints(node, "cluster log-level warn --node node3", "The log level of node3 is warn (configured: info)").await;
     assert_eq!(as_json(node, "cluster log-level"), json!({"node": "node1", "level": "info", "configured": "info"}));

@@ -1,12 +1,14 @@
 //! Drives the shell through a pseudoterminal.
 #![cfg(unix)]
 
-use std::process::Command;
+use std::process::Stdio;
 use std::time::Duration;
 
 use expectrl::session::OsSession;
 use expectrl::{ControlCode, Eof, Expect, Session};
 use jettra_client::testing::FakeNode;
+
+use crate::common::process;
 
 /// The timeout for expected output. It allows for a busy machine, and a passing test never reaches it.
 pub const EXPECT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -42,11 +44,13 @@ impl Person {
         let config = directory.path().join("config.toml");
         let connection = format!("connection = 'test'\n[connections.test]\nurl = '{}'\n", default_node.url());
         std::fs::write(&config, connection).unwrap();
-        let mut command = Command::new(crate::common::shell_program());
+        let mut command = process::command(crate::common::shell_program());
         command.args(arguments).env("TERM", "xterm").env("JETTRA_HISTORY", directory.path().join("state/history"));
-        command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env_remove("NO_COLOR");
-        command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", &config);
+        command.env("JETTRA_SHELL_CONFIG", &config);
         command.envs(variables.iter().copied()).current_dir(&directory);
+
+        // The session makes the terminal the input of the forked process, which must keep it.
+        command.stdin(Stdio::inherit());
         let mut session = Session::spawn(command).unwrap();
         session.set_expect_timeout(Some(EXPECT_TIMEOUT));
         Person { session, directory, _default_node: default_node }

@@ -5,7 +5,8 @@ use std::slice;
 use assert_cmd::Command;
 use serde_json::json;
 
-use crate::common::{LIMIT, Nginx, Node, incompressible_text, shell_program};
+use crate::common::{Nginx, Node, incompressible_text};
+use crate::program::timed_shell;
 use crate::routes::SCRIPT;
 
 const PASSWORD: &str = "behind a proxy";
@@ -17,9 +18,9 @@ async fn start() -> Node {
 }
 
 fn shell(node: &Node, proxy: &Nginx) -> Command {
-    let mut command = Command::new(shell_program());
-    command.env_clear().env("JETTRA_PASSWORD", PASSWORD).env("JETTRA_NEW_PASSWORD", "first-password");
-    command.env("JETTRA_CACERT", &proxy.ca).current_dir(node.dir()).timeout(3 * LIMIT);
+    let mut command = timed_shell();
+    command.env("JETTRA_PASSWORD", PASSWORD).env("JETTRA_NEW_PASSWORD", "first-password");
+    command.env("JETTRA_CACERT", &proxy.ca).current_dir(node.dir());
     command
 }
 

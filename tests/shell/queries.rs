@@ -1,12 +1,11 @@
 //! Runs queries through the shell against real nodes.
 
-use crate::common::{Cluster, Node, SECOND, activity, contention};
+use crate::common::{Cluster, Node, SECOND, activity, contention, process};
 use serde_json::json;
 
 /// Runs `commands` in the database `shop`, and returns the exit code, stdout and stderr.
 pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
-    let mut shell = tokio::process::Command::new(crate::common::shell_program());
-    shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").kill_on_drop(true);
+    let mut shell = process::async_command(crate::common::shell_program());
     let shell =
         shell.args([&node.url(), "--format", "table", "--keep-going", "-c", &format!("use shop\n{commands}")]).output();
     let output = tokio::time::timeout(60 * SECOND, shell).await.expect("the shell ends").unwrap();

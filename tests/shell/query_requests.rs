@@ -1,20 +1,15 @@
 //! Tests how the shell sends queries and prints their results, against a fake node.
 
-use assert_cmd::Command;
 use jettra_client::testing::FakeNode;
 use serde_json::{Value, json};
 
+use crate::program::{self, timed_shell};
+
 /// Runs the shell and returns its exit code, stdout and stderr.
 fn run(node: &FakeNode, arguments: &[&str], input: &str) -> (i32, String, String) {
-    let mut command = Command::new(crate::common::shell_program());
-    command
-        .args([&node.url(), "--format", "table"])
-        .args(arguments)
-        .env_remove("JETTRA_USER")
-        .env_remove("JETTRA_PASSWORD");
-    let output = command.write_stdin(input).output().unwrap();
-    let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
-    (output.status.code().unwrap(), text(&output.stdout), text(&output.stderr))
+    let mut command = timed_shell();
+    command.args([&node.url(), "--format", "table"]).args(arguments);
+    program::run(command.write_stdin(input))
 }
 
 /// Returns the commands that the node received at `/api/command`.
@@ -27,7 +22,7 @@ fn commands(node: &FakeNode) -> Vec<String> {
 #[test]
 fn programs_are_given_documents_as_they_are() {
     let node = shop();
-    let mut command = Command::new(crate::common::shell_program());
+    let mut command = timed_shell();
     let output = command.args([&node.url(), "-c", "use shop; find users"]).output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     let wanted = "{\"_id\":\"ada\",\"born\":1815}\n{\"_id\":\"mary\",\"born\":1797}\n";

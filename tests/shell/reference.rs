@@ -6,6 +6,8 @@ use assert_cmd::Command;
 use jettra_client::testing::FakeNode;
 use serde::Deserialize;
 
+use crate::program::timed_shell;
+
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/shell.md");
 /// Everything after this line is generated.
 const MARKER: &str = "<!-- Generated from here on. Update with: JETTRA_WRITE_EXPECTED=1 cargo test --workspace --test shell reference -->\n";
@@ -20,7 +22,7 @@ struct Entry {
 }
 
 fn output_of(arguments: &[&str]) -> String {
-    let output = Command::new(crate::common::shell_program()).env_clear().args(arguments).output().unwrap();
+    let output = timed_shell().args(arguments).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::common::{Cluster, Version, program, shell_program};
+use crate::program::timed_shell;
 use crate::recorded::{self, Variables};
 
 #[derive(Deserialize)]
@@ -31,8 +32,8 @@ struct Run {
 }
 
 fn shell(dir: &Path, args: &[impl AsRef<std::ffi::OsStr>], stdin: &str) -> Output {
-    let mut command = assert_cmd::Command::new(shell_program());
-    command.env_clear().env("JETTRA_SHELL_CONFIG", "/nonexistent").current_dir(dir);
+    let mut command = timed_shell();
+    command.current_dir(dir);
     command.args(args).write_stdin(stdin).output().unwrap()
 }
 

@@ -3,13 +3,14 @@
 use assert_cmd::Command;
 use serde_json::{Value, json};
 
-use crate::common::{Cluster, LIMIT, Node, eventually, shell_program};
+use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::program::timed_shell;
 
 const PASSWORD: &str = "hush-password";
 
 fn shell(node: &Node, script: &str) -> Command {
-    let mut command = Command::new(shell_program());
-    command.env_clear().current_dir(node.dir()).args([&node.url(), "--timeout", "30", "-c", script]);
+    let mut command = timed_shell();
+    command.current_dir(node.dir()).args([&node.url(), "--timeout", "30", "-c", script]);
     command
 }
 

@@ -1,9 +1,9 @@
 //! Every route has a shell command, and therefore a client method: the commands send requests only through the client.
 
-use assert_cmd::Command;
 use serde_json::json;
 
-use crate::common::{LIMIT, Node, Route, declared_routes};
+use crate::common::{Node, Route, declared_routes};
+use crate::program::timed_shell;
 
 /// The paths that need no command, by prefix.
 const EXEMPT: &[&str] = &[
@@ -63,9 +63,9 @@ logout
 async fn every_route_has_a_command() {
     let (node, folder) = (Node::standalone(json!({})).await, tempfile::tempdir().unwrap());
     let run = |script: &str, environment: &[(&str, &str)]| {
-        let mut shell = Command::new(crate::common::shell_program());
-        shell.env_clear().envs(environment.iter().copied()).env("JETTRA_NEW_PASSWORD", "first-password");
-        shell.current_dir(&folder).timeout(3 * LIMIT).args([&node.url(), "--timeout", "60", "-k", "-c", script]);
+        let mut shell = timed_shell();
+        shell.envs(environment.iter().copied()).env("JETTRA_NEW_PASSWORD", "first-password");
+        shell.current_dir(&folder).args([&node.url(), "--timeout", "60", "-k", "-c", script]);
         let output = shell.output().unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };

@@ -3,22 +3,13 @@
 use assert_cmd::Command;
 use jettra_client::testing::{FakeCluster, FakeNode};
 
-fn shell(url: &str) -> Command {
-    let mut command = Command::new(crate::common::shell_program());
-    command
-        .args([url, "--format", "table"])
-        .env_remove("JETTRA_USER")
-        .env_remove("JETTRA_PASSWORD")
-        .env_remove("JETTRA_URL");
-    command.env("JETTRA_SHELL_CONFIG", "/nonexistent");
-    command
-}
+use crate::common::{LIMIT, TimedChild, block_until, process};
+use crate::program::{run, timed_shell};
 
-/// Runs `command` and returns its exit code, stdout and stderr.
-fn run(command: &mut Command) -> (i32, String, String) {
-    let output = command.output().unwrap();
-    let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
-    (output.status.code().unwrap(), text(&output.stdout), text(&output.stderr))
+fn shell(url: &str) -> Command {
+    let mut command = timed_shell();
+    command.args([url, "--format", "table"]);
+    command
 }
 
 #[test]
@@ -105,9 +96,9 @@ fn commands_come_from_several_places_and_clusters_have_names() {
     // An argument overrides the environment. With `-k`, the exit code is that of the first failure.
     assert_eq!(run(shell(&node.url()).env("JETTRA_URL", down.url()).args(["-c", "show dbs"])).0, 0);
     assert_eq!(run(shell(&node.url()).args(["-k", "-c", "nosuch", "-c", "show dbs"])).0, 1);
-    let (_, out, _) = run(Command::new(crate::common::shell_program()).args(["completions", "bash"]));
+    let (_, out, _) = run(timed_shell().args(["completions", "bash"]));
     assert!(out.contains("--cacert"));
-    let (_, out, _) = run(Command::new(crate::common::shell_program()).arg("man"));
+    let (_, out, _) = run(timed_shell().arg("man"));
     assert!(out.contains(".TH jettra-shell") && out.contains("Exit codes"), "{out}");
     // The shell rejects a password in a configuration file that other users can read.
     std::fs::write(&config, format!("[connections.shop]\nurl = \"{}\"\npassword = \"x\"\n", node.url())).unwrap();
@@ -247,17 +238,14 @@ fn a_password_is_shown_to_the_cluster_that_it_belongs_to_and_to_nobody_else() {
 fn a_password_on_the_command_line_does_not_stay_there() {
     let node = FakeNode::start().unwrap();
     node.next(jettra_client::testing::Mishap::Silence);
-    let mut command = std::process::Command::new(crate::common::shell_program());
-    command.arg(node.url()).env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD");
+    let mut command = process::command(crate::common::shell_program());
+    command.arg(node.url());
     command.args(["-u", "admin", "-p", "TOPSECRET", "--timeout", "3600", "-c", "show dbs"]);
-    let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
+    let child = TimedChild::spawn(&mut command);
     // Once the shell has sent a request, it has finished hiding the password.
-    while node.received().is_empty() {
-        std::thread::yield_now();
-    }
+    block_until(LIMIT, "the shell sends a request", || !node.received().is_empty());
     let line = std::fs::read_to_string(format!("/proc/{}/cmdline", child.id())).unwrap();
-    child.kill().unwrap();
-    child.wait().unwrap();
+    drop(child);
     assert!(line.contains("admin") && !line.contains("TOPSECRET"), "{line:?}");
     let authorization = node.received()[0].authorization.clone().unwrap();
     assert_eq!(authorization, "Basic YWRtaW46VE9QU0VDUkVU");
@@ -269,14 +257,14 @@ fn who_reads_no_further_ends_the_shell_quietly() {
     let many: String =
         (0..2_000).map(|n| format!("insert c {{\"_id\":\"{n}\",\"text\":\"{}\"}}\n", "x".repeat(200))).collect();
     assert_eq!(run(shell(&node.url()).write_stdin(format!("use t\n{many}"))).0, 0);
-    let mut command = std::process::Command::new(crate::common::shell_program());
+    let mut command = process::command(crate::common::shell_program());
     command.args([&node.url(), "-c", "use t; find c limit 0; find c limit 0"]);
-    let mut child = command.stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped()).spawn().unwrap();
+    let mut child = TimedChild::spawn(&mut command);
     let mut first = [0; 16];
     let mut out = child.stdout.take().unwrap();
     std::io::Read::read_exact(&mut out, &mut first).unwrap();
     drop(out);
-    let ended = child.wait_with_output().unwrap();
+    let ended = child.output();
     assert_eq!(ended.status.code(), Some(141), "as a program that SIGPIPE ends");
     assert!(ended.stderr.is_empty(), "{}", String::from_utf8_lossy(&ended.stderr));
 }
@@ -295,7 +283,7 @@ fn a_document_over_very_many_lines_takes_no_longer_than_its_bytes() {
 
 #[test]
 fn help_and_version() {
-    let bare = || Command::new(crate::common::shell_program());
+    let bare = || timed_shell();
     assert!(run(bare().arg("--version")).1.starts_with("jettra-shell "));
     assert!(run(bare().arg("--help")).1.contains("--keep-going"));
     let down = FakeNode::start().unwrap();

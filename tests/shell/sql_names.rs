@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use crate::common::{LIMIT, Node, shell_program};
+use crate::common::Node;
+use crate::program::timed_shell;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_warning_is_one_note_on_standard_error() {
@@ -15,9 +16,7 @@ async fn each_warning_is_one_note_on_standard_error() {
         ("begin; DELETE FROM staff WHERE email = 'a'; commit", 1),
         ("SELECT email FROM staff WHERE zip LIKE '1%' AND zip NOT IN (SELECT zip FROM Staff)", 3),
     ] {
-        let mut shell = assert_cmd::Command::new(shell_program());
-        shell.env_clear().timeout(3 * LIMIT).arg(node.url());
-        let output = shell.args(["-c", &format!("use shop; {script}")]).output().unwrap();
+        let output = timed_shell().arg(node.url()).args(["-c", &format!("use shop; {script}")]).output().unwrap();
 
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && errors.contains("did you mean \"Email\"?"), "{script}: {errors}");
@@ -44,9 +43,8 @@ async fn the_switch_for_scripts_makes_a_warning_an_error() {
         (&[], MISSPELT, true),
     ] {
         node.put("/api/doc?db=shop&col=staff&id=a", json!({ "Email": "a", "zip": 1 })).await.ok();
-        let mut shell = assert_cmd::Command::new(shell_program());
-        shell.env_clear().timeout(3 * LIMIT).arg(node.url()).args(flags);
-        let output = shell.args(["-c", &format!("use shop; {statement}")]).output().unwrap();
+        let output =
+            timed_shell().arg(node.url()).args(flags).args(["-c", &format!("use shop; {statement}")]).output().unwrap();
 
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.success(), is_run, "{flags:?} {statement}: {errors}");

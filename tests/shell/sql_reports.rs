@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use crate::common::{LIMIT, Node, shell_program};
+use crate::common::Node;
+use crate::program::timed_shell;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nested_queries_run_and_are_explained_without_notes() {
@@ -22,9 +23,7 @@ async fn nested_queries_run_and_are_explained_without_notes() {
         ("explain SELECT (SELECT MAX(total) FROM orders)", "A subquery ran first and read 1 document"),
         ("INSERT INTO copy\nSELECT 6 * total AS n FROM orders\nSELECT n || '!' FROM copy", "42!"),
     ] {
-        let mut shell = assert_cmd::Command::new(shell_program());
-        shell.env_clear().timeout(3 * LIMIT).arg(node.url());
-        let output = shell.args(["-c", &format!("use shop; {script}")]).output().unwrap();
+        let output = timed_shell().arg(node.url()).args(["-c", &format!("use shop; {script}")]).output().unwrap();
 
         assert!(output.status.success() && output.stderr.is_empty(), "{script}: {output:?}");
         assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{script}: {output:?}");

@@ -6,6 +6,7 @@ use proptest::test_runner::{Config, TestRunner};
 use serde_json::{Value, json};
 
 use crate::common::Node;
+use crate::program::timed_shell;
 
 const RESET: &str =
     "create col c; db.c.deleteMany({}); db.c.insertMany([{_id: 'a', n: 1, paid: true}, {_id: 'b', n: 2}]);";
@@ -26,8 +27,7 @@ fn run(command: &mut Command) -> Run {
 }
 
 fn shell(url: &str) -> Command {
-    let mut command = Command::new(crate::common::shell_program());
-    command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env("JETTRA_SHELL_CONFIG", "/nonexistent");
+    let mut command = timed_shell();
     command.args([url, "--timeout", "60", "-c", "use shop"]);
     command
 }

@@ -2,11 +2,10 @@
 #![cfg(target_os = "linux")]
 
 use std::io::Read;
-use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::common::{LIMIT, Node, activity, eventually};
+use crate::common::{LIMIT, Node, TimedChild, activity, eventually, process};
 use crate::person::Person;
 
 /// Eight million rows from the documents of [`activity::fill`].
@@ -18,14 +17,14 @@ async fn filled_node() -> Node {
     node
 }
 
-fn spawn(node: &Node, format: &str, script: &str) -> Child {
-    let mut shell = Command::new(crate::common::shell_program());
-    shell.env_clear().args([&node.url(), "-c", &format!("use shop; format {format}; {script}")]);
-    shell.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+fn spawn(node: &Node, format: &str, script: &str) -> TimedChild {
+    let mut shell = process::command(crate::common::shell_program());
+    shell.args([&node.url(), "-c", &format!("use shop; format {format}; {script}")]);
+    TimedChild::spawn(&mut shell)
 }
 
 /// Waits for this many bytes of output, and discards them.
-fn skip(shell: &mut Child, bytes: u64) {
+fn skip(shell: &mut TimedChild, bytes: u64) {
     let mut output = shell.stdout.as_mut().unwrap().take(bytes);
     assert_eq!(std::io::copy(&mut output, &mut std::io::sink()).unwrap(), bytes);
 }
@@ -81,14 +80,14 @@ async fn a_result_that_is_broken_off_fails() {
     let mut closed = spawn(&node, "ndjson", LONG_SQL);
     skip(&mut closed, 1);
     closed.stdout = None;
-    assert_eq!(closed.wait().unwrap().code(), Some(141));
+    assert_eq!(closed.wait().code(), Some(141));
     wait_for_cursors(&node, 0).await;
 
     let mut shell = spawn(&node, "json", LONG_SQL);
     skip(&mut shell, 1);
     node.kill();
     node.start().await;
-    let output = shell.wait_with_output().unwrap();
+    let output = shell.output();
     assert!(!output.status.success() && output.stdout.ends_with(b"}\n"));
     assert!(serde_json::from_slice::<Value>(&output.stderr).unwrap()["error"].is_object());
 }
@@ -110,16 +109,14 @@ async fn a_pipe_takes_less_memory_than_its_result() {
             status.split_whitespace().skip_while(|word| *word != name).nth(1).unwrap().parse::<u64>().unwrap()
         };
         assert!((kib("VmHWM:") - kib("RssFile:")) * 1024 < RESULT_BYTES * 2 / 3, "{format}: {status}");
-        assert!(shell.wait_with_output().unwrap().status.success());
+        assert!(shell.output().status.success());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scripts_keep_their_output_and_their_aliases() {
     let node = filled_node().await;
-    let printed = |format, script: &str| {
-        String::from_utf8(spawn(&node, format, script).wait_with_output().unwrap().stdout).unwrap()
-    };
+    let printed = |format, script: &str| String::from_utf8(spawn(&node, format, script).output().stdout).unwrap();
 
     assert_eq!(printed("ndjson", "find items").lines().count(), 100);
     assert_eq!(printed("csv", "find items --limit 0").lines().count(), 201);
@@ -149,7 +146,7 @@ async fn a_result_outlives_its_node_while_the_reader_waits() {
     node.stop_gracefully().await;
 
     for shell in shells {
-        let output = shell.wait_with_output().unwrap();
+        let output = shell.output();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(text.split("row-").skip(1).map(|rest| rest[..4].parse::<u32>().unwrap()).eq(1..3000));

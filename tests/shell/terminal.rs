@@ -4,6 +4,7 @@
 use expectrl::{ControlCode, Eof, Expect};
 use jettra_client::testing::{FakeCluster, FakeNode};
 
+use crate::common::block_until;
 use crate::person::{EXPECT_TIMEOUT, Person};
 
 #[test]
@@ -70,7 +71,7 @@ fn an_editor_takes_the_line_before() {
     // The fake editor changes the database name in the previous command.
     std::fs::write(&editor, "#!/bin/sh\nsed -i 's/shop/store/' \"$1\"\n").unwrap();
     std::fs::set_permissions(&editor, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
-    let program = format!("sh {}", editor.display());
+    let program = format!("sh '{}'", editor.display());
     let mut person = Person::with(&[&node.url()], &[("EDITOR", &program), ("VISUAL", "")]);
     person.sees("jettra> ");
     person.types("create db shop\r");
@@ -169,9 +170,7 @@ fn control_c_cancels_a_command_that_waits() {
     let before = node.received().len();
     node.next(jettra_client::testing::Mishap::Silence);
     person.types("show dbs\r");
-    while node.received().len() == before {
-        std::thread::yield_now();
-    }
+    block_until(EXPECT_TIMEOUT, "the shell sends a request", || node.received().len() > before);
     person.session.send(ControlCode::EndOfText).unwrap();
     person.sees("cancelled");
     person.sees("jettra> ");

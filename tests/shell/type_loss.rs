@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use crate::common::{LIMIT, Node};
+use crate::common::Node;
+use crate::program::timed_shell;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_types_are_noted_on_standard_error() {
@@ -23,9 +24,12 @@ async fn lost_types_are_noted_on_standard_error() {
         ("find c {at: new Date()}", false),
         ("create db b --model bson; use b; insert c {at: new Date()}", false),
     ] {
-        let mut shell = assert_cmd::Command::new(crate::common::shell_program());
-        shell.env_clear().current_dir(&directory).timeout(3 * LIMIT).arg(node.url());
-        let output = shell.args(["-c", &format!("use fresh; {script}")]).output().unwrap();
+        let output = timed_shell()
+            .current_dir(&directory)
+            .arg(node.url())
+            .args(["-c", &format!("use fresh; {script}")])
+            .output()
+            .unwrap();
 
         let notes = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{script}: {notes}");

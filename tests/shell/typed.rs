@@ -5,16 +5,15 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
-use crate::common::{LIMIT, Node};
+use crate::common::Node;
+use crate::program::timed_shell;
 
 const TABLE: &[&str] = &["--format", "table"];
 const ID: &str = "ObjectId('65a000000000000000000001')";
 
 /// The output of a script that succeeds in the database `shop`.
 fn run(node: &Node, flags: &[&str], script: &str) -> String {
-    let mut shell = assert_cmd::Command::new(crate::common::shell_program());
-    shell.env_clear().timeout(3 * LIMIT).arg(node.url()).args(flags);
-    let output = shell.write_stdin(format!("use shop\n{script}")).output().unwrap();
+    let output = timed_shell().arg(node.url()).args(flags).write_stdin(format!("use shop\n{script}")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let printed = String::from_utf8(output.stdout).unwrap();
     printed.strip_prefix("Using shop\n").unwrap_or(&printed).to_owned()

@@ -1,6 +1,7 @@
 //! The shell's reports about definitions whose meaning differs between releases.
 
-use crate::common::{Cluster, LIMIT, shell_program};
+use crate::common::Cluster;
+use crate::program::timed_shell;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_doctor_and_the_dry_run_name_a_changed_view() {
@@ -8,8 +9,8 @@ async fn the_doctor_and_the_dry_run_name_a_changed_view() {
     let cluster = Cluster::start(3).await;
     let follower = &cluster.nodes[cluster.followers().await[0]];
     let run = |script: &str| {
-        let mut shell = assert_cmd::Command::new(shell_program());
-        shell.env_clear().timeout(3 * LIMIT).arg(follower.url());
+        let mut shell = timed_shell();
+        shell.arg(follower.url());
         shell.args(["--format", "table", "-c", script]).output().unwrap()
     };
 

@@ -295,9 +295,11 @@ mod tests {
     #[test]
     fn an_address_names_a_bucket_and_a_folder() {
         for wrong in ["", "dir", "s3://", "s3:///a", "https://a/b", "s3://a/b//c", "s3://a b", "s3://a\n", "s3://a?b"] {
-            assert!(Bucket::open(wrong).is_err(), "{wrong}");
+            assert!(s3::parse(wrong).is_err(), "{wrong}");
         }
-        let bucket = Bucket::open("s3://backups/shop/").map(|bucket| bucket.folder.to_string());
+
+        // `open` would also validate the `AWS_*` variables of the user who runs this test.
+        let bucket = s3::parse("s3://backups/shop/").map(|(_, folder)| folder.to_string());
         assert_eq!(bucket, Ok("shop".to_owned()));
     }
 }

@@ -10,6 +10,7 @@ use tun_rs::{InterruptEvent, SyncDevice};
 
 use super::links::{Fate, Links, Quality};
 use super::space::{MTU, Space, place_of};
+use crate::common::process;
 use crate::workload::seed::Seed;
 
 /// Routes IP packets between the nodes' namespaces. It has one thread per node, and one that delivers delayed packets.
@@ -150,7 +151,7 @@ fn packets_are_cut_and_late() {
         let hub = Hub::start(3, links.clone(), &Seed::new(1)).unwrap();
         let pings = |from: usize, to: usize| {
             let runner = hub.runner(from);
-            let mut command = std::process::Command::new(&runner[0]);
+            let mut command = process::command(&runner[0]);
             let to = super::space::address(to);
             let began = Instant::now();
             let connects = format!("exec 3<>/dev/tcp/{to}/9");

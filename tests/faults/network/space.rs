@@ -6,10 +6,11 @@
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd as _;
-use std::process::Command;
 
 use nix::sched::{CloneFlags, setns, unshare};
 use tun_rs::SyncDevice;
+
+use crate::common::process;
 
 /// The maximum packet size in bytes. It is large, so that the harness has fewer packets to forward.
 pub const MTU: u16 = 9_000;
@@ -90,7 +91,7 @@ fn on_a_thread<T: Send>(work: impl FnOnce() -> T + Send) -> std::io::Result<T> {
 
 /// Runs `ip`, and turns a failure into an error with its output.
 fn ip(arguments: &[&str]) -> std::io::Result<()> {
-    let output = Command::new("ip").args(arguments).output()?;
+    let output = process::command("ip").args(arguments).output()?;
     if output.status.success() {
         return Ok(());
     }

@@ -2,12 +2,13 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::json;
 
 use super::{MODELS, Running, User};
-use crate::common::{Acknowledged, Cluster, LIMIT, Writers, eventually, member_config, read_file};
+use crate::common::{Acknowledged, Cluster, LIMIT, Writers, eventually, member_config, process, read_file};
 
 const PAGE: &str = "docs/guide/scripts.md";
 /// The script of the soak test, which must not read the manual.
@@ -27,9 +28,7 @@ fn start_from(source: &str, user: &User, name: &str, arguments: &[&str]) -> Runn
 
         // Another process writes it. This one could pass an open descriptor to a child, which makes the file busy.
         user.write("staged", script.split("```").next().unwrap());
-        assert!(
-            std::process::Command::new("cp").arg(path.with_file_name("staged")).arg(&path).status().unwrap().success()
-        );
+        process::copy(&path.with_file_name("staged"), &path);
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
     user.start(path, arguments)
@@ -95,7 +94,7 @@ async fn one_of_three_machines_runs_the_nightly_job() {
     }
 }
 
-async fn transform(source: &str, documents: u64) {
+async fn transform(source: &str, documents: u64, limit: Duration) {
     let cluster = Cluster::start(3).await;
     let user = User::of_cluster(&cluster);
     for model in MODELS {
@@ -103,12 +102,12 @@ async fn transform(source: &str, documents: u64) {
             "seq {documents} | jq -c '{{n: ., customer: \"c\\(.)\", note: (\"x\" * 200)}}' |
             jettra-shell -c 'create db shop --model {model}; use shop; import - orders'"
         );
-        user.start("sh", &["-c", &fill]).end().await.ok();
+        user.start("sh", &["-c", &fill]).end_within(limit).await.ok();
 
         // A shell that kept the 250 bytes of each document would exceed this limit at a million.
         let limited = "ulimit -d 150000 && exec ./anonymize.sh orders copy";
         start_from(source, &user, "anonymize.sh", &["missing", "copy"]).end().await.fails(5, "no collection missing");
-        user.start("sh", &["-c", limited]).end().await.ok();
+        user.start("sh", &["-c", limited]).end_within(limit).await.ok();
 
         let totals = user.value("shop", "SELECT COUNT(*), SUM(n), COUNT(customer) FROM copy; drop db shop").await;
         assert_eq!(totals, format!("{documents}\t{}\t0", documents * (documents + 1) / 2));
@@ -118,13 +117,13 @@ async fn transform(source: &str, documents: u64) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs jq"]
 async fn a_collection_passes_through_jq() {
-    transform(PAGE, 2_000).await;
+    transform(PAGE, 2_000, process::EXIT_LIMIT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes minutes, and needs jq"]
 async fn soak_a_million_documents_pass_through_jq() {
-    transform(COPY, 1_000_000).await;
+    transform(COPY, 1_000_000, 20 * LIMIT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

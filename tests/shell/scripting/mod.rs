@@ -12,12 +12,13 @@ mod signals;
 use std::ffi::OsStr;
 use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, ChildStdout};
 
-use crate::common::{self, Cluster, LIMIT, Node};
+use crate::common::{self, Cluster, LIMIT, Node, process};
 
 /// The end of a process. A signal counts as 128 plus its number.
 #[derive(Debug)]
@@ -61,10 +62,8 @@ impl User {
     }
 
     fn start(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Running {
-        let programs = common::shell_program().parent().unwrap().to_owned();
-        let mut command = Command::new(program);
-        command.args(arguments).current_dir(&self.directory).kill_on_drop(true).env_clear();
-        command.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+        let mut command = process::async_command(program);
+        command.args(arguments).current_dir(&self.directory);
         command.env("JETTRA_URL", &self.url).env("TMPDIR", self.directory.path());
 
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -95,7 +94,8 @@ struct Running {
 
 impl Running {
     async fn send(&mut self, input: impl AsRef<[u8]>) {
-        self.child.stdin.as_mut().unwrap().write_all(input.as_ref()).await.unwrap();
+        let write = self.child.stdin.as_mut().unwrap().write_all(input.as_ref());
+        tokio::time::timeout(process::EXIT_LIMIT, write).await.expect("the process reads its input").unwrap();
     }
 
     async fn line(&mut self) -> String {
@@ -116,10 +116,14 @@ impl Running {
     }
 
     /// Closes the standard input, and waits.
-    async fn end(mut self) -> Ended {
+    async fn end(self) -> Ended {
+        self.end_within(process::EXIT_LIMIT).await
+    }
+
+    async fn end_within(mut self, limit: Duration) -> Ended {
         let mut out = String::new();
         let both = async { tokio::join!(self.out.read_to_string(&mut out), self.child.wait_with_output()) };
-        let (read, output) = tokio::time::timeout(20 * LIMIT, both).await.unwrap();
+        let (read, output) = tokio::time::timeout(limit, both).await.expect("the process exits");
         read.unwrap();
 
         let output = output.unwrap();

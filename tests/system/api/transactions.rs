@@ -213,7 +213,7 @@ async fn transfers_preserve_the_total_balance_across_failovers() {
     cluster.nodes[0].post("/api/docs?db=bank&col=accounts", Value::from(accounts)).await.ok();
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let (is_over, committed) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-    let client = reqwest::Client::builder().timeout(10 * SECOND).build().unwrap();
+    let client = reqwest::Client::builder().no_proxy().timeout(10 * SECOND).build().unwrap();
     let clients: Vec<_> = (0..6u64)
         .map(|client_number| {
             let (urls, is_over, committed, client) = (urls.clone(), is_over.clone(), committed.clone(), client.clone());

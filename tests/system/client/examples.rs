@@ -1,14 +1,14 @@
 //! The code of the client's guides. `tests/outside` runs the parts that come from `examples/orders`.
 
-use crate::common::{Node, SECOND, read_file};
+use crate::common::{Node, SECOND, process, programs_dir, read_file};
 use serde_json::json;
 
 /// Runs one of the client's examples and returns its output. Cargo builds the examples with the tests.
 async fn run(node: &Node, name: &str, home: &std::path::Path) -> String {
-    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples").join(name);
+    let program = programs_dir().join("examples").join(name);
     assert!(program.exists(), "{} is missing: cargo build -p jettra-client --examples", program.display());
-    let mut command = tokio::process::Command::new(program);
-    command.env("JETTRA_URL", node.url()).env("TMPDIR", home).current_dir(home).kill_on_drop(true);
+    let mut command = process::async_command(program);
+    command.env("JETTRA_URL", node.url()).env("TMPDIR", home).current_dir(home);
     let output = tokio::time::timeout(30 * SECOND, command.output()).await.unwrap().unwrap();
     assert!(output.status.success(), "{name}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()

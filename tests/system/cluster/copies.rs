@@ -1,16 +1,11 @@
 //! Copied and rolled-back data directories, and `jettra-server clone`. The simulator's scenarios cover the other cases.
 
 use std::path::Path;
-use std::process::Command;
 
 use futures_util::future::join_all;
 use serde_json::json;
 
-use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config, run_to_end};
-
-pub fn copy_directory(from: &Path, to: &Path) {
-    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
-}
+use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config, process, run_to_end};
 
 pub fn document(id: &str) -> String {
     format!("/api/doc?db=shop&col=orders&id={id}&timeout=3")
@@ -46,7 +41,7 @@ pub async fn is_unharmed(nodes: &[Node]) {
 /// An unstarted node in `root`, with another port and a copy of the directory of the stopped `original`.
 pub fn node_on_copy(root: &Path, original: &Node) -> Node {
     let copy = Node::new(root, &original.id, member_config(&original.id, false));
-    copy_directory(&original.dir().join("data"), &copy.dir().join("data"));
+    process::copy(&original.dir().join("data"), &copy.dir().join("data"));
     copy
 }
 
@@ -58,7 +53,7 @@ async fn copy_of(cluster: &mut Cluster) -> Cluster {
 
     for (original, copy) in cluster.nodes.iter_mut().zip(&mut copies.nodes) {
         original.stop_gracefully().await;
-        copy_directory(&original.dir().join("data"), &copy.dir().join("data"));
+        process::copy(&original.dir().join("data"), &copy.dir().join("data"));
         copy.configure("Peers", urls.clone());
         original.start().await;
     }
@@ -113,7 +108,7 @@ async fn a_rolled_back_founder_is_fenced_and_the_majority_continues() {
     let data = cluster.nodes[0].dir().join("data");
     let snapshot = cluster.nodes[0].dir().join("snapshot");
     cluster.nodes[0].stop_gracefully().await;
-    copy_directory(&data, &snapshot);
+    process::copy(&data, &snapshot);
     cluster.nodes[0].start().await;
     write(&cluster.nodes[0], "kept").await;
     for (position, id) in [(1, "node2"), (2, "node3")] {
@@ -146,7 +141,7 @@ async fn the_history_of_a_reverted_majority_never_mixes_with_that_of_the_third_n
     cluster.settled().await;
     cluster.nodes.iter_mut().for_each(Node::kill);
     for node in &cluster.nodes[..2] {
-        copy_directory(&node.dir().join("data"), &node.dir().join("snapshot"));
+        process::copy(&node.dir().join("data"), &node.dir().join("snapshot"));
     }
 
     join_all(cluster.nodes.iter_mut().map(Node::start)).await;

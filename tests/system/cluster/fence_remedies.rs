@@ -3,8 +3,8 @@
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::copies::{copy_directory, document, is_fenced, is_unharmed, node_on_copy, write};
-use crate::common::{Cluster, Node, run_to_end};
+use super::copies::{document, is_fenced, is_unharmed, node_on_copy, write};
+use crate::common::{Cluster, Node, process, run_to_end};
 
 /// A cluster, and a stopped node on a fenced copy of its last member.
 async fn with_fenced_copy(voters: usize) -> (Cluster, Node, TempDir) {
@@ -65,7 +65,7 @@ async fn a_fenced_copy_becomes_the_member_after_a_second_copy() {
         original.stop_gracefully().await;
 
         copy.wipe();
-        copy_directory(&original.dir().join("data"), &copy.dir().join("data"));
+        process::copy(&original.dir().join("data"), &copy.dir().join("data"));
         copy.start().await;
         cluster.nodes.push(copy);
         is_unharmed(&cluster.nodes).await;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use crate::common::{Cluster, LIMIT, Node, Tunnel, eventually, free_ports, slow_fsync_library};
+use crate::common::{Cluster, LIMIT, Node, SlowDisk, Tunnel, eventually, free_ports};
 
 /// Three nodes with the default timings, which are not started.
 async fn unstarted() -> Cluster {
@@ -33,11 +33,9 @@ async fn form(cluster: &mut Cluster) {
 /// Makes node1's syncs of the files whose path contains `part` hang, from the time at which the result is called.
 fn prepare_hang(cluster: &mut Cluster, part: &str) -> impl FnOnce() + use<> {
     let node = &mut cluster.nodes[0];
-    let delay = node.dir().join("fsync-ms");
-    node.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-    node.set_env("SLOW_FSYNC_FILE", delay.to_str().unwrap());
+    let disk = SlowDisk::install(node);
     node.set_env("SLOW_FSYNC_PATH", part);
-    move || std::fs::write(delay, "600000").unwrap()
+    move || disk.hang()
 }
 
 async fn write(node: &Node, id: usize, bytes: usize) {

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::released::{Release, V0_3, V0_4, V0_5, V0_6};
-use crate::common::{LIMIT, Node, eventually};
+use crate::common::{LIMIT, Node, eventually, process};
 use crate::storage::archive_forks::{copy_of, reported_timeline};
 use crate::storage::archive_recovery::{Site, insert};
 use crate::storage::continuous::{URL, archived};
@@ -29,7 +29,7 @@ async fn roll_back_and_upgrade(release: &'static Release) -> String {
         archived(&node, insert(&node, 2).await).await;
     }
 
-    let mut restore = tokio::process::Command::new(release.server().await);
+    let mut restore = process::async_command(release.server().await);
     restore.args(["restore", URL, "--data-dir", "old"]).current_dir(node.dir()).envs(site.bucket.environment());
     let output = restore.output().await.unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains(" 8 documents"), "{output:?}");

@@ -1,8 +1,10 @@
 //! The programs of the releases that this version upgrades from, for the ignored tests that run them.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::OnceLock;
+
+use crate::common::process;
 
 pub struct Release {
     commit: &'static str,
@@ -28,7 +30,7 @@ impl Release {
 
 fn build(commit: &str) -> PathBuf {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/build");
-    let output = Command::new(script).arg(commit).stderr(Stdio::inherit()).output().unwrap();
+    let output = process::toolchain_command(script).arg(commit).stderr(Stdio::inherit()).output().unwrap();
     assert!(output.status.success(), "cannot build the release {commit}");
     PathBuf::from(String::from_utf8(output.stdout).unwrap().trim_end())
 }

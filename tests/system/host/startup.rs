@@ -4,13 +4,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Output, Stdio};
 use std::time::Instant;
 
-use crate::common::{Node, SECOND, eventually, free_ports, run_to_end, signal};
+use crate::common::{Node, SECOND, direct_client, eventually, free_ports, process, run_to_end, signal};
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, ChildStdout};
 
 fn folder(config: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -99,7 +99,7 @@ async fn nobody_else_answers_for_localhost() {
         node.start().await;
         let taken = std::net::TcpListener::bind(("::1", node.port)).unwrap_err();
         assert_eq!(taken.kind(), std::io::ErrorKind::AddrInUse, "with Host {host}");
-        let through = reqwest::get(format!("http://[::1]:{}/livez", node.port)).await.unwrap();
+        let through = direct_client().get(format!("http://[::1]:{}/livez", node.port)).send().await.unwrap();
         assert_eq!(through.status(), 200, "with Host {host}");
     }
 }
@@ -232,9 +232,9 @@ impl Demo {
     fn launch(arguments: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let port = free_ports(3);
-        let mut command = Command::new(crate::common::program());
+        let mut command = process::async_command(crate::common::program());
         command.args(["demo", "--port", &port.to_string()]).args(arguments);
-        command.current_dir(folder.path()).env("TMPDIR", folder.path()).kill_on_drop(true);
+        command.current_dir(folder.path()).env("TMPDIR", folder.path());
         let mut process = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let output = BufReader::new(process.stdout.take().unwrap()).lines();
         Demo { process, output, folder, port }
@@ -295,7 +295,7 @@ impl Demo {
 }
 
 async fn get(url: &str) -> Result<Value, String> {
-    let response = reqwest::get(url).await.map_err(|error| error.to_string())?;
+    let response = direct_client().get(url).send().await.map_err(|error| error.to_string())?;
     let text = response.text().await.map_err(|error| error.to_string())?;
     serde_json::from_str(&text).map_err(|error| format!("{error}: {text}"))
 }
@@ -328,7 +328,7 @@ async fn the_demo_reports_a_node_that_dies_and_keeps_what_dir_holds() {
     let mut demo = Demo::launch(&["--dir", "kept"]);
     demo.welcome().await;
     let document = format!("http://localhost:{}/api/doc?db=db1&col=things&id=kept", demo.port);
-    reqwest::Client::new().put(&document).body("{}").send().await.unwrap().error_for_status().unwrap();
+    direct_client().put(&document).body("{}").send().await.unwrap().error_for_status().unwrap();
 
     signal(demo.pid_of("node2"), Signal::SIGKILL);
     let mut errors = BufReader::new(demo.process.stderr.take().unwrap()).lines();
@@ -342,8 +342,8 @@ async fn the_demo_reports_a_node_that_dies_and_keeps_what_dir_holds() {
     assert!(folder.path().join("kept/node2/data").is_dir());
 
     // Restarting the demo in the same directory keeps its data.
-    let mut again = Command::new(crate::common::program());
-    again.args(["demo", "--dir", "kept", "--port", &port.to_string()]).current_dir(folder.path()).kill_on_drop(true);
+    let mut again = process::async_command(crate::common::program());
+    again.args(["demo", "--dir", "kept", "--port", &port.to_string()]).current_dir(folder.path());
     let again = again.stdout(Stdio::null()).spawn().unwrap();
     eventually(60 * SECOND, "the document is there again", async || match get(&document).await? {
         document if document["_id"] == "kept" => Ok(()),

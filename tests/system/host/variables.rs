@@ -3,13 +3,13 @@
 use serde_json::json;
 
 use crate::bucket::{Bucket, KEY};
-use crate::common::{LIMIT, Node, eventually, program};
+use crate::common::{LIMIT, Node, eventually, process, program};
 
 /// The exit code and the standard error of `--print-config`.
 fn check_config(variables: &[(&str, &str)]) -> (Option<i32>, String) {
     let dir = tempfile::tempdir().unwrap();
-    let mut command = std::process::Command::new(program());
-    command.arg("--print-config").current_dir(&dir).env_clear().envs(variables.iter().copied());
+    let mut command = process::command(program());
+    command.arg("--print-config").current_dir(&dir).envs(variables.iter().copied());
     let output = command.output().unwrap();
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
 }

@@ -5,7 +5,7 @@ use reqwest::Method;
 use serde_json::json;
 
 use crate::browser::Browser;
-use crate::common::{Cluster, Http, LIMIT, Nginx, Node, eventually, incompressible_text, send, shell_program};
+use crate::common::{Cluster, Http, LIMIT, Nginx, Node, eventually, incompressible_text, process, send, shell_program};
 
 const PASSWORD: &str = "behind a proxy";
 const NO_PREFIX: (&str, &str) = ("location /jettra/", "location /");
@@ -73,10 +73,10 @@ async fn the_shell_transfers_large_files_through_nginx() {
         let script = format!(
             "cluster status; create db shop; use shop; import in.ndjson c; count c {filter}; export c out.ndjson; drop db shop"
         );
-        let mut shell = tokio::process::Command::new(shell_program());
-        shell.env_clear().env("JETTRA_PASSWORD", PASSWORD).env("JETTRA_CACERT", &proxy.ca).current_dir(&dir);
+        let mut shell = process::async_command(shell_program());
+        shell.env("JETTRA_PASSWORD", PASSWORD).env("JETTRA_CACERT", &proxy.ca).current_dir(&dir);
         shell.args(["--no-discovery", "-u", "admin", &format!("{}{prefix}", proxy.origin), "-c", &script]);
-        let output = tokio::time::timeout(2 * LIMIT, shell.kill_on_drop(true).output()).await.unwrap().unwrap();
+        let output = tokio::time::timeout(2 * LIMIT, shell.output()).await.unwrap().unwrap();
         assert!(output.status.success(), "{prefix}: {output:?}");
         assert!(std::fs::read_to_string(dir.path().join("out.ndjson")).unwrap() == document, "{prefix}");
     }

@@ -3,11 +3,10 @@
 use std::process::Stdio;
 
 use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::common::read_file;
 use crate::common::{SECOND, free_ports, program};
+use crate::common::{process, read_file};
 
 /// A `bash` block, and the `text` block after it if there is one.
 struct Step {
@@ -49,17 +48,17 @@ async fn the_tutorial_works_as_written() {
     assert!(steps.len() >= 10, "only {} steps were found", steps.len());
 
     let dir = tempfile::tempdir().unwrap();
-    let mut demo = Command::new(program());
+    let mut demo = process::async_command(program());
     demo.args(["demo", "--port", &first_port.to_string()]).env("TMPDIR", dir.path());
-    let mut demo = demo.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let mut demo = demo.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(demo.stdout.take().unwrap()).lines();
     let started = async { while !lines.next_line().await.unwrap().expect("the demo runs").contains("Ctrl-C") {} };
     timeout(90 * SECOND, started).await.expect("the demo starts");
 
     for Step { script, output } in steps {
         assert!(!script.contains("localhost"), "this step addresses a server outside the demo: {script}");
-        let mut bash = crate::common::command_with_curl("bash");
-        bash.args(["-euc", script]).current_dir(dir.path()).env("no_proxy", "*").kill_on_drop(true);
+        let mut bash = process::async_command("bash");
+        bash.args(["-euc", script]).current_dir(dir.path());
         let result = timeout(90 * SECOND, bash.output()).await.expect(script).unwrap();
         let (actual, errors) = (String::from_utf8_lossy(&result.stdout), String::from_utf8_lossy(&result.stderr));
         assert!(result.status.success(), "{script}failed: {errors}");
@@ -68,5 +67,5 @@ async fn the_tutorial_works_as_written() {
 
     let pid = nix::unistd::Pid::from_raw(demo.id().unwrap().try_into().unwrap());
     nix::sys::signal::kill(pid, nix::sys::signal::SIGTERM).unwrap();
-    assert!(demo.wait().await.unwrap().success());
+    assert!(timeout(process::EXIT_LIMIT, demo.wait()).await.expect("the demo exits").unwrap().success());
 }

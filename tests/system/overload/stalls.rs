@@ -1,27 +1,22 @@
 //! Stalls the disks of nodes, so that a backlog of writes forms however fast the machine is.
 
-use std::path::PathBuf;
-
-use crate::common::{Node, SECOND, slow_fsync_library};
+use crate::common::{Node, SECOND, SlowDisk};
 
 /// Far above the wait after which a write can be rejected, and below the election timeout.
-const SYNC_DELAY_MS: &str = "500";
+const SYNC_DELAY_MS: u64 = 500;
 
-/// The files that set the delay of each node's syncs.
-pub struct Disks(Vec<PathBuf>);
+/// The disks of all nodes.
+pub struct Disks(Vec<SlowDisk>);
 
 impl Disks {
     /// Restarts the nodes with disks that can stall.
     pub async fn of(nodes: &mut [Node]) -> Self {
-        let mut delay_files = Vec::new();
+        let mut disks = Vec::new();
         for node in nodes {
-            let delay_file = node.dir().join("fsync-ms");
-            node.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-            node.set_env("SLOW_FSYNC_FILE", delay_file.to_str().unwrap());
+            disks.push(SlowDisk::install(node));
             node.restart().await;
-            delay_files.push(delay_file);
         }
-        Disks(delay_files)
+        Disks(disks)
     }
 
     /// Runs `clients`, and stalls the disks for the first second only, so that no write reaches its deadline.
@@ -29,14 +24,14 @@ impl Disks {
         self.set_delay(SYNC_DELAY_MS);
         let recovery = async {
             tokio::time::sleep(SECOND).await;
-            self.set_delay("0");
+            self.set_delay(0);
         };
         tokio::join!(clients, recovery).0
     }
 
-    fn set_delay(&self, milliseconds: &str) {
-        for file in &self.0 {
-            std::fs::write(file, milliseconds).unwrap();
+    fn set_delay(&self, milliseconds: u64) {
+        for disk in &self.0 {
+            disk.set_delay_ms(milliseconds);
         }
     }
 }

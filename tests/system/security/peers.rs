@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::common::{Cluster, Node, SECOND, eventually, member_config};
+use crate::common::{Cluster, Node, SECOND, eventually, member_config, process};
 use crate::peer::{Session, membership, proof, prove, prove_under};
 use serde_json::json;
 
@@ -387,7 +387,7 @@ async fn the_secret_goes_to_no_process_of_another_user() {
     // Root's processes may be port forwarders, so even a node that runs as root trusts only other nodes.
     for user in [65534, 0] {
         let port = crate::common::free_ports(1);
-        let mut squatter = std::process::Command::new("python3");
+        let mut squatter = process::command("python3");
         squatter.args(["-c", SQUATTER, &port.to_string()]).uid(user).gid(user).current_dir("/");
         let mut squatter = squatter.stdout(std::process::Stdio::piped()).spawn().unwrap();
         let mut lines = std::io::BufRead::lines(std::io::BufReader::new(squatter.stdout.take().unwrap()));

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::bad_blocks::{ALL, COUNT, corrupt, fill, order, path};
 use super::corruption::read_through_repair;
-use crate::common::{Cluster, LIMIT, Node, eventually, program};
+use crate::common::{Cluster, LIMIT, Node, eventually, process, program};
 
 const SECTION: &str = "Every member is corrupt";
 
@@ -19,7 +19,7 @@ async fn run_block(cluster: &Cluster, node: usize, block: usize) -> String {
         script = script.replace(&format!("/mnt/node{number}"), &format!("../node{number}/data"));
     }
 
-    let mut bash = crate::common::command_with_curl("bash");
+    let mut bash = process::async_command("bash");
     let output = bash.args(["-ec", &script]).current_dir(cluster.nodes[node].dir()).output().await.unwrap();
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.success(), "{script}\n{printed}");

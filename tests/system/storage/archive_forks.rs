@@ -1,23 +1,16 @@
 //! A copied or rolled-back data directory must not mix its history into the backups of the original.
 
-use std::path::Path;
-use std::process::Command;
-
 use serde_json::{Value, json};
 
 use super::archive_recovery::{Site, insert};
 use super::continuous::{URL, archived};
-use crate::common::{Cluster, LIMIT, Node, SECOND, eventually};
+use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, process};
 
 /// A node on a copy of the data directory of `original`, which is stopped.
 pub fn copy_of(site: &Site, original: &Node, name: &str) -> Node {
     let copy = site.node(name);
-    copy_directory(&original.dir().join("data"), &copy.dir().join("data"));
+    process::copy(&original.dir().join("data"), &copy.dir().join("data"));
     copy
-}
-
-fn copy_directory(from: &Path, to: &Path) {
-    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
 }
 
 /// Waits until the doctor reports a fork and the node's timeline has a full backup. Returns that timeline.
@@ -110,7 +103,7 @@ async fn a_rolled_back_cluster_moves_to_one_timeline_and_the_abandoned_one_can_b
         cluster.nodes.iter_mut().for_each(Node::kill);
         for node in &mut cluster.nodes {
             std::fs::remove_dir_all(node.dir().join(to)).ok();
-            copy_directory(&node.dir().join(from), &node.dir().join(to));
+            process::copy(&node.dir().join(from), &node.dir().join(to));
             node.start().await;
         }
         cluster.settled().await;

@@ -4,7 +4,7 @@ use std::io::Cursor;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::bucket::{Bucket, KEY, READER};
-use crate::common::{Cluster, LIMIT, Node, eventually, run_to_end};
+use crate::common::{Cluster, LIMIT, Node, direct_client, eventually, run_to_end};
 use base64::Engine as _;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -86,7 +86,7 @@ async fn a_database_comes_back_as_it_was_on_any_node_and_in_one_step() {
 
     // A backup can be downloaded, also by range, and uploaded again.
     let url = format!("{}/api/backup/download?file={file}", one.url());
-    let client = reqwest::Client::new();
+    let client = direct_client();
     let whole = client.get(&url).send().await.unwrap();
     assert_eq!(whole.headers()["content-type"], "application/zip");
     let whole = whole.bytes().await.unwrap();

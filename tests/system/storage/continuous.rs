@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::common::{Acknowledged, Cluster, LIMIT, Node, SmallDisk, Writers, eventually, member_config, run_to_end};
+use crate::common::{
+    Acknowledged, Cluster, LIMIT, Node, SmallDisk, Writers, eventually, member_config, process, run_to_end,
+};
 use crate::s3::S3Server;
 
 pub const URL: &str = "s3://backups/shop";
@@ -209,7 +211,7 @@ async fn the_backlog_stays_within_its_limit_while_the_archive_hangs() {
     // Reading a named pipe blocks, like a file on a mount that hangs.
     let head = files(&node.dir().join("data/backups"), "_archive")[0].join("head.json");
     let pipe = node.dir().join("pipe");
-    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert!(process::command("mkfifo").arg(&pipe).status().unwrap().success());
     eventually(LIMIT, "the backlog is trimmed", async || {
         // An upload in progress may replace the pipe.
         if !head.is_symlink() {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use crate::common::{Acknowledged, Cluster, LIMIT, Node, SECOND, Writers, eventually, run_to_end};
+use crate::common::{Acknowledged, Cluster, LIMIT, Node, SECOND, Writers, eventually, process, run_to_end};
 use serde_json::{Value, json};
 
 /// The index of the follower whose files are corrupted.
@@ -415,7 +415,7 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
 
 /// Runs `line` with `sh`, as if an operator had pasted it, and asserts that it succeeds.
 async fn shell(dir: &Path, line: &str) {
-    let output = crate::common::command_with_curl("sh").args(["-c", line]).current_dir(dir).output().await.unwrap();
+    let output = process::async_command("sh").args(["-c", line]).current_dir(dir).output().await.unwrap();
     let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && !printed.contains("\"error\""), "{line}: {printed}");
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::common::{
-    Acknowledged, Cluster, LIMIT, Node, Writers, eventually, member_config, program, run_to_end, send,
+    Acknowledged, Cluster, LIMIT, Node, Writers, eventually, member_config, process, program, run_to_end, send,
 };
 use serde_json::{Value, json};
 
@@ -157,7 +157,7 @@ async fn no_node_starts_on_a_restore_that_was_killed_and_the_next_one_finishes_i
     // Kill the restore while it writes the documents.
     eventually(LIMIT, "it is killed in its middle", async || {
         std::fs::remove_dir_all(&data).ok();
-        let mut restoring = std::process::Command::new(program()).current_dir(&dir).args(restore).spawn().unwrap();
+        let mut restoring = process::command(program()).current_dir(&dir).args(restore).spawn().unwrap();
         while !workshop.join("state/1").exists() && restoring.try_wait().unwrap().is_none() {
             tokio::task::yield_now().await;
         }

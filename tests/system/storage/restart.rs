@@ -6,7 +6,7 @@ use lsm_tree::{AbstractTree as _, Guard as _, SeqNo, SequenceNumberCounter};
 use serde_json::json;
 
 use super::disk_space::checkpoint_covers;
-use crate::common::{Cluster, LIMIT, Node, eventually, run_to_end, slow_fsync_library};
+use crate::common::{Cluster, LIMIT, Node, SlowDisk, eventually, run_to_end};
 
 const THINGS: &str = "/api/doc?db=shop&col=things";
 
@@ -162,10 +162,8 @@ async fn a_node_that_restarts_alone_shows_the_last_write_before_a_crash_of_all()
 async fn a_node_whose_fsyncs_take_half_a_second_starts_checkpoints_and_stops() {
     let mut node = Node::standalone(json!({"LogRetainEntries": 1})).await;
     node.post(THINGS, json!({"_id": "before"})).await.ok();
-    let delay = node.dir().join("fsync-ms");
-    std::fs::write(&delay, "500").unwrap();
-    node.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-    node.set_env("SLOW_FSYNC_FILE", delay.to_str().unwrap());
+    let disk = SlowDisk::install(&mut node);
+    disk.set_delay_ms(500);
     node.restart().await;
     serves(&node, "before").await;
     let index = node.post(THINGS, json!({"_id": "checkpointed"})).await.number("x-jettra-index");
@@ -173,7 +171,7 @@ async fn a_node_whose_fsyncs_take_half_a_second_starts_checkpoints_and_stops() {
     node.post(THINGS, json!({"_id": "last"})).await.ok();
     let (status, _) = node.stop_gracefully().await;
     assert!(status.success() && !node.log().contains("shutdown timed out"), "{}", node.log_tail(10));
-    std::fs::write(&delay, "0").unwrap();
+    disk.set_delay_ms(0);
     node.start().await;
     serves(&node, "last").await;
 }

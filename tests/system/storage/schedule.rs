@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::bucket::Bucket;
-use crate::common::{Cluster, LIMIT, Node, eventually, faketime};
+use crate::common::{Cluster, LIMIT, Node, eventually, follow_clock_file};
 
 /// Restarts the node with explicit credentials for `bucket`, so that it contacts no other address.
 async fn connect(node: &mut Node, bucket: &Bucket) {
@@ -54,15 +54,7 @@ async fn new_backups_are_kept_and_copied_after_the_clock_was_ahead() {
     let clock = root.path().join("clock");
     std::fs::write(&clock, "+1d").unwrap();
     let mut node = Node::new(root.path(), "alone", json!({}));
-    for (name, value) in [
-        ("LD_PRELOAD", faketime().to_str().unwrap()),
-        ("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap()),
-        ("FAKETIME_NO_CACHE", "1"),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-        ("DONT_FAKE_MONOTONIC", "1"),
-    ] {
-        node.set_env(name, value);
-    }
+    follow_clock_file(&mut node, &clock);
     connect(&mut node, &bucket).await;
     node.post("/api/doc?db=d&col=c", "{}").await.ok();
     node.put("/api/backup/schedule", json!({ "every": "10s", "keep": 1, "to": "s3://backups" })).await.ok();

@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use serde_json::json;
-use tokio::process::Command;
 
 use crate::browser::Browser;
-use crate::common::{Cluster, Node, Tunnel, free_ports, shell_program};
+use crate::common::{Cluster, Node, Tunnel, free_ports, process};
 
 const PASSWORD: &str = "a $dollar: 'with' \"quotes\"";
 const USER: &str = "eva@example.org";
@@ -29,9 +28,9 @@ async fn run_snippet(browser: &Browser, client: &str) -> String {
     std::fs::write(&file, &snippet).unwrap();
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests");
     let mut command = match client {
-        "rust" => Command::new(tests.join("outside/run")),
-        "driver" => Command::new(tests.join("mongodb/run")),
-        _ => Command::new("sh"),
+        "rust" => process::toolchain_command(tests.join("outside/run")),
+        "driver" => process::toolchain_command(tests.join("mongodb/run")),
+        _ => process::command("sh"),
     };
     match client {
         "rust" => command.arg("program"),
@@ -39,11 +38,10 @@ async fn run_snippet(browser: &Browser, client: &str) -> String {
         _ => command.env("XDG_CONFIG_HOME", folder.path()),
     };
 
-    let path = format!("{}:{}", shell_program().parent().unwrap().display(), std::env::var("PATH").unwrap());
     if snippet.contains(USER) {
         command.env("JETTRA_PASSWORD", PASSWORD);
     }
-    let output = command.arg(file).env("PATH", path).output().await.unwrap();
+    let output = tokio::process::Command::from(command).arg(file).output().await.unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && printed.contains("invoices"), "{snippet}\n{output:?}");
     snippet

@@ -1,11 +1,9 @@
 //! A member that is behind catches up, or is reported, and never harms the others.
 
-use std::process::Command;
-
 use serde_json::json;
 
 use super::{advice, start, write, write_large};
-use crate::common::{LIMIT, Node, SmallDisk, eventually};
+use crate::common::{LIMIT, Node, SmallDisk, eventually, process};
 
 /// Waits until `node` has applied all that `leader` has.
 async fn catches_up(node: &Node, leader: &Node) {
@@ -90,7 +88,7 @@ async fn a_member_started_from_an_older_copy_is_reported_and_catches_up() {
     let (mut cluster, _network) = start(3, 0, json!({})).await;
     let (data, copy) = (cluster.nodes[2].dir().join("data"), cluster.nodes[2].dir().join("copy"));
     cluster.nodes[2].stop_gracefully().await;
-    assert!(Command::new("cp").arg("-a").arg(&data).arg(&copy).status().unwrap().success());
+    process::copy(&data, &copy);
     cluster.nodes[2].start().await;
     for number in 0..20 {
         write(&cluster.nodes[0], &number.to_string()).await;
@@ -115,9 +113,7 @@ async fn a_snapshot_that_does_not_fit_is_rejected_at_once_and_reported() {
     let (mut cluster, _network) = start(1, 1, json!({ "LogRetainBytes": 1 << 20, "DiskReserveBytes": 1 << 20 })).await;
     cluster.nodes[1].stop_gracefully().await;
     let data = disk.path().join("data");
-    assert!(
-        Command::new("cp").arg("-a").arg(cluster.nodes[1].dir().join("data")).arg(&data).status().unwrap().success()
-    );
+    process::copy(&cluster.nodes[1].dir().join("data"), &data);
     cluster.nodes[1].configure("DataDir", data.to_str().unwrap());
     outgrow_log(&cluster.nodes[0], 40).await;
     // The 64 MiB that stay free in any case, and almost nothing for the snapshot.

@@ -57,7 +57,7 @@ async fn fail_over(cluster: &mut Cluster) {
 async fn a_cluster_forms_restarts_and_fails_over_with_a_slow_resolver() {
     let mut cluster = unstarted(3, json!({ "Bootstrap": true })).await;
     for node in &mut cluster.nodes {
-        node.set_env("LD_PRELOAD", slow_resolver_library().to_str().unwrap());
+        node.preload(slow_resolver_library());
         node.set_env("SLOW_LOOKUP_SECONDS", &SETUP_SECONDS.to_string());
         node.configure("AdvertiseUrl", format!("http://{}.localhost:{}", node.id, node.port));
     }

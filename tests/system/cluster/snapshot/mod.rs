@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, incompressible_text, send, slow_fsync_library};
+use crate::common::{Cluster, Http, LIMIT, Node, SECOND, SlowDisk, eventually, incompressible_text, send};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use reqwest::Method;
@@ -326,16 +326,14 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
     })
     .await;
     // A slow disk keeps the snapshot from being installed. Forwarding a write does not touch the disk.
-    let fsync_ms = cluster.nodes[2].dir().join("fsync-ms");
-    cluster.nodes[2].set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-    cluster.nodes[2].set_env("SLOW_FSYNC_FILE", fsync_ms.to_str().unwrap());
+    let disk = SlowDisk::install(&mut cluster.nodes[2]);
     let writes_meanwhile = async |node: &mut Node| {
         let before = snapshots(node);
-        std::fs::write(&fsync_ms, "200").unwrap();
+        disk.set_delay_ms(200);
         node.launch();
         let comes = async || if snapshots(node) > before { Ok(()) } else { Err(node.log_tail(5)) };
         eventually(LIMIT, "a snapshot comes", comes).await;
-        std::fs::write(&fsync_ms, "60000").unwrap();
+        disk.set_delay_ms(60_000);
         let document = "/api/doc?db=shop&col=marks&id=meanwhile&timeout=20";
         node.put(document, "{}").await.ok();
         node.send(node.request("PATCH", document).body(r#"{"n":1}"#)).await.ok();

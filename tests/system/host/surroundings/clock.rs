@@ -3,27 +3,18 @@
 use serde_json::json;
 
 use super::lost_disk::findings;
-use crate::common::{Cluster, LIMIT, eventually, faketime};
+use crate::common::{Cluster, LIMIT, eventually, follow_clock_file};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime"]
 async fn a_leader_whose_clock_jumps_expires_nothing_and_steps_down() {
-    let faketime = faketime();
     let mut cluster = Cluster::start(3).await;
     let place = (cluster.leader().await + 1) % 3;
     let id = cluster.nodes[place].id.clone();
     let clock = cluster.nodes[place].dir().join("clock");
     std::fs::write(&clock, "+0").unwrap();
     let node = &mut cluster.nodes[place];
-    for (name, value) in [
-        ("LD_PRELOAD", faketime.to_str().unwrap()),
-        ("FAKETIME_TIMESTAMP_FILE", clock.to_str().unwrap()),
-        ("FAKETIME_NO_CACHE", "1"),
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-        ("DONT_FAKE_MONOTONIC", "1"),
-    ] {
-        node.set_env(name, value);
-    }
+    follow_clock_file(node, &clock);
     node.restart().await;
     cluster.settled().await;
     let ask = async |header: (&str, &str), place: usize| {

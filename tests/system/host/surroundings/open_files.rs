@@ -1,17 +1,17 @@
 //! The node reaches its open-file limit when the log needs a new segment.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use reqwest::Method;
 use serde_json::json;
 
-use crate::common::{Answer, Http, LIMIT, Node, SECOND, eventually, send};
+use crate::common::{Answer, Http, LIMIT, Node, SECOND, eventually, process, send};
 
 /// Sets the soft open-file limit of a running node.
 fn limit(node: &Node, files: u64) {
-    let set =
-        Command::new("prlimit").args([format!("--pid={}", node.pid().unwrap()), format!("--nofile={files}:")]).output();
+    let set = process::command("prlimit")
+        .args([format!("--pid={}", node.pid().unwrap()), format!("--nofile={files}:")])
+        .output();
     let set = set.expect("prlimit is installed");
     assert!(set.status.success(), "{}", String::from_utf8_lossy(&set.stderr));
 }

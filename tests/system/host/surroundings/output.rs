@@ -4,7 +4,7 @@ use std::process::Stdio;
 
 use serde_json::json;
 
-use crate::common::{LIMIT, Node, SECOND, eventually};
+use crate::common::{LIMIT, Node, SECOND, eventually, process};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_serves_and_stops_though_nobody_takes_its_log() {
@@ -38,10 +38,10 @@ async fn a_node_serves_and_stops_though_nobody_takes_its_log() {
 async fn a_start_that_is_refused_says_its_code_whoever_reads() {
     let root = tempfile::tempdir().unwrap();
     let run = |stdout: Stdio, stderr: Stdio, arguments: &[&str]| {
-        let mut command = tokio::process::Command::new(crate::common::program());
-        command.args(arguments).current_dir(root.path()).env_clear();
-        command.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
-        let mut child = command.kill_on_drop(true).spawn().unwrap();
+        let mut command = process::async_command(crate::common::program());
+        command.args(arguments).current_dir(root.path());
+        command.stdout(stdout).stderr(stderr);
+        let mut child = command.spawn().unwrap();
         async move {
             let output = tokio::time::timeout(LIMIT, child.wait()).await.expect("it ends").unwrap();
             (output.code(), child)

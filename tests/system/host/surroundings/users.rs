@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use nix::sys::stat::{Mode, umask};
 use serde_json::json;
 
-use crate::common::{LIMIT, Node, assert_private, eventually, free_ports, run_to_end, signal};
+use crate::common::{LIMIT, Node, assert_private, eventually, free_ports, process, run_to_end, signal};
 
 fn open_to_others(path: &Path, mode: u32) {
     std::fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
@@ -95,9 +95,9 @@ async fn a_demo_keeps_what_it_has_to_itself() {
     let root = tempfile::tempdir().unwrap();
     let port = free_ports(1).to_string();
     let dir = root.path().join("demo");
-    let mut demo = tokio::process::Command::new(crate::common::program());
-    demo.args(["demo", "--nodes", "1", "--port", &port, "--dir", dir.to_str().unwrap()]).kill_on_drop(true);
-    let mut demo = demo.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let mut demo = process::async_command(crate::common::program());
+    demo.args(["demo", "--nodes", "1", "--port", &port, "--dir", dir.to_str().unwrap()]);
+    let mut demo = demo.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     eventually(LIMIT, "the demo's node has a state", async || {
         if dir.join("node1/data/state/CURRENT").exists() { Ok(()) } else { Err("not yet".to_owned()) }
     })

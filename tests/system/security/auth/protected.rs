@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{PASSWORD, ask, basic, login, set_password};
-use crate::common::{Cluster, Http, Node, SECOND, eventually, send};
+use crate::common::{Cluster, Http, Node, SECOND, direct_client, eventually, process, send};
 
 /// Returns the machine's non-loopback address, if it has one.
 fn outer_address() -> Option<std::net::IpAddr> {
@@ -39,7 +39,7 @@ async fn until_a_password_is_set_only_this_machine_may_and_as_administrator() {
     }
     if let Some(address) = outer_address() {
         let url = format!("http://{address}:{}/api/dbs", node.port);
-        let answer = reqwest::get(&url).await.unwrap();
+        let answer = direct_client().get(&url).send().await.unwrap();
         assert_eq!(answer.status().as_u16(), 403, "{url}");
     }
     // Cross-origin requests and DNS rebinding are rejected.
@@ -108,7 +108,7 @@ async fn a_starting_node_accepts_neither_a_replaced_password_nor_none() {
     let file = node.dir().join("data/members.json");
     let contents = std::fs::read(&file).unwrap_or_default();
     let pipe = node.dir().join("pipe");
-    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert!(process::command("mkfifo").arg(&pipe).status().unwrap().success());
     std::fs::rename(pipe, &file).unwrap();
     node.configure("RequestTimeoutMs", 100);
     for configured in [None, Some("the replaced password")] {
@@ -226,7 +226,7 @@ async fn one_of_three_that_is_left_answers_from_what_it_knows() {
 /// Runs curl with the uid and gid `user`, and returns the HTTP status and the body.
 fn curl_as(user: u32, arguments: &[&str]) -> (u16, String) {
     use std::os::unix::process::CommandExt as _;
-    let mut command = std::process::Command::new("curl");
+    let mut command = process::command("curl");
     command.args(["-sS", "--max-time", "30", "-w", "\n%{http_code}"]).args(arguments);
     let output = command.uid(user).gid(user).current_dir("/").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::no_complaints;
 use crate::browser::Browser;
 use crate::common::{
-    Cluster, LIMIT, Node, Tunnel, eventually, free_ports, member_config, shell_program, slow_fsync_library,
+    Cluster, LIMIT, Node, SlowDisk, Tunnel, eventually, free_ports, member_config, process, shell_program,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -14,13 +14,11 @@ async fn the_page_shows_zones_the_autopilot_a_broken_link_and_a_stalled_disk() {
     let mut cluster = Cluster::start(2).await;
     let secret = cluster.nodes[0].secret();
     let faulty = cluster.add("node3", member_config("node3", false));
-    let delay = faulty.dir().join("delay");
     let port = free_ports(1);
     let inbound = Tunnel::at(port, faulty.port).await;
     faulty.configure("AdvertiseUrl", inbound.url());
     faulty.configure("ClusterSecret", secret);
-    faulty.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
-    faulty.set_env("SLOW_FSYNC_FILE", delay.to_str().unwrap());
+    let disk = SlowDisk::install(faulty);
     faulty.start().await;
     cluster.register(2).await;
     cluster.settled().await;
@@ -39,7 +37,7 @@ async fn the_page_shows_zones_the_autopilot_a_broken_link_and_a_stalled_disk() {
     browser.shows("#autopilot", "3 voters").await;
     browser.is_gone("#links").await;
 
-    std::fs::write(delay, "600000").unwrap();
+    disk.hang();
     node.post("/api/doc?db=d&col=c", "{}").await.ok();
     browser.shows(".cluster-card[data-node=node3]", "disk stalled").await;
 
@@ -70,7 +68,7 @@ async fn a_fenced_copy_says_so_on_its_page_and_in_the_shell() {
     let original = &cluster.nodes[2];
     let dir = tempfile::tempdir().unwrap();
     original.pause();
-    let copied = std::process::Command::new("cp").arg("-a").args([original.dir(), dir.path()]).status();
+    let copied = process::command("cp").arg("-a").args([original.dir(), dir.path()]).status();
     original.resume();
     assert!(copied.unwrap().success());
 
@@ -80,8 +78,8 @@ async fn a_fenced_copy_says_so_on_its_page_and_in_the_shell() {
     browser.shows("#verdict", "node3 is fenced").await;
     no_complaints(&browser).await;
 
-    let mut shell = tokio::process::Command::new(shell_program());
-    shell.env_clear().current_dir(&dir).args([&copy.url(), "-c", "cluster report; cluster health"]);
+    let mut shell = process::async_command(shell_program());
+    shell.current_dir(&dir).args([&copy.url(), "-c", "cluster report; cluster health"]);
     let output = shell.output().await.unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains("Wrote ") && text.contains("Fault: ") && text.contains("fenced"), "{output:?}");

@@ -3,9 +3,9 @@
 use std::process::Stdio;
 
 use nix::sys::signal::Signal;
-use tokio::process::{Child, Command};
+use tokio::process::{Child};
 
-use crate::common::{LIMIT, eventually, free_ports, program, signal};
+use crate::common::{LIMIT, eventually, free_ports, program, signal, process};
 
 /// An idle instance has about ten descriptors, a watch, and a connection to each node that it polls.
 const MAX_IDLE_DESCRIPTORS: usize = 20;
@@ -46,8 +46,8 @@ impl Instance {
 }
 
 async fn spawn(urls: &str, address: &str) -> Child {
-    let mut command = Command::new(program().with_file_name("orders"));
-    command.env("JETTRA_URL", urls).env("ORDERS_ADDRESS", address).stdout(Stdio::null()).kill_on_drop(true);
+    let mut command = process::async_command(program().with_file_name("orders"));
+    command.env("JETTRA_URL", urls).env("ORDERS_ADDRESS", address).stdout(Stdio::null());
     let process = command.spawn().expect("tests/outside/run builds examples/orders");
 
     eventually(LIMIT, "the service listens", async || {

@@ -1,0 +1,25 @@
+//! Runs the shell and the server to completion, within a time limit.
+
+use std::ffi::OsStr;
+
+use assert_cmd::Command;
+
+use crate::common::{process, shell_program};
+
+/// A command that is killed if it does not exit in time.
+pub fn timed(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::from_std(process::command(program));
+    command.timeout(process::EXIT_LIMIT);
+    command
+}
+
+pub fn timed_shell() -> Command {
+    timed(shell_program())
+}
+
+/// Runs `command` and returns its exit code, stdout and stderr.
+pub fn run(command: &mut Command) -> (i32, String, String) {
+    let output = command.output().unwrap();
+    let code = output.status.code().unwrap_or_else(|| panic!("it timed out, or a signal ended it: {output:?}"));
+    (code, String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
+}
