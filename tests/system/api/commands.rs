@@ -1,6 +1,6 @@
 //! The results and side effects of SQL, JQL and MongoDB shell commands.
 
-use crate::common::{Answer, LIMIT, Node, SECOND, eventually};
+use crate::common::{Answer, LIMIT, Node, activity, eventually};
 use crate::table::table;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -385,7 +385,7 @@ async fn documents_that_others_write_all_the_time_are_updated_together_all_the_s
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_too_much_for_one_write_is_refused_whole() {
-    let node = shop().await;
+    let mut node = shop().await;
     for part in 0..2 {
         let documents: Vec<Value> = (0..6_000).map(|n| json!({ "_id": format!("{part}{n:05}"), "n": n })).collect();
         node.post("/api/docs?db=t&col=many", Value::from(documents)).await.ok();
@@ -397,11 +397,12 @@ async fn what_is_too_much_for_one_write_is_refused_whole() {
     assert_eq!(run(&node, "DELETE FROM many WHERE _id < '1'").await.ok()["count"], 6_000);
     assert_eq!(run(&node, "db.many.countDocuments({n: {$gte: 0}})").await.ok()["count"], 6_000);
 
-    // Every document has the same `k`, so the join is a cross product and exceeds its timeout.
     run(&node, "UPDATE many SET k = 1 WHERE TRUE").await.ok();
-    let command = json!({ "command": "SELECT COUNT(*) AS n FROM many a JOIN many b ON a.k = b.k WHERE a.n + b.n < 0" });
-    let began = std::time::Instant::now();
-    node.post("/api/command?db=t&timeout=1", command).await.error("timeout");
-    assert!(began.elapsed() < 20 * SECOND, "{:?}", began.elapsed());
+
+    // Only the request's own timeout can end this query before the test's client gives up.
+    node.configure("RequestTimeoutMs", 3_600_000);
+    node.restart().await;
+    activity::fill(&node).await;
+    node.post("/api/command?db=shop&timeout=1", json!({ "command": activity::ENDLESS_SQL })).await.error("timeout");
     eventually(LIMIT, "the node serves on", async || node.try_get("/api/count?db=t&col=users").await?.success()).await;
 }

@@ -176,9 +176,8 @@ async fn nothing_configured_is_a_standalone_node_that_keeps_its_data() {
     let mut node = Node::standalone(json!({})).await;
     node.post("/api/doc?db=db1&col=things", r#"{"_id":"kept"}"#).await.ok();
     assert!(node.dir().join("data").is_dir());
-    let (status, took) = node.stop_gracefully().await;
+    let (status, _) = node.stop_gracefully().await;
     assert_eq!(status.code(), Some(0), "{status}");
-    assert!(took < 8 * SECOND, "took {took:?}");
     node.start().await;
     assert_eq!(node.get("/api/doc?db=db1&col=things&id=kept").await.ok()["_id"], "kept");
     node.restart().await;

@@ -14,12 +14,16 @@ use crate::mongodb::wire::{Message, in_transaction, retryable, session_id};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_deadline_is_not_reported_as_a_lost_leader() {
-    let cluster = Cluster::with_mongo_ports(3).await;
+    let mut cluster = Cluster::with_mongo_ports(3).await;
+    let disks = Disks::of(&mut cluster.nodes).await;
+    cluster.settled().await;
     connect(&cluster.nodes[0]).await.exchange(&load("items", 1, 10)).await.unwrap().ok();
 
     let insert = doc! { "insert": "items", "documents": vec![doc! { "n": 1 }; 10_000], "maxTimeMS": 2 };
     for node in &cluster.nodes {
-        let reply = connect(node).await.run("shop", retryable(insert.clone(), &session_id(), 1)).await;
+        let mut connection = connect(node).await;
+        let write = connection.run("shop", retryable(insert.clone(), &session_id(), 1));
+        let reply = disks.stall_at_start_of(write).await;
         assert_eq!(reply.code(), Some(50));
         assert!(!reply.has_label("RetryableWriteError"));
     }

@@ -182,15 +182,14 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     assert_eq!(error["at"], "2.$group", "{error}");
 
     // Nested loops of 360,000 iterations for each document, which take an optimized server minutes in total.
+    // The test's client gives up long before that, so a response shows that the loops were interrupted.
     let many: Vec<Value> = (0..8_000).map(|n| json!({ "n": n })).collect();
     node.post("/api/docs?db=t&col=many", Value::from(many)).await.ok();
     let all = format!(r#"{{"$split":["{}","x"]}}"#, "x".repeat(600));
     let inner = format!(r#"{{"$size":{{"$filter":{{"input":{all},"cond":{{"$eq":["$$this","$$value"]}}}}}}}}"#);
     let loops = format!(r#"{{"$expr":{{"$reduce":{{"input":{all},"initialValue":0,"in":{inner}}}}}}}"#);
-    let began = std::time::Instant::now();
     let answer = node.post("/api/query?db=t&col=many&timeout=1", format!(r#"{{"filter":{loops}}}"#)).await;
     assert!(answer.error("timeout")["message"].as_str().unwrap().contains("nothing was written"));
-    assert!(began.elapsed() < 20 * SECOND, "it was to take a second and took {:?}", began.elapsed());
 
     node.post("/api/doc?db=t&col=values", r#"{"_id":"after"}"#).await.ok();
 }

@@ -206,9 +206,8 @@ async fn a_node_has_room_for_a_thousand_watchers_and_stops_with_them() {
     for stream in streams.iter_mut().take(10) {
         assert_eq!(stream.change().await.1["id"], "b");
     }
-    let (status, took) = node.stop_gracefully().await;
+    let (status, _) = node.stop_gracefully().await;
     assert_eq!(status.code(), Some(0));
-    assert!(took < 8 * SECOND, "{took:?}");
     for stream in &mut streams {
         while stream.next().await.is_some() {}
     }

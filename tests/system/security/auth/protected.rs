@@ -202,10 +202,11 @@ async fn one_of_three_that_is_left_answers_from_what_it_knows() {
     for node in cluster.nodes.iter_mut().rev() {
         node.stop_gracefully().await;
     }
+    // A request that waits for a quorum now gets no response before the test's client gives up.
+    cluster.nodes[2].configure("RequestTimeoutMs", 3_600_000);
     cluster.nodes[2].start().await;
     let node = &cluster.nodes[2];
     // Local reads must not wait for a quorum to confirm that no password was set.
-    let asked = std::time::Instant::now();
     let seen = node.get("/api/doc?db=shop&col=users&id=ada&consistency=local").await.ok();
     assert_eq!(seen["_id"], "ada");
     assert_eq!(node.get("/api/dbs?consistency=local").await.ok()[0]["name"], "_system");
@@ -215,8 +216,6 @@ async fn one_of_three_that_is_left_answers_from_what_it_knows() {
     assert_eq!(node.get("/api/cluster/doctor").await.ok()["healthy"], false);
     assert!(!node.get("/api/cluster/events").await.ok().as_array().unwrap().is_empty());
     node.get("/api/config").await.ok();
-    // A single request that waited for a quorum would exceed this limit.
-    assert!(asked.elapsed() < 20 * SECOND, "it took {:?}", asked.elapsed());
     // Requests that need a quorum fail with `no_leader`.
     node.get("/api/doc?db=shop&col=users&id=ada&timeout=1").await.error("no_leader");
     node.post("/api/doc?db=shop&col=users&timeout=1", r#"{"_id":"bob"}"#).await.error("no_leader");
