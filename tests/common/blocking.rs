@@ -2,10 +2,8 @@
 
 use std::io::Read;
 use std::process::{Child, ChildStderr, ChildStdout, Command, ExitStatus, Output, Stdio};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
-
-use parking_lot::Mutex;
 
 use super::process::EXIT_LIMIT;
 
@@ -30,18 +28,18 @@ impl TimedChild {
         let watched = child.clone();
         std::thread::spawn(move || {
             dropped.recv_timeout(EXIT_LIMIT).ok();
-            watched.lock().kill().ok();
+            watched.lock().unwrap().kill().ok();
         });
         TimedChild { stdout, stderr, child, _timer: timer }
     }
 
     pub fn id(&self) -> u32 {
-        self.child.lock().id()
+        self.child.lock().unwrap().id()
     }
 
     pub fn wait(&self) -> ExitStatus {
-        block_until(EXIT_LIMIT, "the process exits", || self.child.lock().try_wait().unwrap().is_some());
-        self.child.lock().wait().unwrap()
+        block_until(EXIT_LIMIT, "the process exits", || self.child.lock().unwrap().try_wait().unwrap().is_some());
+        self.child.lock().unwrap().wait().unwrap()
     }
 
     /// Reads the rest of both outputs, and waits for the exit.
@@ -55,7 +53,7 @@ impl TimedChild {
 
 impl Drop for TimedChild {
     fn drop(&mut self) {
-        let mut child = self.child.lock();
+        let mut child = self.child.lock().unwrap();
         child.kill().and_then(|()| child.wait()).ok();
     }
 }

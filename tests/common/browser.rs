@@ -271,3 +271,9 @@ impl Browser {
         answer["value"].clone()
     }
 }
+
+/// Asserts that the page has logged no error.
+pub async fn no_complaints(browser: &Browser) {
+    let complaints = browser.console_errors().await;
+    assert!(complaints.is_empty(), "{complaints:#?}");
+}

@@ -2,7 +2,6 @@
 
 use std::fmt::Write;
 
-use assert_cmd::Command;
 use jettra_client::testing::FakeNode;
 use serde::Deserialize;
 

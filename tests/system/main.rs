@@ -15,6 +15,8 @@ mod common;
 mod peer;
 #[path = "../common/recorded.rs"]
 mod recorded;
+#[path = "../common/requests.rs"]
+mod requests;
 #[path = "../common/s3.rs"]
 mod s3;
 #[path = "../common/table.rs"]

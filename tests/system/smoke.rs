@@ -10,6 +10,8 @@ mod browser;
 mod common;
 #[path = "../common/mongo/mod.rs"]
 mod mongo_wire;
+#[path = "../common/requests.rs"]
+mod requests;
 
 mod conventions;
 mod layers;

@@ -4,7 +4,8 @@ use jettra_client::JettraClient;
 use jettra_client::wire::ErrorCode;
 use serde_json::{Value, json};
 
-use crate::common::{Answer, Node};
+use crate::common::Node;
+use crate::requests::run;
 
 pub(super) const DATABASES: [&str; 2] = ["plain", "typed"];
 const PASSWORD: &str = "a long test password";
@@ -14,11 +15,6 @@ pub(super) async fn start() -> (Node, JettraClient) {
     node.post("/api/dbs", json!({ "name": "typed", "model": "bson" })).await.ok();
     let client = JettraClient::builder().url(node.url()).build().unwrap();
     (node, client)
-}
-
-/// `db` may be followed by further parameters.
-pub(super) async fn run(node: &Node, db: &str, command: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": command })).await
 }
 
 pub(super) async fn run_all(node: &Node, db: &str, commands: &[&str]) {

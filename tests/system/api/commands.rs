@@ -5,6 +5,8 @@ use crate::table::table;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
+use super::statements::run;
+
 const USERS: &str = r#"
 {"_id":"u1","name":"Alice","age":30,"address":{"city":"New York"},"tags":["a","b"]}
 {"_id":"u2","name":"Bob","age":25.5,"address":{"city":"Paris"}}
@@ -23,10 +25,6 @@ async fn shop() -> Node {
     node.post("/api/docs?db=t&col=users", USERS).await.ok();
     node.post("/api/docs?db=t&col=orders", ORDERS).await.ok();
     node
-}
-
-async fn run(node: &Node, command: &str) -> Answer {
-    node.post("/api/command?db=t", json!({ "command": command })).await
 }
 
 /// Returns the response body without `rev`, which varies between runs.

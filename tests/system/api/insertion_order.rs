@@ -3,8 +3,9 @@
 use jettra_client::JettraClient;
 use serde_json::{Value, json};
 
-use super::collections::{DATABASES, insert, query, run, run_all, start};
+use super::collections::{DATABASES, insert, query, run_all, start};
 use crate::common::Node;
+use crate::requests::run;
 
 /// A node whose databases default to insertion order, each with the documents `0..count` in `c`.
 async fn start_with(count: u64) -> (Node, JettraClient) {

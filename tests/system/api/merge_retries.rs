@@ -3,8 +3,9 @@
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use super::collections::{DATABASES, query, run, run_all, start};
+use super::collections::{DATABASES, query, run_all, start};
 use crate::common::{Answer, Node};
+use crate::requests::run;
 
 /// Inserts documents with `n: 1` into the source, whose ids sort like their numbers.
 async fn insert(node: &Node, db: &str, ids: std::ops::Range<u64>) {

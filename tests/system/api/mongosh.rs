@@ -3,12 +3,9 @@
 use serde_json::{Value, json};
 
 use crate::common::activity::fill;
-use crate::common::{Answer, LIMIT, Node, eventually};
+use crate::common::{LIMIT, Node, eventually};
+use crate::requests::run;
 use crate::table::table;
-
-async fn run(node: &Node, db: &str, text: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": text })).await
-}
 
 /// Runs rows of `text → [pointer] JSON` or `text → error: part of the message` in a database of each model.
 async fn check_in_both_models(rows: &str) {

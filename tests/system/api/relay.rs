@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use crate::common::{Cluster, Node, member_config};
 use crate::compatibility::levels::node_at_level;
+use crate::requests::begin;
 
 /// Method, path and body. Every request also gets `db` and `tx`.
 const REQUESTS: &[(&str, &str, &str)] = &[
@@ -28,10 +29,6 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("POST", "/api/command?", r#"{"command":"SELECT _id, n FROM c ORDER BY _id"}"#),
     ("POST", "/api/command?", r#"{"command":"db.c.drop()"}"#),
 ];
-
-async fn begin(node: &Node) -> String {
-    node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned()
-}
 
 /// Sends the requests to `entry` in a transaction that `owner` began. Returns the responses and the transaction.
 async fn responses(owner: &Node, entry: &Node) -> (Vec<Value>, String) {

@@ -4,10 +4,7 @@ use serde_json::{Value, json};
 
 use crate::common::{Answer, LIMIT, Node, eventually};
 use crate::compatibility::levels::node_at_level;
-
-async fn begin(node: &Node) -> String {
-    node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned()
-}
+use crate::requests::begin;
 
 async fn end(node: &Node, how: &str, tx: &str) -> Answer {
     node.post(&format!("/api/tx/{how}?txID={tx}"), "").await

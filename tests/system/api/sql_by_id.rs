@@ -3,7 +3,8 @@
 use futures_util::future::join_all;
 use serde_json::json;
 
-use crate::common::{Answer, Node};
+use crate::common::Node;
+use crate::requests::run;
 
 const HEX: &str = "0123456789abcdef01234567";
 
@@ -11,10 +12,6 @@ async fn start() -> Node {
     let node = Node::standalone(json!({})).await;
     node.post("/api/dbs", json!({ "name": "typed", "model": "bson" })).await.ok();
     node
-}
-
-async fn run(node: &Node, db: &str, command: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": command })).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::collections::{DATABASES, begin, insert, run, start};
+use super::collections::{DATABASES, begin, insert, start};
 use crate::common::Cluster;
+use crate::requests::run;
 
 const TYPED: &str = "SELECT n, n + 1 > 0 AS b, UPPER('a') AS t, COUNT(*) AS c, DATE '2024-05-01' AS d, INTERVAL '1 month' AS i FROM c GROUP BY n";
 

@@ -1,6 +1,7 @@
 //! SQL's `OVER` with indexes and transactions, in both value models.
 
-use super::collections::{DATABASES, begin, insert, query, run, run_all, start};
+use super::collections::{DATABASES, begin, insert, query, run_all, start};
+use crate::requests::run;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_narrows_the_rows_of_a_window_but_a_limit_does_not() {

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::common::{Node, free_ports};
 use crate::mongodb::wire::Connection;
+use crate::requests::run_ok;
 
 /// A database, a stored vector and a query vector, with the default and MongoDB's score for each of [`SIMILARITIES`].
 type Case = (&'static str, Bson, Bson, [[f64; 2]; 3]);
@@ -34,10 +35,6 @@ fn cases() -> [Case; 6] {
     ]
 }
 
-async fn run(node: &Node, db: &str, statement: &str) -> Value {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await.ok()
-}
-
 async fn assert_scores(settings: Value, column: usize) {
     let node = Node::standalone(settings).await;
     for model in ["json", "bson"] {
@@ -50,7 +47,7 @@ async fn assert_scores(settings: Value, column: usize) {
             let col = format!("{similarity}{n}");
             driver.run(db, doc! { "insert": &col, "documents": [{ "_id": "a", "v": stored.clone() }] }).await.ok();
             let options = format!("numDimensions = 8, similarity = '{similarity}'");
-            run(&node, db, &format!("CREATE INDEX i ON {col} USING vector (v) WITH ({options})")).await;
+            run_ok(&node, db, &format!("CREATE INDEX i ON {col} USING vector (v) WITH ({options})")).await;
 
             let search =
                 doc! { "$vectorSearch": { "index": "i", "path": "v", "queryVector": query.clone(), "limit": 1 } };
@@ -59,7 +56,7 @@ async fn assert_scores(settings: Value, column: usize) {
             let pipeline = vec![search, score, nested, doc! { "$out": "scores" }];
             driver.run(db, doc! { "aggregate": &col, "pipeline": pipeline, "cursor": {} }).await.ok();
 
-            let rows = run(&node, db, "SELECT score FROM scores").await;
+            let rows = run_ok(&node, db, "SELECT score FROM scores").await;
             for row in [&rows[0], &rows[1]] {
                 assert!((row["score"].as_f64().unwrap() - expected[column]).abs() < 1e-12, "{col}: {rows}");
             }
@@ -71,7 +68,7 @@ async fn assert_scores(settings: Value, column: usize) {
         {$vectorSearch: {index: 'i', path: 'v', queryVector: [3, 1, 0, 0, 0, 0, 0, 0], limit: 1}},
         {$project: {score: {$meta: 'vectorSearchScore'}}}])";
     for target in ["json", "json&batch_rows=1", &format!("json&tx={}", tx["txID"].as_str().unwrap())] {
-        assert_eq!(run(&node, target, search).await[0]["score"], [0.25, 0.1][column], "{target}");
+        assert_eq!(run_ok(&node, target, search).await[0]["score"], [0.25, 0.1][column], "{target}");
     }
 }
 

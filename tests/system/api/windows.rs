@@ -1,7 +1,8 @@
 //! `$setWindowFields` with indexes, views and transactions, in both value models.
 
-use super::collections::{DATABASES, begin, insert, query, run, run_all, start};
+use super::collections::{DATABASES, begin, insert, query, run_all, start};
 use crate::compatibility::levels::node_at_level;
+use crate::requests::run;
 
 const RUNNING_SUM: &str = "output: {n: {$sum: '$n', window: {documents: ['unbounded', 1]}}}";
 

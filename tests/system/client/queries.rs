@@ -10,16 +10,14 @@ use jettra_client::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::requests::client_of;
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct User {
     #[serde(rename = "_id")]
     id: String,
     city: String,
     born: u16,
-}
-
-fn client(node: &Node) -> JettraClient {
-    JettraClient::builder().url(node.url()).discover(false).build().unwrap()
 }
 
 /// Inserts 1,000 users, 10 for each year of birth.
@@ -35,9 +33,9 @@ async fn filled(client: &JettraClient) -> Collection<User> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_query_is_streamed_in_pages_through_any_node() {
     let cluster = Cluster::start(3).await;
-    filled(&client(&cluster.nodes[0])).await;
+    filled(&client_of(&cluster.nodes[0])).await;
     for node in &cluster.nodes {
-        let users: Collection<User> = client(node).collection("shop", "users");
+        let users: Collection<User> = client_of(node).collection("shop", "users");
         for order in ["", "born:desc,city", "city"] {
             let filter = json!({"born": {"$gte": 1990}, "city": {"$ne": "Paris"}});
             let query = users.find(&filter).sort(order);
@@ -55,7 +53,7 @@ async fn a_query_is_streamed_in_pages_through_any_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_pages_of_a_snapshot_are_of_one_state() {
     let node = Node::standalone(json!({})).await;
-    let users = filled(&client(&node)).await;
+    let users = filled(&client_of(&node)).await;
     let mut found = users.find(json!({})).sort("born").page(100).snapshot().stream();
     let mut seen = vec![found.next().await.unwrap().unwrap().id];
     // Move some documents before the cursor and delete others. The snapshot must be unaffected.
@@ -72,7 +70,7 @@ async fn all_pages_of_a_snapshot_are_of_one_state() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_behind_a_document_that_was_deleted_begins_where_it_stood() {
     let node = Node::standalone(json!({})).await;
-    let users = filled(&client(&node)).await;
+    let users = filled(&client_of(&node)).await;
     let mut found = users.find(json!({"born": {"$lt": 1950}})).sort(json!({"born": -1})).page(10).stream();
     let mut seen = Vec::new();
     while let Some(user) = found.next().await.unwrap() {
@@ -88,7 +86,7 @@ async fn a_page_behind_a_document_that_was_deleted_begins_where_it_stood() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_filter_may_be_longer_than_a_url() {
     let node = Node::standalone(json!({})).await;
-    let users = filled(&client(&node)).await;
+    let users = filled(&client_of(&node)).await;
     let ids: Vec<String> =
         (0..1_000).map(|n| format!("u{n:03}-{}", "x".repeat(50))).chain(["u007".into()]).skip(1).collect();
     let found = users.find(json!({"_id": {"$in": ids}})).all().await.unwrap();
@@ -101,7 +99,7 @@ async fn a_filter_may_be_longer_than_a_url() {
 #[tokio::test(flavor = "multi_thread")]
 async fn indexes_are_made_used_and_dropped() {
     let node = Node::standalone(json!({})).await;
-    let users = filled(&client(&node)).await;
+    let users = filled(&client_of(&node)).await;
     let before = users.find(json!({"born": 1950})).explain().await.unwrap();
     assert_eq!((before.documents_examined, before.returned), (1_000, 10));
     assert!(before.advice.is_some_and(|advice| advice.contains("born")));
@@ -113,15 +111,15 @@ async fn indexes_are_made_used_and_dropped() {
     let hinted = users.find(json!({"born": 1950})).hint("_id").explain().await.unwrap();
     assert_eq!(hinted.documents_examined, 1_000);
     let read = jettra_client::ReadOptions::new();
-    let count = client(&node).explain_count("shop", "users", Some(r#"{"born":1950}"#), &read).await.unwrap();
+    let count = client_of(&node).explain_count("shop", "users", Some(r#"{"born":1950}"#), &read).await.unwrap();
     assert_eq!((count.explanation.keys_examined, count.explanation.documents_examined), (10, 0));
     let pipeline = json!([{"$match": {"born": 1950, "_id": {"$gt": ""}}}, {"$unionWith": "guests"}]);
-    let report = client(&node).explain_aggregate("shop", "users", pipeline, &read).await.unwrap();
+    let report = client_of(&node).explain_aggregate("shop", "users", pipeline, &read).await.unwrap();
     assert_eq!((report.explanation.returned, report.rejected_plans.len()), (10, 1));
     assert_eq!(report.scans[0].collection, "guests");
     let none = QueryOptions::new().hint("none");
     assert!(users.find(json!({})).hint("none").all().await.is_err());
-    assert!(client(&node).query_documents("shop", "users", &none).await.is_err());
+    assert!(client_of(&node).query_documents("shop", "users", &none).await.is_err());
 
     let twice = users.create_index("city", &IndexOptions::new().unique()).await.unwrap_err();
     assert_eq!(twice.code(), Some(ErrorCode::Conflict));
@@ -145,7 +143,7 @@ async fn indexes_are_made_used_and_dropped() {
 #[tokio::test(flavor = "multi_thread")]
 async fn many_documents_are_changed_as_one() {
     let cluster = Cluster::start(3).await;
-    let users = filled(&client(&cluster.nodes[1])).await;
+    let users = filled(&client_of(&cluster.nodes[1])).await;
     let changed = users.update_many(json!({"born": {"$lt": 1910}}), json!({"$set": {"city": "Rome"}})).await.unwrap();
     assert_eq!((changed.count, changed.modified), (Some(100), Some(100)));
     let again = users.update_many(json!({"city": "Rome"}), json!({"$set": {"city": "Rome"}})).await.unwrap();
@@ -163,7 +161,7 @@ async fn many_documents_are_changed_as_one() {
     assert_eq!(users.delete_many(json!({"city": "Rome"})).await.unwrap().count, Some(101));
     assert_eq!(users.count(json!({})).await.unwrap(), 900);
     // The collection name need not be a plain identifier.
-    let odd = client(&cluster.nodes[2]).collection::<Value>("shop", "odd-name.x");
+    let odd = client_of(&cluster.nodes[2]).collection::<Value>("shop", "odd-name.x");
     odd.save(&json!({"_id": "a"})).await.unwrap();
     assert_eq!(odd.delete_many(json!({"_id": "a"})).await.unwrap().count, Some(1));
 }
@@ -171,7 +169,7 @@ async fn many_documents_are_changed_as_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn pipelines_and_commands_answer_with_exact_numbers() {
     let node = Node::standalone(json!({})).await;
-    let client = client(&node);
+    let client = client_of(&node);
     let orders = r#"[{"_id":"a","of":"ada","total":12.50},{"_id":"b","of":"ada","total":9007199254740993}]"#;
     client.save_bulk("shop", "orders", orders).await.unwrap();
     let pipeline = json!([{"$group": {"_id": "$of", "sum": {"$sum": "$total"}}}]);

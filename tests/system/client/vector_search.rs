@@ -4,10 +4,7 @@ use jettra_client::{Collection, ErrorCode, IndexSpec, JettraClient, Restore, Sim
 use serde_json::{Value, json};
 
 use crate::common::Node;
-
-fn client_of(node: &Node) -> JettraClient {
-    JettraClient::builder().url(node.url()).discover(false).build().unwrap()
-}
+use crate::requests::client_of;
 
 /// Ten points on a line, in two groups, and a document without a vector.
 async fn points(client: &JettraClient) -> Collection<Value> {

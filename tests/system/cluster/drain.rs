@@ -9,15 +9,12 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, free_ports, member_config};
-use crate::mongodb::wire::{Connection, Message};
+use crate::mongodb::helpers::connect;
+use crate::mongodb::wire::Message;
 
 /// A drain that outlasts the test.
 const ENDLESS_MS: u64 = 3_600_000;
 const EXHAUST_ALLOWED: u32 = 1 << 16;
-
-async fn connect(node: &Node) -> Connection {
-    Connection::open(&node.mongo_address().unwrap()).await.unwrap()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_draining_node_is_not_ready_but_still_serves() {

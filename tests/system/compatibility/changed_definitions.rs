@@ -4,12 +4,9 @@ use serde_json::{Value, json};
 
 use super::levels::node_at_level;
 use crate::common::Node;
+use crate::requests::run_ok;
 
 const VALIDATOR: &str = "validator: {$expr: {$lt: ['$range.0', '$range.1']}}";
-
-async fn run(node: &Node, db: &str, statement: &str) {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await.ok();
-}
 
 /// The descriptions of the definitions, on which both reports must agree.
 async fn reported(node: &Node) -> Vec<String> {
@@ -32,9 +29,9 @@ async fn definitions_are_named_until_they_are_rewritten() {
     let node = node_at_level(root.path(), 9).await;
     for db in ["json", "bson"] {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
-        run(&node, db, &format!("db.createCollection('c', {{{VALIDATOR}}})")).await;
-        run(&node, db, "db.createView('east', 'c', [{$project: {lon: '$loc.0'}}])").await;
-        run(&node, db, "db.createView('unaffected', 'c', [{$match: {'loc.0': {$gt: 10}}}])").await;
+        run_ok(&node, db, &format!("db.createCollection('c', {{{VALIDATOR}}})")).await;
+        run_ok(&node, db, "db.createView('east', 'c', [{$project: {lon: '$loc.0'}}])").await;
+        run_ok(&node, db, "db.createView('unaffected', 'c', [{$match: {'loc.0': {$gt: 10}}}])").await;
     }
 
     let before = reported(&node).await;
@@ -44,11 +41,11 @@ async fn definitions_are_named_until_they_are_rewritten() {
 
     node.post("/api/cluster/upgrade", "").await.ok();
     assert_eq!(reported(&node).await, before);
-    run(&node, "bson", &format!("db.runCommand({{collMod: 'c', {VALIDATOR}}})")).await;
+    run_ok(&node, "bson", &format!("db.runCommand({{collMod: 'c', {VALIDATOR}}})")).await;
     assert!(reported(&node).await[0].contains("a number is a field name"));
 
-    run(&node, "bson", "db.runCommand({collMod: 'c', validator: {$expr: {$arrayElemAt: ['$range', 0]}}})").await;
-    run(&node, "bson", "db.runCommand({collMod: 'east', viewOn: 'c', pipeline: [{$set: {lon: {$first: '$loc'}}}]})")
+    run_ok(&node, "bson", "db.runCommand({collMod: 'c', validator: {$expr: {$arrayElemAt: ['$range', 0]}}})").await;
+    run_ok(&node, "bson", "db.runCommand({collMod: 'east', viewOn: 'c', pipeline: [{$set: {lon: {$first: '$loc'}}}]})")
         .await;
     assert!(reported(&node).await.is_empty());
 }

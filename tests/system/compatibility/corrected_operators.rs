@@ -7,10 +7,7 @@ use serde_json::{Value, json};
 use super::levels::node_at_level;
 use crate::common::{Answer, Node};
 use crate::mongodb::wire::{Connection, integer};
-
-async fn run(node: &Node, db: &str, statement: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await
-}
+use crate::requests::run;
 
 async fn create(node: &Node) {
     node.post("/api/dbs", json!({ "name": "b", "model": "bson" })).await.ok();

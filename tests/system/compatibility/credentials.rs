@@ -1,16 +1,11 @@
 //! Credentials in protected mode, on public routes, and in error messages.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
 use crate::common::{Answer, Node};
+use crate::requests::basic;
 
 const PASSWORD: &str = "long enough";
-
-fn basic(user: &str, password: &str) -> String {
-    format!("Basic {}", BASE64.encode(format!("{user}:{password}")))
-}
 
 async fn send(node: &Node, authorization: &str, method: &str, path: &str) -> Answer {
     node.send(node.anonymous(method, path).header("Authorization", authorization).body("{}")).await

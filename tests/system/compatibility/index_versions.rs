@@ -3,14 +3,11 @@
 use serde_json::json;
 
 use super::levels::node_at_level;
-use crate::common::{Answer, Node};
+use crate::common::Node;
+use crate::requests::run;
 
 const CREATE: &str = "db.c.createIndex({'l.a': 1, 'l.b': 1}, {name: 'i', unique: true})";
 const INSERT: &str = "db.c.insertOne({l: [{a: 7, b: 7}, {a: 8, b: 8}]})";
-
-async fn run(node: &Node, db: &str, statement: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await
-}
 
 async fn rejection(node: &Node, db: &str) -> String {
     run(node, db, INSERT).await.error("bad_request")["message"].to_string()

@@ -3,14 +3,11 @@
 use serde_json::json;
 
 use super::levels::node_at_level;
-use crate::common::{Answer, Node};
+use crate::common::Node;
+use crate::requests::run;
 
 /// `2024/06/15` is a date only from level 10.
 const VALIDATOR: &str = "validator: {$expr: {$toDate: '$s'}}";
-
-async fn run(node: &Node, db: &str, statement: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await
-}
 
 /// The feature level whose meaning the validator of a collection shows.
 async fn level(node: &Node, db: &str, col: &str) -> u64 {

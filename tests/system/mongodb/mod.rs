@@ -42,7 +42,7 @@ mod cursors;
 mod dumps;
 mod explain;
 mod framing;
-mod helpers;
+pub mod helpers;
 mod idle_streams;
 mod insertion_order;
 mod job_claims;

@@ -4,8 +4,8 @@ use bson::{Document, doc};
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::small_cluster::connect;
 use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::mongodb::helpers::connect;
 use crate::mongodb::wire::{Connection, Message};
 
 pub async fn term(node: &Node) -> u64 {

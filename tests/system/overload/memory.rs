@@ -5,8 +5,9 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load};
-use super::small_cluster::{SmallCluster, connect};
+use super::small_cluster::SmallCluster;
 use crate::common::{Node, free_ports};
+use crate::mongodb::helpers::connect;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_atomic_write_gets_a_reservation_or_a_remedy() {

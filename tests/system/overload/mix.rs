@@ -13,8 +13,9 @@ use serde_json::json;
 
 use super::consensus::term;
 use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load, stalled_download, stalled_upload};
-use super::small_cluster::{SmallCluster, connect};
+use super::small_cluster::SmallCluster;
 use crate::common::{Answer, Http, Node};
+use crate::mongodb::helpers::connect;
 use crate::mongodb::wire::{Message, Reply, in_transaction, session_id};
 
 const HEAVY_CLIENTS: u64 = 16;

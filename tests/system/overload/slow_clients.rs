@@ -5,7 +5,8 @@ use std::io::{Read as _, Write as _};
 use bson::doc;
 
 use super::requests::{LARGE_BYTES, large_document, stalled_download, stalled_upload};
-use super::small_cluster::{SmallCluster, connect};
+use super::small_cluster::SmallCluster;
+use crate::mongodb::helpers::connect;
 use crate::mongodb::wire::Message;
 
 #[tokio::test(flavor = "multi_thread")]

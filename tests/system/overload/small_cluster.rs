@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::common::{Cluster, Node, free_ports, signal};
-use crate::mongodb::wire::Connection;
+use crate::mongodb::helpers::connect;
 
 pub const MIB: u64 = 1 << 20;
 
@@ -22,10 +22,6 @@ pub struct SmallCluster {
     limit: u64,
     peaks: Arc<Vec<AtomicU64>>,
     _backups: tempfile::TempDir,
-}
-
-pub async fn connect(node: &Node) -> Connection {
-    Connection::open(&node.mongo_address().unwrap()).await.unwrap()
 }
 
 fn anonymous_bytes(pid: u32) -> Option<u64> {

@@ -7,9 +7,9 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::requests::load;
-use super::small_cluster::connect;
 use super::stalls::Disks;
 use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::mongodb::helpers::connect;
 use crate::mongodb::wire::{Message, in_transaction, retryable, session_id};
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,18 +1,19 @@
 //! mongosh text and SQL, through `/api/command`.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::call::Call;
 use super::outcome::{Outcome, Part};
 use super::values::typed;
-use crate::common::{Answer, Node};
+use crate::common::Node;
+use crate::requests::run;
 
 pub async fn mongosh(node: &Node, db: &str, call: &Call, explains: bool) -> Outcome {
-    let response = command(node, db, &call.text).await;
+    let response = run(node, db, &call.text).await;
     let Ok(body) = response.success() else { return Outcome::http_error(&response) };
     match call.method.as_str() {
         "find" if explains => {
-            let plan = command(node, db, &format!("{}.explain()", call.text)).await;
+            let plan = run(node, db, &format!("{}.explain()", call.text)).await;
             Outcome::returned(call, typed(&body)).with_http_plan(Part::Plan, &plan)
         }
         "countDocuments" => Outcome::returned(call, typed(&body["count"])),
@@ -22,17 +23,13 @@ pub async fn mongosh(node: &Node, db: &str, call: &Call, explains: bool) -> Outc
 }
 
 pub async fn sql(node: &Node, db: &str, statement: &str, explains: bool) -> Outcome {
-    let response = command(node, db, statement).await;
+    let response = run(node, db, statement).await;
     let Ok(body) = response.success() else { return Outcome::http_error(&response) };
     let outcome = typed(&body).as_array().map_or_else(|| summary(&body), |rows| Outcome::rows(rows));
     if !explains {
         return outcome;
     }
-    outcome.with_http_plan(Part::SqlPlan, &command(node, db, &format!("EXPLAIN {statement}")).await)
-}
-
-async fn command(node: &Node, db: &str, text: &str) -> Answer {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": text })).await
+    outcome.with_http_plan(Part::SqlPlan, &run(node, db, &format!("EXPLAIN {statement}")).await)
 }
 
 fn summary(body: &Value) -> Outcome {

@@ -3,12 +3,9 @@
 use std::io::Write as _;
 
 use crate::common::{Answer, Cluster, LIMIT, Node, Route, declared_routes, eventually};
-use base64::Engine as _;
 use serde_json::{Value, json};
 
-fn basic(name: &str, password: &str) -> String {
-    format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{name}:{password}")))
-}
+use crate::requests::basic;
 
 /// Routes that access no database, or only data visible to all users. A new route must be listed here or name a database.
 const ROUTES_WITHOUT_DATABASE: [&str; 20] = [

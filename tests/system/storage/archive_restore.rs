@@ -5,14 +5,11 @@ use serde_json::{Value, json};
 use super::archive_recovery::{Site, insert};
 use super::continuous::{URL, archived};
 use crate::common::Node;
-
-async fn run(node: &Node, db: &str, statement: &str) -> Value {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await.ok()
-}
+use crate::requests::run_ok;
 
 /// The documents and the indexes of a collection.
 async fn content(node: &Node, db: &str, col: &str) -> [Value; 2] {
-    [run(node, db, &format!("db.{col}.find()")).await, run(node, db, &format!("db.{col}.getIndexes()")).await]
+    [run_ok(node, db, &format!("db.{col}.find()")).await, run_ok(node, db, &format!("db.{col}.getIndexes()")).await]
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,9 +19,9 @@ async fn data_that_was_created_and_dropped_after_the_full_backup_is_restored() {
     node.start().await;
     for db in ["json", "bson"] {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
-        run(&node, db, "db.early.insertMany([{_id: 'a', n: 1}, {_id: 'b', n: 2}, {_id: 'c', n: 3}])").await;
-        run(&node, db, "db.early.createIndex({n: 1})").await;
-        run(&node, db, "db.early.updateMany({}, {$inc: {n: 10}})").await;
+        run_ok(&node, db, "db.early.insertMany([{_id: 'a', n: 1}, {_id: 'b', n: 2}, {_id: 'c', n: 3}])").await;
+        run_ok(&node, db, "db.early.createIndex({n: 1})").await;
+        run_ok(&node, db, "db.early.updateMany({}, {$inc: {n: 10}})").await;
     }
     node.put("/api/backup/schedule", json!({ "every": "1h", "to": URL, "continuous": true })).await.ok();
     let file = archived(&node, 1).await["last"]["file"].take();
@@ -40,14 +37,14 @@ async fn data_that_was_created_and_dropped_after_the_full_backup_is_restored() {
             "db.late.insertOne({_id: 'w', n: 0})",
             "db.late.insertMany([{_id: 'z', n: 1}, {_id: 'x', n: 2}, {_id: 'y', n: 3}])",
         ] {
-            run(&node, db, statement).await;
+            run_ok(&node, db, statement).await;
         }
         expected.push((db, content(&node, db, "renamed").await, content(&node, db, "late").await));
     }
     let rev = insert(&node, 1).await;
     for db in ["json", "bson"] {
-        run(&node, db, "db.late.drop()").await;
-        run(&node, db, "db.renamed.deleteMany({})").await;
+        run_ok(&node, db, "db.late.drop()").await;
+        run_ok(&node, db, "db.renamed.deleteMany({})").await;
     }
     node.post("/api/history/purge?all=true", "").await.ok();
     archived(&node, insert(&node, 1).await).await;

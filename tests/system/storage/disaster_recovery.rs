@@ -7,6 +7,8 @@ use crate::common::{
 };
 use serde_json::{Value, json};
 
+use crate::requests::count;
+
 /// Enough documents for a restore to need several batches.
 const DOCUMENTS: u64 = 20_000;
 
@@ -40,10 +42,6 @@ fn digests(node: &Node, file: &str) -> Value {
     let mut zip = zip::ZipArchive::new(std::fs::File::open(backup_dir(node).join(file)).unwrap()).unwrap();
     let mut manifest: Value = serde_json::from_reader(zip.by_name("manifest.json").unwrap()).unwrap();
     manifest["collections"].take()
-}
-
-async fn count(node: &Node, db: &str, col: &str) -> u64 {
-    node.get(&format!("/api/count?db={db}&col={col}")).await.ok()["count"].as_u64().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

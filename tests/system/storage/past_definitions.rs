@@ -3,9 +3,10 @@
 use jettra_client::wire::RestoreReport;
 use serde_json::{Value, json};
 
-use super::undo::{command, documents, revision};
+use super::undo::{documents, revision};
 use crate::common::{LIMIT, Node, eventually};
 use crate::compatibility::levels::node_at_level;
+use crate::requests::run_ok;
 
 async fn define(node: &Node, model: &str) {
     node.put("/api/cluster/settings", json!({ "recoveryWindowMs": 0 })).await.ok();
@@ -19,7 +20,7 @@ async fn define(node: &Node, model: &str) {
         "db.createCollection('adults', {viewOn: 'people', pipeline: [{$match: {age: {$gte: 18}}}]})",
         "db.createCollection('log', {capped: true, size: 100000, max: 9})",
     ] {
-        command(node, model, statement).await;
+        run_ok(node, model, statement).await;
     }
 }
 
@@ -36,7 +37,7 @@ async fn redefine(node: &Node, db: &str) -> String {
         "db.runCommand({collMod: 'adults', viewOn: 'people', pipeline: []})",
         "db.runCommand({collMod: 'log', cappedMax: 1})",
     ] {
-        command(node, db, statement).await;
+        run_ok(node, db, statement).await;
     }
     eventually(LIMIT, "the event has expired", async || {
         let left = documents(node, db, "events").await;
@@ -49,8 +50,8 @@ async fn redefine(node: &Node, db: &str) -> String {
 async fn contents(node: &Node, db: &str) -> [Value; 5] {
     [
         node.get(&format!("/api/cols/options?db={db}")).await.ok(),
-        command(node, db, "db.events.getIndexes()").await,
-        command(node, db, "db.people.getIndexes()").await,
+        run_ok(node, db, "db.events.getIndexes()").await,
+        run_ok(node, db, "db.people.getIndexes()").await,
         documents(node, db, "events").await,
         documents(node, db, "_rules").await,
     ]
@@ -93,7 +94,7 @@ async fn a_restore_without_the_earlier_definitions_warns_and_applies_no_later_tt
             assert!(warning.contains(part), "{warning}");
         }
 
-        let indexes = command(&node, "copy", "db.events.getIndexes()").await.to_string();
+        let indexes = run_ok(&node, "copy", "db.events.getIndexes()").await.to_string();
         assert!(indexes.contains("ttl") && !indexes.contains("expireAfterSeconds"), "{indexes}");
         assert_eq!(documents(&node, "copy", "events").await[0]["_id"], "a");
     }

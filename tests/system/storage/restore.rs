@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::common::{Answer, LIMIT, Node, eventually};
 use crate::compatibility::levels::node_at_level;
+use crate::requests::count;
 
 /// Enough documents that a restore is still loading them when another request arrives.
 const BULK: u64 = 3_000;
@@ -17,10 +18,6 @@ async fn backed_up(node: &Node) -> Value {
     let bulk: Vec<Value> = (0..BULK).map(|n| json!({ "_id": format!("{n:05}") })).collect();
     node.post("/api/docs?db=live&col=bulk", Value::from(bulk)).await.ok();
     node.post("/api/backup?db=live", "").await.ok()["file"].take()
-}
-
-async fn count(node: &Node, db: &str, col: &str) -> Value {
-    node.get(&format!("/api/count?db={db}&col={col}")).await.ok()["count"].take()
 }
 
 async fn staging_names(node: &Node, path: &str) -> Vec<String> {

@@ -12,8 +12,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::continuous::{URL, archived, manifest, start_cluster};
-use super::undo::{command, documents, revision};
+use super::undo::{documents, revision};
 use crate::common::{Cluster, Node, program};
+use crate::requests::run_ok;
 use crate::s3::S3Server;
 
 const WORKERS: usize = 6;
@@ -48,7 +49,7 @@ impl Load {
                 _ => format!("db.counters.updateOne({{_id: 'c{}'}}, {{$inc: {{n: 1}}}}, {{upsert: true}})", step % 5),
             };
             let start = Instant::now();
-            command(node, "app", &statement).await;
+            run_ok(node, "app", &statement).await;
             self.latencies.borrow_mut().push(start.elapsed());
             self.increments.set(self.increments.get() + u64::from(step % 4 == 3));
         }
@@ -92,9 +93,9 @@ async fn make_and_undo_mistakes(node: &Node, length: Duration) -> Value {
         node.post(&format!("/api/docs?db=app&col={col}"), all).await.ok();
     }
     sleep(length / 2).await;
-    command(node, "app", "db.orders.updateMany({n: {$lt: 1000}}, {$set: {paid: true}})").await;
+    run_ok(node, "app", "db.orders.updateMany({n: {$lt: 1000}}, {$set: {paid: true}})").await;
     let (at, expected) = (revision(node).await, join_all(collections.map(|col| documents(node, "app", col))).await);
-    command(node, "app", "db.orders.deleteMany({n: {$gt: 200}})").await;
+    run_ok(node, "app", "db.orders.deleteMany({n: {$gt: 200}})").await;
     node.delete("/api/cols?database=app&collection=users").await.ok();
     sleep(length / 3).await;
     let undo =
@@ -114,8 +115,8 @@ async fn configure(node: &Node, length: Duration) {
         "recoveryWindowMs": window_ms, "tombstoneMs": window_ms, "maxChangeRevisions": 10_000, "requestMs": 60_000,
     });
     node.put("/api/cluster/settings", settings).await.ok();
-    command(node, "app", "db.jobs.createIndex({at: 1})").await;
-    command(
+    run_ok(node, "app", "db.jobs.createIndex({at: 1})").await;
+    run_ok(
         node,
         "app",
         &format!("db.sessions.createIndex({{at: 1}}, {{expireAfterSeconds: {}}})", length.as_secs() / 30),

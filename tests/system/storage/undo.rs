@@ -5,6 +5,7 @@ use jettra_client::wire::Undo;
 use serde_json::{Value, json};
 
 use crate::common::{Cluster, Node};
+use crate::requests::run_ok;
 
 pub async fn documents(node: &Node, db: &str, col: &str) -> Value {
     node.get(&format!("/api/query?db={db}&col={col}&limit=0")).await.ok()
@@ -13,10 +14,6 @@ pub async fn documents(node: &Node, db: &str, col: &str) -> Value {
 /// A revision that follows every acknowledged write.
 pub async fn revision(node: &Node) -> u64 {
     node.post("/api/doc?db=marks&col=c", "{}").await.ok()["rev"].as_u64().unwrap()
-}
-
-pub async fn command(node: &Node, db: &str, text: &str) -> Value {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": text })).await.ok()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -29,15 +26,15 @@ async fn updates_deletes_and_drops_are_undone_exactly_through_a_follower_in_both
         node.post("/api/index", json!({ "database": db, "collection": "c", "field": "n", "unique": true })).await.ok();
         let all: Value = (0..1_200).map(|n| json!({ "_id": format!("d{n}"), "n": n })).collect();
         node.post(&format!("/api/docs?db={db}&col=c"), all).await.ok();
-        command(node, db, "db.c.deleteMany({n: {$lt: 100}})").await;
+        run_ok(node, db, "db.c.deleteMany({n: {$lt: 100}})").await;
         let (at, expected) = (revision(node).await, documents(node, db, "c").await);
         let undo = async |at: u64, name: &str| {
             node.post("/api/undo", json!({ "db": db, "col": "c", "at": at, "as": name })).await
         };
 
-        command(node, db, "db.c.updateMany({n: {$lt: 700}}, {$set: {wrong: true}})").await;
-        command(node, db, "db.c.deleteMany({n: {$gt: 500}})").await;
-        command(node, db, "db.c.insertMany([{_id: 'd1', n: -1}, {_id: 'd600', n: -2}])").await;
+        run_ok(node, db, "db.c.updateMany({n: {$lt: 700}}, {$set: {wrong: true}})").await;
+        run_ok(node, db, "db.c.deleteMany({n: {$gt: 500}})").await;
+        run_ok(node, db, "db.c.insertMany([{_id: 'd1', n: -1}, {_id: 'd600', n: -2}])").await;
         assert_eq!(undo(at, "before").await.ok()["documents"], 1_100);
         assert_eq!(documents(node, db, "before").await, expected);
         undo(at, "c").await.error("conflict");
@@ -105,12 +102,12 @@ async fn undo_needs_present_rights_and_an_administrator_for_a_dropped_database()
 #[tokio::test(flavor = "multi_thread")]
 async fn the_client_restores_the_options_and_the_order_of_a_capped_collection() {
     let node = Node::standalone(json!({})).await;
-    command(&node, "d", "db.createCollection('log', {capped: true, size: 100000, max: 3, validator: {n: {$gt: 0}}})")
+    run_ok(&node, "d", "db.createCollection('log', {capped: true, size: 100000, max: 3, validator: {n: {$gt: 0}}})")
         .await;
-    command(&node, "d", "db.log.insertOne({_id: 'z', n: 1})").await;
-    command(&node, "d", "db.log.insertMany([{_id: 'y', n: 2}, {_id: 'x', n: 3}])").await;
+    run_ok(&node, "d", "db.log.insertOne({_id: 'z', n: 1})").await;
+    run_ok(&node, "d", "db.log.insertMany([{_id: 'y', n: 2}, {_id: 'x', n: 3}])").await;
     let at = revision(&node).await;
-    command(&node, "d", "db.log.insertOne({_id: 'w', n: 4})").await;
+    run_ok(&node, "d", "db.log.insertOne({_id: 'w', n: 4})").await;
     let client = JettraClient::builder().url(node.url()).build().unwrap();
     assert_eq!(client.undo(&Undo::collection("d", "log", at, "copy")).await.unwrap().documents, 3);
 
@@ -135,25 +132,25 @@ async fn every_kind_of_restore_keeps_insertion_order_retention_indexes_and_views
         "db.c.createIndex({at: '2dsphere'}, {hidden: true})",
         "db.c.createIndex({t: 1}, {collation: {locale: 'en', strength: 2}})",
     ] {
-        command(&node, "d", statement).await;
+        run_ok(&node, "d", statement).await;
     }
     let retention = json!({ "maxVersions": 7, "maxAgeMs": 3_000_000 });
     node.put("/api/history/retention?db=d&col=c", &retention).await.ok();
-    command(&node, "d", "db.log.aggregate([{$out: 'c'}])").await;
+    run_ok(&node, "d", "db.log.aggregate([{$out: 'c'}])").await;
     let contents = async |db: &str| {
         let usage = node.get(&format!("/api/history?db={db}")).await.ok();
         let mut collections = usage["collections"].as_array().unwrap().iter().filter(|one| one["col"] == "c");
         assert_eq!(collections.find(|one| one["documents"] == 5).unwrap()["retention"], retention, "{db}");
         let mut results = Vec::new();
         for query in ["db.log.find()", "db.view.find()", "db.c.getIndexes()", "db.c.find({$text: {$search: 'dog'}})"] {
-            results.push(command(&node, db, query).await);
+            results.push(run_ok(&node, db, query).await);
         }
         results
     };
     let (at, expected) = (revision(&node).await, contents("d").await);
     let of_database = node.post("/api/backup?db=d", "").await.ok()["file"].take();
 
-    command(&node, "d", "db.log.insertMany([{_id: 20}, {_id: 21}, {_id: 22}])").await;
+    run_ok(&node, "d", "db.log.insertMany([{_id: 20}, {_id: 21}, {_id: 22}])").await;
     node.post("/api/undo", json!({ "db": "d", "at": at, "as": "evicted" })).await.ok();
     node.delete("/api/dbs?name=d").await.ok();
     node.post("/api/undo", json!({ "db": "d", "at": at, "as": "dropped" })).await.ok();

@@ -4,8 +4,9 @@ use jettra_client::wire::Undo;
 use jettra_client::{JettraClient, Restore};
 use serde_json::{Value, json};
 
-use super::undo::{command, documents, revision};
+use super::undo::{documents, revision};
 use crate::common::Node;
+use crate::requests::run_ok;
 
 /// Creates a database `app` with a document and a rule of more than 1 KiB each.
 async fn app() -> Node {
@@ -25,7 +26,7 @@ async fn add_owner(node: &Node, name: &str, db: &str) {
 async fn collections_that_are_no_longer_retained_are_named_and_can_be_skipped() {
     let node = app().await;
     for (col, retention) in [("sessions", json!({ "maxAgeMs": 0 })), ("cache", json!({ "maxVersions": 0 }))] {
-        command(&node, "app", &format!("db.{col}.createIndex({{token: 1}})")).await;
+        run_ok(&node, "app", &format!("db.{col}.createIndex({{token: 1}})")).await;
         node.post(&format!("/api/doc?db=app&col={col}"), "{}").await.ok();
         node.put(&format!("/api/history/retention?db=app&col={col}"), retention).await.ok();
     }
@@ -48,7 +49,7 @@ async fn collections_that_are_no_longer_retained_are_named_and_can_be_skipped() 
     client.restore_file(node.dir().join("data/backups").join(&file), &wanted("sent"), |_| ()).await.unwrap();
     for db in ["app", "stored", "sent"] {
         assert_eq!(documents(&node, db, "sessions").await, json!([]));
-        assert!(command(&node, db, "db.sessions.getIndexes()").await.to_string().contains("token"));
+        assert!(run_ok(&node, db, "db.sessions.getIndexes()").await.to_string().contains("token"));
         node.post(&format!("/api/doc?db={db}&col=users"), json!({ "mail": "a" })).await.error("conflict");
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use crate::browser::Browser;
+use crate::browser::{Browser, no_complaints};
 use crate::common::{Cluster, Node, SECOND, eventually};
 use fantoccini::Locator;
 use serde_json::{Value, json};
@@ -46,11 +46,6 @@ async fn shown(browser: &Browser) -> Vec<String> {
     let ids =
         browser.run("return [...document.querySelectorAll('#documents [data-doc]')].map((e) => e.dataset.doc)").await;
     serde_json::from_value(ids).unwrap()
-}
-
-async fn no_complaints(browser: &Browser) {
-    let complaints = browser.console_errors().await;
-    assert!(complaints.is_empty(), "{complaints:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,7 +1,7 @@
 //! The Query page and index management in a real browser, against three nodes: queries in each language, error
 //! positions, and index suggestions from query plans.
 
-use crate::browser::Browser;
+use crate::browser::{Browser, no_complaints};
 use crate::common::{Cluster, Node, SECOND, eventually};
 use fantoccini::Locator;
 use serde_json::{Value, json};
@@ -65,11 +65,6 @@ async fn rows(browser: &Browser, count: usize) {
         if shown == count { Ok(()) } else { Err(shown.to_string()) }
     })
     .await;
-}
-
-async fn no_complaints(browser: &Browser) {
-    let complaints = browser.console_errors().await;
-    assert!(complaints.is_empty(), "{complaints:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

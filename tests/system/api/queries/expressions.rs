@@ -1,8 +1,9 @@
 //! Conversions of strings, and numbers in paths. The `bson` results are those of MongoDB 7.0.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::Node;
+use crate::requests::run_ok;
 
 async fn node_with_both_models() -> Node {
     let node = super::node(&[]).await;
@@ -10,10 +11,6 @@ async fn node_with_both_models() -> Node {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
     }
     node
-}
-
-async fn run(node: &Node, db: &str, statement: &str) -> Value {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await.ok()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,10 +39,10 @@ async fn a_conversion_with_on_error_loses_no_date_or_number() {
         let converted = format!("{{$toString: {{{conversion}, onError: 'error'}}}}}}");
         for db in models {
             node.post(&format!("/api/doc?db={db}&col=c"), json!({ "s": text })).await.ok();
-            run(&node, db, &format!("db.c.updateMany({{}}, [{{$set: {{s: {converted}}}}}])")).await;
+            run_ok(&node, db, &format!("db.c.updateMany({{}}, [{{$set: {{s: {converted}}}}}])")).await;
 
-            assert_eq!(run(&node, db, "db.c.find({}, {_id: 0})").await, json!([{ "s": expected }]), "{db}: {text}");
-            run(&node, db, "db.c.deleteMany({})").await;
+            assert_eq!(run_ok(&node, db, "db.c.find({}, {_id: 0})").await, json!([{ "s": expected }]), "{db}: {text}");
+            run_ok(&node, db, "db.c.deleteMany({})").await;
         }
     }
 }
@@ -57,25 +54,25 @@ async fn a_number_in_an_expression_path_is_a_field_name_in_bson_and_a_position_i
 
     for (db, values, deleted) in [("json", [json!(10), json!({ "0": 5 })], 1), ("bson", [json!([]), json!([5, 6])], 0)]
     {
-        run(&node, db, INSERT).await;
-        run(&node, db, "db.c.createIndex({'l.0': 1})").await;
+        run_ok(&node, db, INSERT).await;
+        run_ok(&node, db, "db.c.createIndex({'l.0': 1})").await;
 
         for (id, value) in ["a", "b"].iter().zip(values) {
             let find = format!("db.c.find({{$expr: {{$eq: ['$l.0', {value}]}}}}, {{v: '$l.0'}})");
-            assert_eq!(run(&node, db, &find).await, json!([{ "_id": id, "v": value }]), "{db}");
+            assert_eq!(run_ok(&node, db, &find).await, json!([{ "_id": id, "v": value }]), "{db}");
         }
-        assert_eq!(run(&node, db, "db.c.deleteMany({$expr: {$eq: ['$l.0', 10]}})").await["count"], deleted, "{db}");
+        assert_eq!(run_ok(&node, db, "db.c.deleteMany({$expr: {$eq: ['$l.0', 10]}})").await["count"], deleted, "{db}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_update_in_bson_appends_numeric_names_in_numeric_order() {
     let node = node_with_both_models().await;
-    run(&node, "bson", "db.c.insertOne({_id: 1})").await;
+    run_ok(&node, "bson", "db.c.insertOne({_id: 1})").await;
 
-    run(&node, "bson", "db.c.updateOne({_id: 1}, {$set: {'a.z': 0, 'a.10': 0, 'a.9': 0}})").await;
-    run(&node, "bson", "db.c.updateMany({}, {$inc: {'b.10': 1, 'b.9': 1}})").await;
+    run_ok(&node, "bson", "db.c.updateOne({_id: 1}, {$set: {'a.z': 0, 'a.10': 0, 'a.9': 0}})").await;
+    run_ok(&node, "bson", "db.c.updateMany({}, {$inc: {'b.10': 1, 'b.9': 1}})").await;
 
-    let found = run(&node, "bson", "db.c.find()").await.to_string();
+    let found = run_ok(&node, "bson", "db.c.find()").await.to_string();
     assert_eq!(found, r#"[{"_id":1,"a":{"9":0,"10":0,"z":0},"b":{"9":1,"10":1}}]"#);
 }

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{DATABASES, begin, load_large, sql, start, warning};
+use super::{DATABASES, load_large, start, warning};
+use crate::requests::{begin, run};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alias_in_another_case_gives_the_rows_of_its_own_spelling() {
@@ -18,8 +19,8 @@ async fn an_alias_in_another_case_gives_the_rows_of_its_own_spelling() {
             "SELECT s.pay AS Total FROM staff s JOIN teams t ON t.id = s.team ORDER BY total DESC",
             "SELECT id FROM staff WHERE pay IN (SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1)",
         ] {
-            let expected = sql(&node, db, &statement.replace("total", "Total").replace("BY n", "BY N")).await.ok();
-            let response = sql(&node, db, statement).await;
+            let expected = run(&node, db, &statement.replace("total", "Total").replace("BY n", "BY N")).await.ok();
+            let response = run(&node, db, statement).await;
             assert_eq!((response.ok(), warning(&response)), (expected, String::new()), "{statement}");
         }
     }
@@ -30,19 +31,19 @@ async fn one_document_with_the_field_keeps_its_meaning() {
     let node = start().await;
     for db in DATABASES {
         load_large(&node, db, "total").await;
-        let response = sql(&node, db, "SELECT n AS Total FROM large ORDER BY total DESC LIMIT 1").await;
+        let response = run(&node, db, "SELECT n AS Total FROM large ORDER BY total DESC LIMIT 1").await;
         assert_eq!(response.ok(), json!([{ "Total": 500 }]));
         assert!(warning(&response).contains("not as the alias"));
 
         // As an alias, this name would be an error.
-        let groups = sql(&node, db, "SELECT COUNT(*) AS Team FROM staff GROUP BY team ORDER BY 1").await;
+        let groups = run(&node, db, "SELECT COUNT(*) AS Team FROM staff GROUP BY team ORDER BY 1").await;
         assert_eq!(groups.ok(), json!([{ "Team": 1 }, { "Team": 2 }]));
-        assert_eq!(sql(&node, db, "SELECT COUNT(*) AS Team FROM empty GROUP BY team").await.ok(), json!([]));
+        assert_eq!(run(&node, db, "SELECT COUNT(*) AS Team FROM empty GROUP BY team").await.ok(), json!([]));
 
         let within = format!("{db}&tx={}", begin(&node).await);
-        sql(&node, &within, "UPDATE staff SET total = 1 WHERE id = 3").await.ok();
+        run(&node, &within, "UPDATE staff SET total = 1 WHERE id = 3").await.ok();
         let top = "SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1";
-        assert_eq!(sql(&node, &within, top).await.ok()[0]["Total"], 20);
-        assert_eq!(sql(&node, db, top).await.ok()[0]["Total"], 30);
+        assert_eq!(run(&node, &within, top).await.ok()[0]["Total"], 20);
+        assert_eq!(run(&node, db, top).await.ok()[0]["Total"], 30);
     }
 }

@@ -3,9 +3,10 @@
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::{DATABASES, begin, load, load_large, sql, staff, start, warning};
+use super::{DATABASES, load, load_large, staff, start, warning};
 use crate::common::{Cluster, Node};
 use crate::compatibility::levels::node_at_level;
+use crate::requests::{begin, run};
 
 /// Statements, each with the stored spelling.
 const REJECTED: [(&str, &str); 11] = [
@@ -23,7 +24,7 @@ const REJECTED: [(&str, &str); 11] = [
 ];
 
 async fn assert_rejected(node: &Node, target: &str, statement: &str, stored: &str) {
-    let response = sql(node, target, statement).await;
+    let response = run(node, target, statement).await;
     assert_eq!(response.status, 400, "{statement}: {}", response.body);
     let error = response.error("bad_request");
     assert!(error["message"].as_str().unwrap().contains(&format!("{stored:?}")), "{statement}: {error}");
@@ -33,7 +34,7 @@ async fn assert_guarded(node: &Node, target: &str) {
     for (statement, stored) in REJECTED {
         assert_rejected(node, target, statement, stored).await;
     }
-    assert_eq!(sql(node, target, "SELECT * FROM staff").await.ok(), staff());
+    assert_eq!(run(node, target, "SELECT * FROM staff").await.ok(), staff());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,7 +71,7 @@ async fn the_guard_and_its_setting_work_at_every_feature_level() {
         }
 
         assert_guarded(&guarded, "json").await;
-        let deleted = sql(&unguarded, "json", REJECTED[0].0).await;
+        let deleted = run(&unguarded, "json", REJECTED[0].0).await;
         if level < 3 {
             // The statement passes the guard, but these levels have no command for a delete by filter.
             assert_eq!(deleted.error("conflict")["featureLevel"], level);
@@ -101,7 +102,7 @@ async fn a_write_runs_unless_all_three_conditions_hold() {
             // Only SQL is guarded.
             ("db.staff.deleteMany({EMAIL: null})", 3),
         ] {
-            assert_eq!(sql(&node, db, statement).await.ok()["count"], count, "{statement}");
+            assert_eq!(run(&node, db, statement).await.ok()["count"], count, "{statement}");
         }
         assert_rejected(&node, db, "DELETE FROM large WHERE EMAIL IS NULL AND n = 500", "Email").await;
     }
@@ -113,7 +114,7 @@ async fn a_retry_gets_its_first_result_although_the_guard_would_now_reject_it() 
     for (col, condition) in [("by_id", "_id = 'a'"), ("by_search", "TRUE")] {
         let body = json!({ "command": format!("DELETE FROM {col} WHERE {condition} AND email IS NULL") });
         for field in ["email", "Email"] {
-            sql(&node, "json", &format!("INSERT INTO {col} (_id, {field}) VALUES ('a', NULL)")).await.ok();
+            run(&node, "json", &format!("INSERT INTO {col} (_id, {field}) VALUES ('a', NULL)")).await.ok();
             let request = node.request("POST", "/api/command?db=json").header("idempotency-key", col);
             assert_eq!(node.send(request.body(body.to_string())).await.ok()["count"], 1);
         }
@@ -133,11 +134,11 @@ async fn the_checks_see_a_transactions_writes_and_add_no_conflicts() {
         let update = "UPDATE staff SET pay = 0 WHERE _id = 'b' AND email IS NULL";
         assert_rejected(&node, &within, update, "Email").await;
         let select = "SELECT email, pay AS Total FROM staff WHERE _id = 'b' ORDER BY total";
-        assert!(warning(&sql(&node, &within, select).await).contains("\"Email\""));
-        sql(&node, &within, "INSERT INTO staff (_id, email) VALUES ('z', 'z')").await.ok();
-        assert_eq!(warning(&sql(&node, &within, update).await), "");
+        assert!(warning(&run(&node, &within, select).await).contains("\"Email\""));
+        run(&node, &within, "INSERT INTO staff (_id, email) VALUES ('z', 'z')").await.ok();
+        assert_eq!(warning(&run(&node, &within, update).await), "");
 
-        sql(&node, "json", "UPDATE staff SET email = 'x', total = 1 WHERE _id IN ('a', 'c')").await.ok();
+        run(&node, "json", "UPDATE staff SET email = 'x', total = 1 WHERE _id IN ('a', 'c')").await.ok();
         node.post(&format!("/api/tx/commit?txID={tx}"), "").await.ok();
     }
 }
@@ -153,20 +154,20 @@ async fn the_guard_holds_under_32_clients_that_change_nodes() {
         for round in 0..4 {
             let id = format!("'{client}-{round}'");
             let insert = format!("INSERT INTO staff (_id, Email) VALUES ({id}, 'x')");
-            assert_eq!(warning(&sql(&nodes[(client + round) % 3], db, &insert).await), "");
+            assert_eq!(warning(&run(&nodes[(client + round) % 3], db, &insert).await), "");
 
             // This node may not have applied the insert yet.
             let next = &nodes[(client + round + 1) % 3];
             assert_rejected(next, db, &format!("DELETE FROM staff WHERE _id = {id} AND email IS NULL"), "Email").await;
             let increment = "UPDATE staff SET pay = pay + team WHERE _id = 'a' AND absent IS NULL";
-            assert_eq!(warning(&sql(next, db, increment).await), "");
-            assert!(warning(&sql(next, db, "SELECT email FROM staff LIMIT 1").await).contains("\"Email\""));
+            assert_eq!(warning(&run(next, db, increment).await), "");
+            assert!(warning(&run(next, db, "SELECT email FROM staff LIMIT 1").await).contains("\"Email\""));
         }
     };
     join_all((0..32).map(client)).await;
 
     for db in DATABASES {
-        let totals = sql(&nodes[0], db, "SELECT COUNT(*) AS n, MAX(pay) AS pay FROM staff").await;
+        let totals = run(&nodes[0], db, "SELECT COUNT(*) AS n, MAX(pay) AS pay FROM staff").await;
         assert_eq!(totals.ok(), json!([{ "n": 3 + 64, "pay": 10 + 64 }]));
     }
 }

@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
+use super::DATABASES;
 use super::shop::{contents, load};
-use super::{DATABASES, begin, sql};
 use crate::common::Node;
+use crate::requests::{begin, run};
 
 /// Valid writes. Braces mark the names and texts to misspell.
 const WRITES: [&str; 14] = [
@@ -54,7 +55,7 @@ fn variants(write: &str) -> Vec<String> {
 async fn effect(node: &Node, db: &str, statement: &str) -> (bool, Vec<Value>) {
     let tx = begin(node).await;
     let within = format!("{db}&tx={tx}");
-    let response = sql(node, &format!("{within}&strict=true"), statement).await;
+    let response = run(node, &format!("{within}&strict=true"), statement).await;
     assert!(response.status < 500, "{statement}: {}", response.body);
 
     let contents = contents(node, &within).await;

@@ -10,14 +10,10 @@ mod warnings;
 use serde_json::{Value, json};
 
 use crate::common::{Answer, Node};
+use crate::requests::run;
 
 /// The databases, which are named after their value models.
 const DATABASES: [&str; 2] = ["json", "bson"];
-
-/// `target` is a database, optionally followed by further parameters.
-async fn sql(node: &Node, target: &str, statement: &str) -> Answer {
-    node.post(&format!("/api/command?db={target}"), json!({ "command": statement })).await
-}
 
 fn staff() -> Value {
     json!([
@@ -31,7 +27,7 @@ async fn load(node: &Node) {
     for db in DATABASES {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
         node.post(&format!("/api/docs?db={db}&col=staff"), staff()).await.ok();
-        sql(node, db, "INSERT INTO teams (id) VALUES (1)").await.ok();
+        run(node, db, "INSERT INTO teams (id) VALUES (1)").await.ok();
     }
 }
 
@@ -47,10 +43,6 @@ async fn load_large(node: &Node, db: &str, rare: &str) {
     let mut documents: Value = (0..1_000).map(document).collect();
     documents[500][rare] = json!(1);
     node.post(&format!("/api/docs?db={db}&col=large"), documents).await.ok();
-}
-
-async fn begin(node: &Node) -> String {
-    node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned()
 }
 
 /// The warnings of a successful statement; empty if there are none.

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{DATABASES, sql};
+use super::DATABASES;
 use crate::common::Node;
+use crate::requests::run;
 
 /// The third customer has no order, and the customer of the last order does not exist.
 pub async fn load(node: &Node) {
@@ -22,14 +23,14 @@ pub async fn load(node: &Node) {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
         node.post(&format!("/api/docs?db={db}&col=customers"), &customers).await.ok();
         node.post(&format!("/api/docs?db={db}&col=orders"), &orders).await.ok();
-        sql(node, db, "INSERT INTO archive (_id, name, total) VALUES ('z', 'Zoe', 0)").await.ok();
+        run(node, db, "INSERT INTO archive (_id, name, total) VALUES ('z', 'Zoe', 0)").await.ok();
     }
 }
 
 pub async fn contents(node: &Node, target: &str) -> Vec<Value> {
     let mut contents = Vec::new();
     for col in ["customers", "orders", "archive"] {
-        contents.push(sql(node, target, &format!("SELECT * FROM {col}")).await.ok());
+        contents.push(run(node, target, &format!("SELECT * FROM {col}")).await.ok());
     }
     contents
 }

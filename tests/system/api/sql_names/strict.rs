@@ -5,8 +5,9 @@ use jettra_client::{JettraClient, ReadOptions};
 use serde_json::{Value, json};
 
 use super::shop::{contents, load};
-use super::{DATABASES, begin, sql, warning};
+use super::{DATABASES, warning};
 use crate::common::{Cluster, Node};
+use crate::requests::{begin, run};
 
 const NO_ORDER: &str = "DELETE FROM customers c WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE";
 
@@ -48,12 +49,12 @@ async fn every_node_turns_each_warning_into_an_error() {
             let statement = statement.replace("{}", NO_ORDER);
             let within = format!("{db}&tx={}", begin(owner).await);
             for node in &cluster.nodes {
-                let error = sql(node, &format!("{within}&strict=true"), &statement).await.error("bad_request");
+                let error = run(node, &format!("{within}&strict=true"), &statement).await.error("bad_request");
                 assert!(warnings_of(&error).contains(part), "{db}: {statement}: {error}");
             }
             assert_eq!(contents(owner, &within).await, before, "{db}: {statement}");
 
-            let text = warning(&sql(&cluster.nodes[1], &within, &statement).await);
+            let text = warning(&run(&cluster.nodes[1], &within, &statement).await);
             assert!(text.contains(part), "{db}: {statement}: {text}");
         }
     }
@@ -68,9 +69,9 @@ async fn the_case_guard_covers_every_scope_unless_it_is_off() {
             for (statement, stored) in GUARDED {
                 let statement = statement.replace("{}", NO_ORDER);
                 let within = format!("{db}&tx={}", begin(&node).await);
-                sql(&node, &format!("{within}&strict=true"), &statement).await.error("bad_request");
+                run(&node, &format!("{within}&strict=true"), &statement).await.error("bad_request");
 
-                let response = sql(&node, &within, &statement).await;
+                let response = run(&node, &within, &statement).await;
                 let text = if is_guarded { response.error("bad_request").to_string() } else { warning(&response) };
                 assert!(text.contains(stored), "{db}: {statement}: {text}");
             }
@@ -82,13 +83,13 @@ async fn the_case_guard_covers_every_scope_unless_it_is_off() {
 async fn a_write_may_read_both_spellings() {
     let node = super::start().await;
     for db in DATABASES {
-        sql(&node, db, "db.p.insertMany([{email: 'a'}, {Email: 'b'}, {Email: 'c'}])").await.ok();
+        run(&node, db, "db.p.insertMany([{email: 'a'}, {Email: 'b'}, {Email: 'c'}])").await.ok();
         for statement in [
             "DELETE FROM p WHERE email = 'a' OR Email = 'a'",
             "DELETE FROM p WHERE email = 'b' OR Email = 'b'",
             "UPDATE p SET contact = COALESCE(email, Email) WHERE TRUE",
         ] {
-            assert_eq!(sql(&node, db, statement).await.ok()["count"], 1, "{statement}");
+            assert_eq!(run(&node, db, statement).await.ok()["count"], 1, "{statement}");
         }
     }
 }
@@ -100,17 +101,17 @@ async fn a_source_that_hides_an_embedded_object_stops_a_write() {
     let node = Node::standalone(json!({})).await;
     load(&node).await;
     for db in DATABASES {
-        sql(&node, db, "db.erasure.insertOne({_id: '2'})").await.ok();
+        run(&node, db, "db.erasure.insertOne({_id: '2'})").await.ok();
         let within = format!("{db}&tx={}", begin(&node).await);
-        assert_eq!(sql(&node, &within, &format!("DELETE FROM customers {CONDITION}")).await.ok()["count"], 3);
+        assert_eq!(run(&node, &within, &format!("DELETE FROM customers {CONDITION}")).await.ok()["count"], 3);
 
-        sql(&node, db, "db.erasure.insertOne({customers: {_id: '1'}})").await.ok();
+        run(&node, db, "db.erasure.insertOne({customers: {_id: '1'}})").await.ok();
         let within = format!("{db}&tx={}", begin(&node).await);
-        let error = sql(&node, &within, &format!("DELETE FROM customers {CONDITION}")).await.error("bad_request");
+        let error = run(&node, &within, &format!("DELETE FROM customers {CONDITION}")).await.error("bad_request");
         assert!(error.to_string().contains("another alias"), "{error}");
-        assert_eq!(sql(&node, &within, &format!("DELETE FROM customers c {CONDITION}")).await.ok()["count"], 1);
+        assert_eq!(run(&node, &within, &format!("DELETE FROM customers c {CONDITION}")).await.ok()["count"], 1);
         assert!(
-            warning(&sql(&node, db, &format!("SELECT * FROM customers {CONDITION}")).await).contains("hides a field")
+            warning(&run(&node, db, &format!("SELECT * FROM customers {CONDITION}")).await).contains("hides a field")
         );
     }
 }
@@ -124,7 +125,7 @@ async fn a_field_that_was_added_to_a_second_source_gets_a_warning() {
         node.post(&format!("/api/docs?db={db}&col=bills"), bills).await.ok();
 
         let response =
-            sql(&node, db, "SELECT COUNT(*) FROM bills b JOIN staff s ON s._id = b.payer WHERE pay = 0").await;
+            run(&node, db, "SELECT COUNT(*) FROM bills b JOIN staff s ON s._id = b.payer WHERE pay = 0").await;
         assert!(warning(&response).contains("qualify it"), "{}", warning(&response));
     }
 }
@@ -162,7 +163,7 @@ async fn strict_mode_holds_under_32_rust_clients() {
     join_all((0..32).map(client)).await;
 
     for db in DATABASES {
-        let totals = sql(&nodes[0], db, "SELECT SUM(total) AS n FROM orders WHERE status = 'new'").await;
+        let totals = run(&nodes[0], db, "SELECT SUM(total) AS n FROM orders WHERE status = 'new'").await;
         assert_eq!(totals.ok(), json!([{ "n": 16 * ROUNDS }]));
     }
 }

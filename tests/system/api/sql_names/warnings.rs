@@ -3,8 +3,9 @@
 use jettra_client::{JettraClient, ReadOptions};
 use serde_json::json;
 
-use super::{DATABASES, begin, load, sql, start, warning};
+use super::{DATABASES, load, start, warning};
 use crate::common::Cluster;
+use crate::requests::{begin, run};
 
 /// Statements, each with the column `id` of its rows and a part of its warning.
 const WARNED: &[(&str, &[u64], &str)] = &[
@@ -35,12 +36,12 @@ async fn misread_statements_keep_their_rows_and_warn_on_every_path() {
     load(owner).await;
 
     for db in DATABASES {
-        sql(owner, db, "db.createView('everyone', 'staff', [])").await.ok();
+        run(owner, db, "db.createView('everyone', 'staff', [])").await.ok();
         let within = format!("{db}&tx={}", begin(owner).await);
         for target in [db, &format!("{db}&batch_rows=9"), &within, &format!("{within}&batch_rows=9")] {
             for node in &cluster.nodes {
                 for (statement, ids, part) in WARNED {
-                    let response = sql(node, target, statement).await;
+                    let response = run(node, target, statement).await;
                     let rows = response.ok();
                     let found: Vec<u64> =
                         rows.as_array().unwrap().iter().map(|row| row["id"].as_u64().unwrap()).collect();
@@ -67,7 +68,7 @@ async fn ordinary_statements_get_no_warning() {
             "SELECT a FROM team",
             "db.staff.find({email: null})",
         ] {
-            assert_eq!(warning(&sql(&node, target, statement).await), "", "{target}: {statement}");
+            assert_eq!(warning(&run(&node, target, statement).await), "", "{target}: {statement}");
         }
     }
 }
@@ -83,9 +84,9 @@ async fn writes_warn_about_the_documents_that_they_found() {
         ("UPDATE staff SET email = 'x' WHERE _id = 'a'", "\"Email\""),
         ("DELETE FROM teams WHERE id NOT LIKE '1'", "LIKE matches only text"),
     ] {
-        assert!(warning(&sql(&node, "json", statement).await).contains(part), "{statement}");
+        assert!(warning(&run(&node, "json", statement).await).contains(part), "{statement}");
     }
-    assert_eq!(warning(&sql(&node, "json", "SELECT email, PAY FROM staff").await), "");
+    assert_eq!(warning(&run(&node, "json", "SELECT email, PAY FROM staff").await), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -126,6 +127,6 @@ async fn a_user_who_may_not_read_learns_no_names() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backslash_escapes_in_like_unless_that_is_turned_off() {
     let node = start().await;
-    let response = sql(&node, "json", r"SELECT 'a\b' LIKE 'a\b' AS usual, 'a\b' LIKE 'a\b' ESCAPE '' AS plain").await;
+    let response = run(&node, "json", r"SELECT 'a\b' LIKE 'a\b' AS usual, 'a\b' LIKE 'a\b' ESCAPE '' AS plain").await;
     assert_eq!(response.ok(), json!([{ "usual": false, "plain": true }]));
 }

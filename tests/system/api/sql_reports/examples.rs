@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::api::collections::{DATABASES, query, run, run_all, start};
+use crate::api::collections::{DATABASES, query, run_all, start};
 use crate::common::{Node, read_file};
+use crate::requests::run;
 
 /// A value in a form that both value models share. A time at midnight is its date.
 fn cell(value: &Value) -> String {

@@ -4,8 +4,9 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::assert_fails;
-use crate::api::collections::{DATABASES, begin, insert, query, run, run_all, start};
+use crate::api::collections::{DATABASES, begin, insert, query, run_all, start};
 use crate::common::{Answer, Cluster, Node};
+use crate::requests::run;
 
 const COUNT: &str = "SELECT COUNT(*) AS n FROM d";
 

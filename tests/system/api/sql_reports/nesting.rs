@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use crate::api::collections::{DATABASES, begin, insert, query, run, run_all, start};
+use crate::api::collections::{DATABASES, begin, insert, query, run_all, start};
+use crate::requests::run;
 
 /// Each returns the `v` of the only document of `hidden`. `$1` is 0.
 const POSITIONS: [&str; 14] = [

@@ -3,9 +3,10 @@
 use serde_json::{Value, json};
 
 use super::assert_fails;
-use crate::api::collections::{query, run};
+use crate::api::collections::query;
 use crate::common::activity::{fill, operation};
 use crate::common::{LIMIT, Node, eventually};
+use crate::requests::run;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn intermediate_results_beyond_the_memory_pool_spill() {

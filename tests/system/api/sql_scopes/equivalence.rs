@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use crate::api::collections::{DATABASES, run, run_all, start};
+use crate::api::collections::{DATABASES, run_all, start};
 use crate::common::Node;
+use crate::requests::run;
 
 /// Keys of `l` and of `r` that can be equal although they have different types or forms. No key is NULL.
 const KEYS: [(&str, &str); 11] = [

@@ -5,8 +5,9 @@ mod searches;
 
 use serde_json::{Value, json};
 
-use crate::api::collections::{DATABASES, begin, query, run, run_all, start};
+use crate::api::collections::{DATABASES, begin, query, run_all, start};
 use crate::common::Node;
+use crate::requests::run;
 
 const ROWS: u64 = 400;
 

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::api::collections::{DATABASES, begin, run, run_all, start};
+use crate::api::collections::{DATABASES, begin, run_all, start};
 use crate::common::Node;
+use crate::requests::run;
 
 const ROWS: u64 = 120;
 

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{advice, start, write, write_large};
+use super::{advice, start, write_large};
+use crate::cluster::copies::write;
 use crate::common::{LIMIT, Node, SmallDisk, eventually, process};
 
 /// Waits until `node` has applied all that `leader` has.

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{start, term, write};
+use super::{start, term};
+use crate::cluster::copies::write;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_moves_and_stays_over_links_of_150_ms() {

@@ -46,12 +46,6 @@ async fn start(voters: usize, replicas: usize, settings: Value) -> (Cluster, Net
     (cluster, network)
 }
 
-/// Repeats a write through `node` until it is acknowledged.
-async fn write(node: &Node, id: &str) {
-    let path = format!("/api/doc?db=shop&col=orders&id={id}&timeout=3");
-    eventually(LIMIT, "a write is acknowledged", async || node.try_put(&path, "{}").await?.success()).await;
-}
-
 /// Writes `count` documents of 256 KiB, each in a log entry of its own, cycling through `ids` ids.
 async fn write_large(node: &Node, count: usize, ids: usize) {
     let document = json!({ "text": incompressible_text(256 << 10, 0) }).to_string();

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{advice, write};
+use super::advice;
+use crate::cluster::copies::write;
 use crate::common::{Cluster, LIMIT, Node, eventually, slow_resolver_library};
 
 const SETUP_SECONDS: u32 = 10;

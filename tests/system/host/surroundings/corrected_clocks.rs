@@ -3,19 +3,16 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::common::{Answer, Cluster, LIMIT, Node, ShiftedClock, eventually};
 use crate::compatibility::levels::node_at_level;
+use crate::requests::run_ok;
 use crate::storage::continuous::archived;
 
 const MINUTE: i64 = 60;
 const DAY: i64 = 24 * 60 * MINUTE;
 const PASSWORD: &str = "correct horse battery";
-
-async fn run(node: &Node, db: &str, statement: &str) -> Value {
-    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await.ok()
-}
 
 async fn insert(node: &Node) -> u64 {
     node.post("/api/doc?db=d&col=c", "{}").await.ok()["rev"].as_u64().unwrap()
@@ -62,12 +59,12 @@ async fn count(node: &Node, db: &str) -> u64 {
 }
 
 async fn insert_overdue(node: &Node, db: &str) {
-    run(node, db, "db.ttl.insertOne({overdue: true, at: ISODate('2020-01-01T00:00:00Z')})").await;
+    run_ok(node, db, "db.ttl.insertOne({overdue: true, at: ISODate('2020-01-01T00:00:00Z')})").await;
 }
 
 async fn wait_for_expiry(node: &Node, db: &str) {
     eventually(LIMIT, "the overdue document expires", async || {
-        let left = run(node, db, "db.ttl.find({overdue: true})").await;
+        let left = run_ok(node, db, "db.ttl.find({overdue: true})").await;
         if left == json!([]) { Ok(()) } else { Err(left.to_string()) }
     })
     .await;
@@ -84,13 +81,13 @@ async fn documents_expire_by_the_corrected_clocks() {
     let node = &cluster.nodes[0];
     for db in ["json", "bson"] {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
-        run(node, db, "db.ttl.createIndex({at: 1}, {expireAfterSeconds: 3600})").await;
+        run_ok(node, db, "db.ttl.createIndex({at: 1}, {expireAfterSeconds: 3600})").await;
 
         let is_over = AtomicBool::new(false);
         let write = async |node: &Node| {
             let mut written = 0;
             while !is_over.load(Ordering::Relaxed) {
-                run(node, db, "db.ttl.insertOne({at: new Date()})").await;
+                run_ok(node, db, "db.ttl.insertOne({at: new Date()})").await;
                 written += 1;
             }
             written
@@ -125,13 +122,13 @@ async fn updates_validators_and_retries_follow_the_corrected_clock() {
     let soon = format!("ISODate('{:.0}')", Timestamp::now() + jiff::SignedDuration::from_hours(1));
     for db in ["json", "bson"] {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
-        run(&node, db, "db.c.updateOne({_id: 'a'}, {$currentDate: {at: true}}, {upsert: true})").await;
-        run(&node, db, "db.c.updateOne({_id: 'b'}, [{$set: {at: '$$NOW'}}], {upsert: true})").await;
-        let dated = run(&node, db, &format!("db.c.find({{at: {{$lt: {soon}}}}}, {{_id: 1}})")).await;
+        run_ok(&node, db, "db.c.updateOne({_id: 'a'}, {$currentDate: {at: true}}, {upsert: true})").await;
+        run_ok(&node, db, "db.c.updateOne({_id: 'b'}, [{$set: {at: '$$NOW'}}], {upsert: true})").await;
+        let dated = run_ok(&node, db, &format!("db.c.find({{at: {{$lt: {soon}}}}}, {{_id: 1}})")).await;
         assert_eq!(dated, json!([{ "_id": "a" }, { "_id": "b" }]), "{db}");
 
-        run(&node, db, "db.createCollection('offers', {validator: {$expr: {$gt: ['$until', '$$NOW']}}})").await;
-        run(&node, db, &format!("db.offers.insertOne({{until: {soon}}})")).await;
+        run_ok(&node, db, "db.createCollection('offers', {validator: {$expr: {$gt: ['$until', '$$NOW']}}})").await;
+        run_ok(&node, db, &format!("db.offers.insertOne({{until: {soon}}})")).await;
     }
     assert_eq!([pay(headers[0]).await, pay(headers[1]).await], first);
 }
@@ -142,9 +139,9 @@ async fn below_feature_level_11_expiry_waits_and_a_logout_holds() {
     let mut nodes = [node_at_level(root.path(), 10).await];
     let clock = ShiftedClock::install(&mut nodes).await;
     let node = &nodes[0];
-    run(node, "d", "db.ttl.createIndex({at: 1}, {expireAfterSeconds: 3600})").await;
+    run_ok(node, "d", "db.ttl.createIndex({at: 1}, {expireAfterSeconds: 3600})").await;
     leap_and_return(&clock, &nodes).await;
-    run(node, "d", "db.ttl.insertOne({at: new Date()})").await;
+    run_ok(node, "d", "db.ttl.insertOne({at: new Date()})").await;
     insert_overdue(node, "d").await;
 
     add_user(node).await;

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 
 use serde_json::json;
 
-use super::{PASSWORD, ask, basic, login, token};
+use super::{PASSWORD, ask, login, token};
 use crate::common::{LIMIT, Node, SECOND, eventually};
+use crate::requests::basic;
 
 /// Starts a node and waits until it enforces its password.
 async fn with_password() -> Node {

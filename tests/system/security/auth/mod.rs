@@ -17,15 +17,9 @@ mod secrets;
 mod tokens;
 
 use crate::common::{Answer, Node, SECOND, eventually};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
 const PASSWORD: &str = "correct horse battery";
-
-fn basic(user: &str, password: &str) -> String {
-    format!("Basic {}", BASE64.encode(format!("{user}:{password}")))
-}
 
 /// Sets the administrator's first password, and makes later requests to `nodes` use a token.
 async fn set_password(nodes: &mut [Node]) {

@@ -5,8 +5,9 @@ use std::net::{IpAddr, ToSocketAddrs as _};
 
 use serde_json::json;
 
-use super::{PASSWORD, ask, basic, login, set_password};
+use super::{PASSWORD, ask, login, set_password};
 use crate::common::{Answer, Cluster, LIMIT, Node, SECOND, eventually, member_config};
+use crate::requests::basic;
 
 const OPEN: [&str; 7] =
     ["/", "/ui/app.js", "/readyz", "/metrics", "/api/metrics", "/api/openapi.json", "/api/dbs?consistency=local"];

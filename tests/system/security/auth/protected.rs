@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::{PASSWORD, ask, basic, login, set_password};
+use super::{PASSWORD, ask, login, set_password};
 use crate::common::{Cluster, Http, Node, SECOND, direct_client, eventually, process, send};
+use crate::requests::basic;
 
 /// Returns the machine's non-loopback address, if it has one.
 fn outer_address() -> Option<std::net::IpAddr> {

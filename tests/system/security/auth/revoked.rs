@@ -5,8 +5,9 @@ use std::net::TcpStream;
 
 use serde_json::json;
 
-use super::{PASSWORD, ask, basic, set_password, token};
+use super::{PASSWORD, ask, set_password, token};
 use crate::common::{Cluster, Node, SECOND};
+use crate::requests::basic;
 
 const NEXT: &str = "another horse battery";
 

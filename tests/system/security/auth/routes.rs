@@ -4,8 +4,9 @@ use std::io::Write as _;
 
 use serde_json::{Value, json};
 
-use super::{PASSWORD, ask, basic, set_password, token};
+use super::{PASSWORD, ask, set_password, token};
 use crate::common::{Cluster, Node, Route, curl, declared_routes};
+use crate::requests::basic;
 
 /// Lists every route as its method, its path with the placeholders filled in, and its OpenAPI operation.
 async fn routes(node: &Node) -> Vec<(String, String, Value)> {

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{PASSWORD, ask, basic, login, set_password, token};
+use super::{PASSWORD, ask, login, set_password, token};
 use crate::common::{Cluster, Node, SECOND, eventually};
+use crate::requests::basic;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_good_on_every_node_until_the_password_changes() {

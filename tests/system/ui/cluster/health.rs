@@ -2,8 +2,7 @@
 
 use serde_json::json;
 
-use super::no_complaints;
-use crate::browser::Browser;
+use crate::browser::{Browser, no_complaints};
 use crate::common::{
     Cluster, LIMIT, Node, SlowDisk, Tunnel, eventually, free_ports, member_config, process, shell_program,
 };

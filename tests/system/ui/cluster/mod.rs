@@ -3,7 +3,7 @@
 mod health;
 mod screenshots;
 
-use crate::browser::Browser;
+use crate::browser::{Browser, no_complaints};
 use crate::common::{Cluster, Http, LIMIT, Node, SECOND, Tunnel, eventually};
 use futures_util::StreamExt as _;
 use reqwest::Method;
@@ -26,11 +26,6 @@ async fn three_and(extra: usize) -> Cluster {
         node.start().await;
     }
     cluster
-}
-
-async fn no_complaints(browser: &Browser) {
-    let complaints = browser.console_errors().await;
-    assert!(complaints.is_empty(), "{complaints:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

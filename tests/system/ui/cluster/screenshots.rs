@@ -1,5 +1,7 @@
 //! Writes the screenshots of the manual.
 
+use std::time::{Duration, Instant};
+
 use super::*;
 
 /// Saves light and dark screenshots of each page in `target/screenshots`, at widths of 1280 and 375 pixels.
