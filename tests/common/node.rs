@@ -413,6 +413,15 @@ impl Node {
         line.and_then(|value| value.parse().ok()).ok_or_else(|| format!("no {name}"))
     }
 
+    /// Waits until a metric has this value.
+    pub async fn wait_for_metric(&self, name: &str, expected: u64) {
+        eventually(30 * SECOND, &format!("{name} of {} is {expected}", self.id), async || {
+            let value: u64 = self.metric(name).await?;
+            if value == expected { Ok(()) } else { Err(value.to_string()) }
+        })
+        .await;
+    }
+
     /// Waits until `/readyz` responds with `status`, and returns the body.
     pub async fn wait_for_readiness(&self, status: u16) -> String {
         eventually(30 * SECOND, &format!("/readyz of {} returns {status}", self.id), async || {

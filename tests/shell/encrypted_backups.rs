@@ -27,12 +27,12 @@ async fn a_generated_key_restores_from_every_source() {
     for (n, source) in [file.as_str(), &format!("{folder}/{file}"), "archive", &folder].into_iter().enumerate() {
         let restore = format!("restore '{source}' shop col=c as=copy{n}");
         assert!(run(node, &restore).await.2.contains("no private key was given"), "{source}");
-        printed(node, &format!("{restore} identity='{key}'")).await;
+        printed(node, &format!("{restore} 'identity={key}'")).await;
         assert_eq!(node.get(&format!("/api/query?db=shop&col=copy{n}")).await.ok().as_array().unwrap().len(), 1);
     }
 
-    let late = format!("restore archive shop col=c as=late at=\"2999-01-01 00:00:00\" identity='{key}'");
+    let late = format!("restore archive shop col=c as=late at=\"2999-01-01 00:00:00\" 'identity={key}'");
     assert!(run(node, &late).await.2.contains("the last restorable time"));
     assert!(run(node, &format!("verify backup {file}")).await.2.contains("only the checksum"));
-    printed(node, &format!("verify backup {file} identity='{key}'")).await;
+    printed(node, &format!("verify backup {file} 'identity={key}'")).await;
 }

@@ -5,18 +5,17 @@ use std::path::Path;
 
 use serde_json::json;
 
-use crate::common::{Node, SECOND, process};
+use crate::common::{Node, process};
+use crate::program::finish;
 
 /// Runs commands in the database `shop`, with `dir` as the working and home directory. Returns the exit code, the
 /// standard output and the standard error.
 async fn run(node: &Node, dir: &Path, format: &str, commands: &str) -> (i32, String, String) {
     let mut shell = process::async_command(crate::common::shell_program());
     shell.env("HOME", dir).current_dir(dir);
-    let output = shell.args([&node.url(), "--format", format, "-c", &format!("use shop\n{commands}")]).output();
-    let output = tokio::time::timeout(60 * SECOND, output).await.unwrap().unwrap();
-    let out = String::from_utf8(output.stdout).unwrap();
-    let out = out.strip_prefix("Using shop\n").unwrap_or(&out).to_owned();
-    (output.status.code().unwrap(), out, String::from_utf8(output.stderr).unwrap())
+    let script = format!("use shop\n{commands}");
+    let (code, out, err) = finish(shell.args([&node.url(), "--format", format, "-c", &script])).await;
+    (code, out.strip_prefix("Using shop\n").unwrap_or(&out).to_owned(), err)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,7 +29,7 @@ async fn a_backup_key_works_in_every_common_encoding() {
     for variant in variants {
         std::fs::write(&key, variant).unwrap();
         timed(program()).args(["backup", "verify", &backup, "--identity", &key]).assert().success();
-        printed(node, &format!("verify backup {name} identity='{key}'")).await;
+        printed(node, &format!("verify backup {name} 'identity={key}'")).await;
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs the shell and the server to completion, within a time limit.
 
 use std::ffi::OsStr;
+use std::process::Output;
 
 use assert_cmd::Command;
 
@@ -19,7 +20,15 @@ pub fn timed_shell() -> Command {
 
 /// Runs `command` and returns its exit code, stdout and stderr.
 pub fn run(command: &mut Command) -> (i32, String, String) {
-    let output = command.output().unwrap();
+    parts(command.output().unwrap())
+}
+
+/// Like [`run`], without blocking the thread.
+pub async fn finish(command: &mut tokio::process::Command) -> (i32, String, String) {
+    parts(process::output(command).await)
+}
+
+fn parts(output: Output) -> (i32, String, String) {
     let code = output.status.code().unwrap_or_else(|| panic!("it timed out, or a signal ended it: {output:?}"));
     (code, String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
 }

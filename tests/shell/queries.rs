@@ -1,17 +1,23 @@
 //! Runs queries through the shell against real nodes.
 
-use crate::common::{Cluster, Node, SECOND, activity, contention, process};
+use crate::common::{Cluster, Node, activity, contention, process, shell_program};
 use serde_json::json;
+
+use crate::program::finish;
 
 /// Runs `commands` in the database `shop`, and returns the exit code, stdout and stderr.
 pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
-    let mut shell = process::async_command(crate::common::shell_program());
-    let shell =
-        shell.args([&node.url(), "--format", "table", "--keep-going", "-c", &format!("use shop\n{commands}")]).output();
-    let output = tokio::time::timeout(60 * SECOND, shell).await.expect("the shell ends").unwrap();
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("UTF-8");
-    let printed = text(output.stdout).strip_prefix("Using shop\n").unwrap().to_owned();
-    (output.status.code().unwrap(), printed, text(output.stderr))
+    let script = format!("use shop\n{commands}");
+    let (code, out, err) = finish(process::async_command(shell_program()).args([
+        &node.url(),
+        "--format",
+        "table",
+        "--keep-going",
+        "-c",
+        &script,
+    ]))
+    .await;
+    (code, out.strip_prefix("Using shop\n").unwrap().to_owned(), err)
 }
 
 /// Asserts that all `commands` succeed, and returns their output.

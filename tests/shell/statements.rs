@@ -21,9 +21,8 @@ struct Run {
 }
 
 fn run(command: &mut Command) -> Run {
-    let output = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    Run { code: output.status.code().unwrap(), out: text(output.stdout), err: text(output.stderr) }
+    let (code, out, err) = crate::program::run(command);
+    Run { code, out, err }
 }
 
 fn shell(url: &str) -> Command {

@@ -29,14 +29,6 @@ fn skip(shell: &mut TimedChild, bytes: u64) {
     assert_eq!(std::io::copy(&mut output, &mut std::io::sink()).unwrap(), bytes);
 }
 
-async fn wait_for_cursors(node: &Node, expected: u64) {
-    eventually(LIMIT, "the number of cursors", async || {
-        let open: u64 = node.metric("jettra_cursors").await?;
-        if open == expected { Ok(()) } else { Err(open.to_string()) }
-    })
-    .await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_show_every_row_once() {
     let node = filled_node().await;
@@ -59,9 +51,9 @@ async fn control_c_ends_the_query_on_the_node() {
     let node = filled_node().await;
     let mut person = Person::at_prompt(&node.url(), &[]);
     assert!(person.runs(&format!("use shop; {LONG_SQL}")).ends_with("for more)"));
-    wait_for_cursors(&node, 1).await;
+    node.wait_for_metric("jettra_cursors", 1).await;
     person.interrupts();
-    wait_for_cursors(&node, 0).await;
+    node.wait_for_metric("jettra_cursors", 0).await;
 
     person.types(&format!("{}\r", activity::ENDLESS_SQL));
     activity::entry(&node, "/api/operations", "operations", |_| true).await;
@@ -81,7 +73,7 @@ async fn a_result_that_is_broken_off_fails() {
     skip(&mut closed, 1);
     closed.stdout = None;
     assert_eq!(closed.wait().code(), Some(141));
-    wait_for_cursors(&node, 0).await;
+    node.wait_for_metric("jettra_cursors", 0).await;
 
     let mut shell = spawn(&node, "json", LONG_SQL);
     skip(&mut shell, 1);
@@ -142,7 +134,7 @@ async fn a_result_outlives_its_node_while_the_reader_waits() {
             assert_eq!(shell.stdout.as_mut().unwrap().take(1).read_to_end(&mut start).unwrap(), 1);
         }
     }
-    wait_for_cursors(&node, 0).await;
+    node.wait_for_metric("jettra_cursors", 0).await;
     node.stop_gracefully().await;
 
     for shell in shells {

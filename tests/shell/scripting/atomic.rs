@@ -1,6 +1,6 @@
 use serde_json::json;
 
-use super::{MODELS, User, await_open_transactions, node_with_both_models};
+use super::{MODELS, User, node_with_both_models};
 use crate::common::{Cluster, Node};
 use crate::person::Person;
 
@@ -63,10 +63,10 @@ async fn leaving_the_prompt_rolls_back() {
     for exit in ["exit\r", "\u{4}"] {
         let mut person = Person::at_prompt(&node.url(), &[]);
         person.runs("use d; begin; insert c {}");
-        await_open_transactions(&node, 1).await;
+        node.wait_for_metric("jettra_transactions", 1).await;
 
         person.types(exit);
         person.sees("the open transaction was rolled back");
-        await_open_transactions(&node, 0).await;
+        node.wait_for_metric("jettra_transactions", 0).await;
     }
 }

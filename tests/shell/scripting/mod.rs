@@ -140,15 +140,4 @@ async fn node_with_both_models() -> (Node, User) {
     (node, user)
 }
 
-/// The node updates this metric periodically.
-async fn await_open_transactions(node: &Node, count: u64) {
-    common::eventually(LIMIT, "the transactions are counted", async || {
-        match node.metric::<u64>("jettra_transactions").await? {
-            open if count == open => Ok(()),
-            open => Err(format!("{open} are open")),
-        }
-    })
-    .await;
-}
-
 const MODELS: [&str; 2] = ["json", "bson"];

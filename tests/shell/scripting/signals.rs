@@ -1,7 +1,7 @@
 use nix::sys::signal::Signal::{SIGINT, SIGTERM};
 use serde_json::json;
 
-use super::{Running, User, await_open_transactions};
+use super::{Running, User};
 use crate::common::{LIMIT, Node, eventually};
 use crate::person::Person;
 
@@ -69,10 +69,10 @@ async fn a_signal_leaves_no_file_and_no_transaction() {
         let mut shell = user.shell(&["--script", "--db", "d"]);
         shell.send("begin\ninsert c {}\ncount c\n").await;
         shell.line().await;
-        await_open_transactions(&node, 1).await;
+        node.wait_for_metric("jettra_transactions", 1).await;
 
         shell.end_by(signal).await.fails(code, "rolled back");
-        await_open_transactions(&node, 0).await;
+        node.wait_for_metric("jettra_transactions", 0).await;
     }
 
     // This server begins an export, and never ends it.

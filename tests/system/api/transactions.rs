@@ -3,18 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use crate::common::{Answer, Cluster, LIMIT, Node, SECOND, eventually};
+use crate::common::{Cluster, LIMIT, Node, SECOND, eventually};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+
+use crate::common::contention::commit;
 
 async fn begin(node: &Node) -> String {
     let begun = node.post("/api/tx/begin", "").await.ok();
     assert!(begun["rev"].is_u64() && begun["expires"].is_u64(), "{begun}");
     begun["txID"].as_str().unwrap().to_owned()
-}
-
-async fn commit(node: &Node, tx: &str) -> Answer {
-    node.post(&format!("/api/tx/commit?txID={tx}"), "").await
 }
 
 #[tokio::test(flavor = "multi_thread")]

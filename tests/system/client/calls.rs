@@ -10,6 +10,8 @@ use jettra_client::{Consistency, Error, ErrorCode, JettraClient, QueryOptions, R
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::requests::client_of;
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct User {
     #[serde(rename = "_id")]
@@ -23,14 +25,9 @@ fn user(id: &str, born: u16) -> User {
     User { id: id.to_owned(), born, tags: Vec::new() }
 }
 
-/// A client that is pinned to `node`.
-fn only(node: &Node) -> JettraClient {
-    JettraClient::builder().url(node.url()).discover(false).build().unwrap()
-}
-
 /// One pinned client per node. They never switch to the leader, so the followers must forward their calls.
 fn clients(cluster: &Cluster) -> [JettraClient; 3] {
-    [0, 1, 2].map(|place| only(&cluster.nodes[place]))
+    [0, 1, 2].map(|place| client_of(&cluster.nodes[place]))
 }
 
 #[track_caller]
@@ -200,7 +197,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
     // This is the constructor of the product documentation. In protected mode, a local client may use any password.
     let client = JettraClient::new("localhost", cluster.nodes[0].port, "admin", "password");
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
-    let waits = only(&cluster.nodes[1]);
+    let waits = client_of(&cluster.nodes[1]);
     let waiting = ReadOptions::new().timeout(SECOND);
     refused(waits.count_with("shop", "users", None, &waiting).await, ErrorCode::Unavailable);
 
@@ -217,7 +214,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
         assert_eq!((node.url.as_str(), node.description.as_deref()), (urls[1].as_str(), Some("the second")));
     }
     // A follower forwards the registration to the leader.
-    assert_eq!(only(&cluster.nodes[1]).register(&urls[2]).await.unwrap().status, "registered");
+    assert_eq!(client_of(&cluster.nodes[1]).register(&urls[2]).await.unwrap().status, "registered");
     cluster.settled().await;
 
     let nodes = client.get_federated_nodes().await.unwrap();
@@ -263,19 +260,19 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
     // The leader may remove itself.
     assert_eq!(client.deregister("node2").await.unwrap().status, "deregistered");
     eventually(20 * SECOND, "node1 is alone and leads", async || {
-        let nodes = only(&cluster.nodes[0]).get_federated_nodes().await.map_err(|error| error.to_string())?;
+        let nodes = client_of(&cluster.nodes[0]).get_federated_nodes().await.map_err(|error| error.to_string())?;
         let alone = nodes.len() == 1 && nodes[0].id == "node1" && nodes[0].role == Role::Leader;
         if alone { Ok(()) } else { Err(format!("{nodes:?}")) }
     })
     .await;
-    refused(only(&cluster.nodes[0]).deregister("node1").await, ErrorCode::QuorumAtRisk);
-    only(&cluster.nodes[0]).save("shop", "users", &user("ada", 1815)).await.unwrap();
+    refused(client_of(&cluster.nodes[0]).deregister("node1").await, ErrorCode::QuorumAtRisk);
+    client_of(&cluster.nodes[0]).save("shop", "users", &user("ada", 1815)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn asking_what_a_change_would_do_changes_nothing() {
     let mut cluster = Cluster::start(3).await;
-    let client = only(&cluster.nodes[1]);
+    let client = client_of(&cluster.nodes[1]);
     for plan in [client.plan_stop("node3").await.unwrap(), client.plan_deregister("node3").await.unwrap()] {
         assert!(plan.allowed, "{plan:?}");
         assert_eq!(plan.before.unwrap().failure_tolerance, 1, "{plan:?}");
@@ -284,7 +281,7 @@ async fn asking_what_a_change_would_do_changes_nothing() {
     refused(client.plan_stop("node9").await, ErrorCode::NotFound);
     cluster.settled().await;
     assert!(client.get_federated_nodes().await.unwrap().iter().all(|node| node.status == Status::Active));
-    only(&cluster.nodes[2]).count("shop", "users").await.unwrap();
+    client_of(&cluster.nodes[2]).count("shop", "users").await.unwrap();
 
     cluster.nodes[2].kill();
     eventually(20 * SECOND, "a stop would cost the majority", async || {
@@ -337,7 +334,7 @@ async fn kill_9_of_the_leader_under_clients_that_know_one_url() {
             tasks.push(tokio::spawn(write_until(stop.clone(), client, format!("{round}-{number}"))));
         }
         let count_grows = async |node: &Node, by: u64| {
-            let client = only(node);
+            let client = client_of(node);
             let begin = client.count("proof", "writes").await.unwrap_or_default();
             eventually(30 * SECOND, "the writers are at work", async || {
                 let count = client.count("proof", "writes").await.map_err(|error| error.to_string())?;
@@ -365,7 +362,7 @@ async fn kill_9_of_the_leader_under_clients_that_know_one_url() {
     println!("{acknowledged} acknowledged, {unknown} unknown, {} refused", all.len() - acknowledged - unknown);
     assert!(acknowledged > 1_000, "too few writes to prove anything");
     for node in &cluster.nodes {
-        let stored = only(node).query_documents("proof", "writes", &QueryOptions::new().limit(0)).await.unwrap();
+        let stored = client_of(node).query_documents("proof", "writes", &QueryOptions::new().limit(0)).await.unwrap();
         let mut by_write: HashMap<String, Vec<String>> = HashMap::new();
         for document in stored {
             let content: Value = document.parse().unwrap();
@@ -382,7 +379,7 @@ async fn kill_9_of_the_leader_under_clients_that_know_one_url() {
         assert!(by_write.is_empty(), "on {} are writes of nobody: {by_write:?}", node.id);
     }
     // A sample of the documents must still have the acknowledged revision.
-    let client = only(&cluster.nodes[0]);
+    let client = client_of(&cluster.nodes[0]);
     for (write, outcome) in all.iter().step_by(7) {
         let Outcome::Acknowledged { id, rev } = outcome else { continue };
         let document = client.get_document("proof", "writes", id).await.unwrap().unwrap();

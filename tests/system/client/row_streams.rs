@@ -24,14 +24,6 @@ async fn open(client: &JettraClient, db: &str, statement: &str) -> RowStream {
     }
 }
 
-async fn wait_for_cursors(node: &Node, wanted: u64) {
-    eventually(LIMIT, "the number of cursors", async || {
-        let open: u64 = node.metric("jettra_cursors").await?;
-        if open == wanted { Ok(()) } else { Err(open.to_string()) }
-    })
-    .await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_result_is_streamed_from_one_snapshot() {
     let node = Node::standalone(json!({})).await;
@@ -56,7 +48,7 @@ async fn a_large_result_is_streamed_from_one_snapshot() {
             assert!(rows.into_stream::<Value>().try_collect::<Vec<_>>().await.unwrap() == documents);
         }
     }
-    wait_for_cursors(&node, 0).await;
+    node.wait_for_metric("jettra_cursors", 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -67,9 +59,9 @@ async fn dropping_a_stream_ends_its_query() {
 
     // This result has 200⁵ rows, so its first ones arrive only if it is streamed.
     let rows = open(&client, "shop", &ENDLESS_SQL.replace("SUM(a.n * e.n)", "e.n")).await;
-    wait_for_cursors(&node, 1).await;
+    node.wait_for_metric("jettra_cursors", 1).await;
     drop(rows);
-    wait_for_cursors(&node, 0).await;
+    node.wait_for_metric("jettra_cursors", 0).await;
 
     let options = ReadOptions::new().timeout(Duration::from_secs(600));
     tokio::select! {

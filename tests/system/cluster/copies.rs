@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config, process, run_to_end};
+use crate::requests::wait_for_text;
 
 pub fn document(id: &str) -> String {
     format!("/api/doc?db=shop&col=orders&id={id}&timeout=3")
@@ -15,16 +16,8 @@ pub async fn write(node: &Node, id: &str) {
     eventually(LIMIT, "a write succeeds", async || node.try_put(&document(id), "{}").await?.success()).await;
 }
 
-async fn responds_with(node: &Node, path: &str, text: &str) {
-    eventually(LIMIT, &format!("{path} on {} contains {text:?}", node.url()), async || {
-        let body = node.try_get(path).await?.body;
-        if body.contains(text) { Ok(()) } else { Err(body) }
-    })
-    .await;
-}
-
 pub async fn is_fenced(node: &Node) {
-    responds_with(node, "/api/cluster/doctor", "is fenced").await;
+    wait_for_text(node, "/api/cluster/doctor", "is fenced").await;
     assert_eq!(node.get("/readyz").await.status, 503);
     let error = node.put(&document("staged"), "{}").await.error("unavailable");
     assert!(error.to_string().contains("jettra-server clone"), "{error}");
@@ -73,7 +66,7 @@ async fn a_copied_cluster_is_fenced_until_it_is_cloned() {
     for copy in &copies.nodes {
         is_fenced(copy).await;
         for path in ["/api/cluster/doctor", "/api/cluster/events"] {
-            responds_with(&cluster.nodes[0], path, &format!(":{} runs on a copy", copy.port)).await;
+            wait_for_text(&cluster.nodes[0], path, &format!(":{} runs on a copy", copy.port)).await;
         }
     }
 
@@ -131,7 +124,7 @@ async fn a_rolled_back_founder_is_fenced_and_the_majority_continues() {
 
     is_fenced(founder).await;
     is_unharmed(others).await;
-    responds_with(&others[0], "/api/cluster/doctor", "rolled-back state of the data directory of node1").await;
+    wait_for_text(&others[0], "/api/cluster/doctor", "rolled-back state of the data directory of node1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -215,7 +208,7 @@ async fn the_old_machines_of_a_moved_majority_are_fenced_although_they_have_a_le
     }
     for node in &cluster.nodes {
         for url in &urls {
-            responds_with(node, "/api/query?db=_system&col=_clusternodes", url).await;
+            wait_for_text(node, "/api/query?db=_system&col=_clusternodes", url).await;
         }
     }
     cluster.settled().await;

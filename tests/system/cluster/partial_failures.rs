@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, SlowDisk, Tunnel, eventually, free_ports};
+use crate::requests::wait_for_text;
 
 /// Three nodes with the default timings, which are not started.
 async fn unstarted() -> Cluster {
@@ -52,14 +53,6 @@ async fn write_megabytes(node: &Node, count: usize) {
         longest = longest.max(started.elapsed());
     }
     println!("the longest of {count} writes took {longest:?}, including retries");
-}
-
-async fn wait_for_text(node: &Node, path: &str, text: &str) {
-    eventually(LIMIT, &format!("{path} on {} contains {text}", node.id), async || {
-        let response = node.try_get(path).await?;
-        if response.body.contains(text) { Ok(()) } else { Err(response.summary()) }
-    })
-    .await;
 }
 
 /// Checks that node1 has handed over because of a fault of this `kind`, and that every report contains `text`.

@@ -4,9 +4,10 @@
 
 use serde_json::json;
 
-use super::continuous::{URL, archived, until};
+use super::continuous::{URL, archived};
 use super::retention::{SCHEDULE, cause_gap, doctor_says, next_copy, node_with};
 use crate::bucket::{Bucket, KEY, Quirk};
+use crate::requests::until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_malformed_s3_variable_is_named_and_stops_no_node() {

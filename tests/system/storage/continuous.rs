@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::common::{
     Acknowledged, Cluster, LIMIT, Node, SmallDisk, Writers, eventually, member_config, process, run_to_end,
 };
+use crate::requests::until;
 use crate::s3::S3Server;
 
 pub const URL: &str = "s3://backups/shop";
@@ -24,14 +25,6 @@ pub async fn start_cluster(size: usize, s3: &S3Server, prepare: impl Fn(&mut Nod
     }
     cluster.settled().await;
     cluster
-}
-
-pub async fn until(node: &Node, path: &str, what: &str, is_done: impl Fn(&Value) -> bool) -> Value {
-    eventually(2 * LIMIT, what, async || {
-        let response = node.try_get(path).await?.success()?;
-        if is_done(&response) { Ok(response) } else { Err(response.to_string()) }
-    })
-    .await
 }
 
 /// Waits until a full backup and the revisions up to `rev` are stored, and returns the schedule.

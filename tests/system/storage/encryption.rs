@@ -7,8 +7,9 @@ use age::secrecy::ExposeSecret as _;
 use serde_json::json;
 
 use super::archive_recovery::Site;
-use super::continuous::{URL, archived, until};
+use super::continuous::{URL, archived};
 use crate::common::{Cluster, Node};
+use crate::requests::until;
 
 /// It is both the text of the documents and the name of their collection.
 const SECRET: &str = "confidential";

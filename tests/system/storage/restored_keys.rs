@@ -6,10 +6,11 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::archive_recovery::{Site, insert};
-use super::continuous::{URL, archived, until};
+use super::continuous::{URL, archived};
 use super::encryption::Key;
 use crate::common::Node;
 use crate::compatibility::levels::node_at_level;
+use crate::requests::until;
 
 const SETTINGS: &str = "/api/cluster/settings";
 const SCHEDULE: &str = "/api/backup/schedule";

@@ -4,9 +4,10 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::continuous::{URL, archived, until};
+use super::continuous::{URL, archived};
 use crate::bucket::{Bucket, KEY};
 use crate::common::{Cluster, LIMIT, Node, eventually, member_config, run_to_end};
+use crate::requests::until;
 
 pub const SCHEDULE: &str = "/api/backup/schedule";
 

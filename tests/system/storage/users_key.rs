@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::archive_recovery::Site;
-use super::continuous::until;
 use super::encryption::Key;
 use crate::compatibility::levels::node_at_level;
+use crate::requests::until;
 
 const SETTINGS: &str = "/api/cluster/settings";
 const SCHEDULE: &str = "/api/backup/schedule";

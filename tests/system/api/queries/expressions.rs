@@ -6,7 +6,7 @@ use crate::common::Node;
 use crate::requests::run_ok;
 
 async fn node_with_both_models() -> Node {
-    let node = super::node(&[]).await;
+    let node = super::node_with(&[]).await;
     for db in ["json", "bson"] {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
     }

@@ -9,14 +9,7 @@ use crate::table::{ids, table, with};
 use futures_util::StreamExt as _;
 use serde_json::{Value, json};
 
-/// Starts a node and loads each `(name, NDJSON)` pair into a collection of the database `t`.
-async fn node(collections: &[(&str, &str)]) -> Node {
-    let node = Node::standalone(json!({ "distributed": false })).await;
-    for (name, documents) in collections {
-        node.post(&format!("/api/docs?db=t&col={name}"), documents).await.ok();
-    }
-    node
-}
+use crate::api::statements::node_with;
 
 async fn query(node: &Node, collection: &str, parameters: &[(&str, &str)]) -> Answer {
     node.get(&with(&format!("/api/query?db=t&col={collection}"), parameters)).await
@@ -33,7 +26,7 @@ const ORDERS: &str = r#"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_examples_of_the_contract() {
-    let node = node(&[("orders", ORDERS)]).await;
+    let node = node_with(&[("orders", ORDERS)]).await;
     let page = query(
         &node,
         "orders",
@@ -232,7 +225,7 @@ async fn sorts(node: &Node, filter: &str, sort: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_and_orders_are_the_same_with_and_without_indexes() {
-    let node = &node(&[("values", VALUES)]).await;
+    let node = &node_with(&[("values", VALUES)]).await;
     for is_indexed in [false, true] {
         if is_indexed {
             for index in INDEXES {
@@ -256,7 +249,7 @@ async fn filters_and_orders_are_the_same_with_and_without_indexes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn fields_are_shown_as_they_stand_in_the_document() {
     let document = r#"{"_id":"x","b":{"c":[1,{"d":1}],"e":null},"a":1.50,"l":[{"s":1,"n":2},7]}"#;
-    let node = node(&[("c", document)]).await;
+    let node = node_with(&[("c", document)]).await;
     let whole = [("", document), ("{}", document)];
     for (fields, want) in whole.into_iter().chain(table(
         r#"
@@ -278,7 +271,7 @@ async fn fields_are_shown_as_they_stand_in_the_document() {
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_show_what_does_not_change_exactly_once() {
     let documents: Vec<Value> = (0..60).map(|n| json!({ "_id": format!("d{n:02}"), "k": n % 3, "n": n })).collect();
-    let node = node(&[("c", &Value::from(documents).to_string())]).await;
+    let node = node_with(&[("c", &Value::from(documents).to_string())]).await;
     for index in [None, Some(r#"{"database":"t","collection":"c","field":"k"}"#)] {
         if let Some(index) = index {
             node.post("/api/index", index).await.ok();
@@ -353,7 +346,7 @@ async fn a_plan_tells_what_was_done_and_why() {
     let documents: Vec<Value> = (0..130)
         .map(|n| json!({ "total": n, "lines": [{ "sku": if n == 20 || n == 90 { "a" } else { "b" } }], "k": n % 5 }))
         .collect();
-    let node = node(&[("orders", &Value::from(documents).to_string())]).await;
+    let node = node_with(&[("orders", &Value::from(documents).to_string())]).await;
     let index = json!({ "database": "t", "collection": "orders", "field": "total" });
     node.post("/api/index", index).await.ok();
     let parameters =
@@ -438,7 +431,7 @@ const SALES: &str = r#"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pipelines_answer_as_written_here() {
-    let node = node(&[("users", USERS), ("sales", SALES)]).await;
+    let node = node_with(&[("users", USERS), ("sales", SALES)]).await;
     for (pipeline, want) in table(
         r#"
         [] → [{"_id":"s1","user":"u1","city":"Rome","total":12.50,"lines":[{"sku":"a","n":1},{"sku":"b","n":2}]},{"_id":"s2","user":"u2","city":"Oslo","total":18,"lines":[]},{"_id":"s3","user":"u1","city":"Rome","total":0.1},{"_id":"s4","user":"u9","total":0.2,"k":1.0},{"_id":"s5","city":null,"total":"free","k":1}]
@@ -501,7 +494,7 @@ async fn pipelines_answer_as_written_here() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_pages_can_be_read_at_one_revision() {
-    let node = node(&[("orders", ORDERS)]).await;
+    let node = node_with(&[("orders", ORDERS)]).await;
     let rev = node.post("/api/doc?db=t&col=orders", r#"{"_id":"p1","total":0}"#).await.ok()["rev"].to_string();
     node.post("/api/doc?db=t&col=others", "{}").await.ok();
     let mut seen = Vec::new();

@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_is_not_understood_is_refused_with_its_place() {
-    let node = node(&[("values", VALUES)]).await;
+    let node = node_with(&[("values", VALUES)]).await;
     let deep = format!("{}{{\"a\":1}}{}", r#"{"$and":["#.repeat(40), "]}".repeat(40));
     for (filter, at, told) in [
         (r#"{"$or":[{"v":1},{"age":{"$foo":1}}]}"#, "$or.1.age.$foo", "unknown operator $foo"),
@@ -75,7 +75,7 @@ async fn whatever_is_not_understood_is_refused_with_its_place() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_an_index_cannot_be_is_refused() {
-    let node = node(&[("c", r#"{"_id":"a","l":[1,2],"m":[3,4]}"#)]).await;
+    let node = node_with(&[("c", r#"{"_id":"a","l":[1,2],"m":[3,4]}"#)]).await;
     let paths = |count: usize| (0..count).map(|n| format!("p{n}")).collect::<Vec<_>>().join(",");
     for (index, code, told) in [
         (json!({ "field": "a", "name": 5 }), "bad_request", "name"),
@@ -129,7 +129,7 @@ async fn what_an_index_cannot_be_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
-    let node = node(&[("values", VALUES)]).await;
+    let node = node_with(&[("values", VALUES)]).await;
     let ask = async |filter: &str| {
         node.post("/api/query?db=t&col=values&timeout=20", format!(r#"{{"filter":{filter}}}"#)).await
     };
@@ -197,7 +197,7 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_hundred_queries_at_once_are_all_answered() {
     let documents: Vec<Value> = (0..800).map(|n| json!({ "n": n, "text": format!("{n} of many") })).collect();
-    let node = &node(&[("c", &Value::from(documents).to_string())]).await;
+    let node = &node_with(&[("c", &Value::from(documents).to_string())]).await;
     let path = with("/api/query?db=t&col=c&sort=text", &[("filter", r#"{"text":{"$regex":"9.*9 of"}}"#)]);
     let answers = futures_util::future::join_all((0..200).map(|_| node.get(&path))).await;
     assert!(
