@@ -3,9 +3,9 @@
 use std::process::Stdio;
 
 use nix::sys::signal::Signal;
-use tokio::process::{Child};
+use tokio::process::Child;
 
-use crate::common::{LIMIT, eventually, free_ports, program, signal, process};
+use crate::common::{LIMIT, eventually, free_ports, process, program, signal};
 
 /// An idle instance has about ten descriptors, a watch, and a connection to each node that it polls.
 const MAX_IDLE_DESCRIPTORS: usize = 20;
