@@ -171,7 +171,7 @@ pub const EXTENDED_MODIFY: u64 = 10;
 pub const UNORDERED_BATCHES: u64 = 10;
 /// From this level on, the leader grants leases, and members exchange conflicts and report contention.
 pub const LEASES: u64 = 10;
-/// From this level on, such assignments may use exact decimal arithmetic in a `bson` database.
+/// From this level on, the SQL assignments of a `modify` may use exact decimal arithmetic in a `bson` database.
 pub const EXACT_SQL_MODIFY: u64 = 10;
 /// From this level on, there is the setting `scrubIntervalMs`.
 pub const SCRUB_INTERVAL: u64 = 10;
