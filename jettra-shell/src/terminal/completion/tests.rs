@@ -110,7 +110,9 @@ fn files_are_completed_through_directories() {
     std::fs::create_dir(format!("{root}/my data")).unwrap();
     std::fs::write(format!("{root}/my data/it's.csv"), "").unwrap();
 
-    let first = completed(&format!("import {root}/m"), &shop);
+    // A user must quote a path with a space, which the temporary folder may have.
+    let quote = if root.to_string().contains(' ') { "\"" } else { "" };
+    let first = completed(&format!("import {quote}{root}/m"), &shop);
     assert_eq!(completed(&first[0], &shop), [format!("import \"{root}/my data/it's.csv\" ")]);
 }
 
