@@ -66,7 +66,7 @@ inputs_of() {
         deployment) inputs+=("${server[@]}" tests/deployment packaging/{helm,monitoring}) ;;
         artifacts | guest) inputs+=("${packages[@]}") ;;
         # It builds the example in the client's README.
-        install) inputs+=(packaging LICENSE 'jettra-*/LICENSE' jettra-client/README.md) ;;
+        install) inputs+=(packaging LICENSE 'jettra-*/LICENSE' jettra-client/README.md name:docs 'name:*README.md') ;;
         platforms:aarch64) inputs+=("${python[@]}" "${unit_tests[@]}" tests/platforms packaging/test-demo) ;;
         platforms:macos | platforms:portable) inputs+=("${all_rust_tests[@]}" tests/platforms packaging/test-demo) ;;
         platforms:windows) inputs+=("${python[@]}" tests/platforms) ;;
