@@ -232,7 +232,7 @@ impl Request {
         self
     }
 
-    /// Whether [`without_attempt_timeout`](Self::at_length) has removed the attempt timeout.
+    /// Whether [`without_attempt_timeout`](Self::without_attempt_timeout) has removed the attempt timeout.
     pub(crate) fn is_long(&self) -> bool {
         self.attempt == Some(Duration::MAX)
     }

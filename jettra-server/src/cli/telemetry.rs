@@ -19,7 +19,7 @@ const QUIET: &str = "openraft=off,raft_log=warn,chunked_wal=warn,sled=warn,lsm_t
 /// The start of the target of every event that this crate logs.
 const CRATE_PREFIX: &str = "jettra_server::";
 
-/// Module paths of release 0.1.0, each with the modules that hold its code now. Existing `LogLevel` values name the old paths.
+/// Module paths of earlier releases, each with the modules that hold its code now. Existing `LogLevel` values name the old paths.
 const MOVED_MODULES: &[(&str, &[&str])] = &[
     ("api", &["http", "service"]),
     ("api::amend", &["service::updates::update_many"]),
@@ -37,6 +37,7 @@ const MOVED_MODULES: &[(&str, &[&str])] = &[
     ("cluster::audit", &["cluster::status::audit"]),
     ("cluster::claim", &["cluster::local::split_brain"]),
     ("cluster::consistency", &["cluster::routing::consistency"]),
+    ("cluster::doctor::definitions", &["cluster::doctor::notices"]),
     ("cluster::duties", &["cluster::tasks"]),
     ("cluster::duties::examination", &["cluster::tasks::health_check"]),
     ("cluster::duties::hearing", &["cluster::tasks::failure_detector"]),

@@ -65,7 +65,7 @@ pub type Positioned = (Found, Option<InsertPosition>);
 /// An entry of an index. Entries compare in the order of their index.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Entry {
-    /// The key in the encoding of `index_key`.
+    /// The key in the encoding of `document::index::key`.
     pub key: Bytes,
     /// The position of its document, if the index is ordered by that.
     pub position: Option<InsertPosition>,

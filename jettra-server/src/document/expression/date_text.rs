@@ -150,7 +150,7 @@ fn has_offset(time: &str) -> bool {
 }
 
 /// Parses text by a format that determines a day. Returns an instant if it has an offset, and says so.
-/// `is_lenient` also admits short years, and the months and zones of [`date_string`].
+/// `is_lenient` also admits short years, and the months and zones of `date::notation`.
 fn by_format(mut rest: &str, format: &str, is_lenient: bool) -> Option<(Moment, bool)> {
     let (mut year, mut month, mut day, mut zone) = (None, None, None, None);
     let (mut hour, mut minute, mut second, mut fraction) = ("0", "0", "0", "0");

@@ -40,7 +40,7 @@ pub(crate) enum Missing {
 pub enum KeyVersion {
     /// Version 1 collects the values of each path separately, and only one path may have several.
     PerPath,
-    /// Version 2 is described in `index_elements`. Only an index in which two paths begin alike has it.
+    /// Version 2 is described in `elements`. Only an index in which two paths begin alike has it.
     PerElement,
 }
 
