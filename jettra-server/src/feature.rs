@@ -317,6 +317,11 @@ pub const STATEMENT_OPTIONS: u64 = 12;
 /// From this level on, a request with a cache buster has a second hash, which leaves it out.
 pub const SECOND_HASHES: u64 = 12;
 
+// Level 13
+
+/// From this level on, a member's document has its capacity for a large entry, which counts while the member is down.
+pub const MEMBER_CAPACITY: u64 = 13;
+
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 
 /// The highest level that this process supports.

@@ -65,6 +65,8 @@ pub const fn largest_share(budget: usize) -> usize {
 pub const ENTRY_MEMORY: u64 = 64 << 20;
 /// The memory that only `apply` uses: such an entry, the earlier ones of its batch, and the documents that it reads.
 pub const APPLY_RESERVE: usize = ENTRY_MEMORY as usize + (48 << 20);
+/// The least that a member is taken to have for one entry. Even the smallest has it while it is idle and catches up.
+pub const MIN_ENTRY_CAPACITY: u64 = 256 << 20;
 /// The memory for the blocks that checkpoints and compactions work on.
 pub const COMPACTION_RESERVE: usize = 48 << 20;
 

@@ -69,7 +69,7 @@ use self::local::identity::Identity;
 use self::local::identity_store::IdentityStore;
 use self::local::maintenance::Maintenance;
 use self::local::node::LocalNode;
-use self::local::repair::record_corruption;
+use self::local::repair::record_fault;
 use self::local::startup::{open_log, open_state};
 use self::membership::Members;
 use self::membership::formation::{first_entries, founders};
@@ -239,7 +239,7 @@ impl Cluster {
             Ok(consensus) => consensus,
             Err(fault) => {
                 // Replaying the log reads documents that opening the state does not.
-                record_corruption(local, &log, &store, &fault).await;
+                record_fault(local, &log, &store, &fault).await;
                 return Err(local.lifecycle.describe(&fault));
             }
         };

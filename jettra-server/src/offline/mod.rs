@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "the tools for a stopped node are not simulated")]
 
 mod data_dir;
+mod quarantine;
 pub mod recover;
 pub mod repair;
 pub mod salvage;

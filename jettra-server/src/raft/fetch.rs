@@ -42,17 +42,26 @@ pub fn stream(
     futures_util::stream::poll_fn(move |context| receiver.poll_recv(context).map(|frame| frame.map(Ok)))
 }
 
-/// Receives a state into a new store, verifies it, and installs it if it has applied at least `min_index`.
+/// Receives the state of the member `from` into a new store, verifies it, and installs it if it has applied at least `min_index`.
 ///
 /// # Errors
-/// The stream is truncated or corrupt, the state is too old, or I/O fails. This process then keeps its current state.
-pub async fn receive<S, E>(store: Arc<StateStore>, body: S, key: StreamKey, min_index: u64) -> Result<(), String>
+/// The stream is truncated or corrupt, the state is too old or in quarantine, or I/O fails. This process then keeps its current state.
+pub async fn receive<S, E>(
+    store: Arc<StateStore>,
+    body: S,
+    key: StreamKey,
+    from: u64,
+    min_index: u64,
+) -> Result<(), String>
 where
     S: Stream<Item = Result<Bytes, E>> + Unpin,
     E: std::fmt::Display,
 {
     let imported = snapshot_receiver::import(&store, Reader::default(), key, None, body).await;
     let (fresh, state) = imported.map_err(|e| e.to_string())?;
+
+    // A sender of version 0.6.0 does not check.
+    state.check_source(from).map_err(|e| e.message().to_owned())?;
 
     // The log no longer has the entries between an older state and `min_index`.
     if state.applied().index.is_none_or(|index| index < min_index) {

@@ -49,7 +49,12 @@ pub fn replay(state: &State, dir: &Path) -> Result<u64, String> {
 /// # Errors
 /// I/O errors.
 pub fn read_commands(dir: &Path, commands: &mut BTreeMap<u64, Bytes>) -> Result<(), String> {
-    for (index, entry) in entries_from(dir, 0).map_err(|e| format!("{} cannot be read: {e}", dir.display()))? {
+    read_commands_from(dir, 0, commands)
+}
+
+/// Like [`read_commands`], from the index `first` on.
+pub(crate) fn read_commands_from(dir: &Path, first: u64, commands: &mut BTreeMap<u64, Bytes>) -> Result<(), String> {
+    for (index, entry) in entries_from(dir, first).map_err(|e| format!("{} cannot be read: {e}", dir.display()))? {
         match entry.payload {
             EntryPayload::Normal(command) if !is_leadership(&command.0) => commands.insert(index, command.0),
             _ => commands.remove(&index),

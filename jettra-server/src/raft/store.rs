@@ -46,6 +46,8 @@ pub struct StateStore {
     log: OnceLock<LogStore>,
     /// The first fatal error of the state.
     fault: OnceLock<FatalError>,
+    /// See [`StateStore::oversized_entry`].
+    oversized: OnceLock<u64>,
     /// Notified when `fault` is set.
     failed: Notify,
 }
@@ -186,6 +188,7 @@ impl StateStore {
             applying: AtomicU64::new(0),
             log: OnceLock::new(),
             fault: OnceLock::new(),
+            oversized: OnceLock::new(),
             failed: Notify::new(),
         })
     }
@@ -279,6 +282,10 @@ impl StateStore {
         let generation = fresh.generation;
         debug_assert!(generation > self.generation(), "imports are installed in order");
 
+        if let Some(bytes) = self.state().entry_capacity() {
+            state.set_entry_capacity(bytes);
+        }
+
         // The old store must have nothing left to write when it is dropped.
         self.state().durable_point()?;
 
@@ -343,8 +350,16 @@ impl StateStore {
 
     /// Records a fatal error of the state, and wakes the task that stops the node.
     pub(crate) fn fail(&self, halt: &Halt) {
+        if let Halt::Oversized { index } = halt {
+            self.oversized.get_or_init(|| *index);
+        }
         self.fault.get_or_init(|| halt.fault());
         self.failed.notify_one();
+    }
+
+    /// The index of the entry at which `apply` has halted for lack of memory.
+    pub(crate) fn oversized_entry(&self) -> Option<u64> {
+        self.oversized.get().copied()
     }
 
     /// Makes a storage error fatal that only a reader has seen so far.

@@ -28,7 +28,7 @@ impl Service {
         })
     }
 
-    /// Checks the source of a write or a backup.
+    /// Checks the source of a write.
     pub(super) fn check_sound(&self, extent: Extent<'_>) -> Result<()> {
         let consensus = self.cluster.consensus()?;
         let state = consensus.state();

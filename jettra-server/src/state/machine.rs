@@ -1,8 +1,8 @@
 //! [`State`]: opens a store, applies log entries, and provides checkpoints and pins.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -58,6 +58,8 @@ struct Inner {
     checks: Mutex<VecDeque<DigestCheck>>,
     /// See [`State::staged_index`].
     staged_index: AtomicU64,
+    /// See [`State::entry_capacity`].
+    entry_capacity: OnceLock<u64>,
     /// See [`State::expects_small_writes`].
     small_write_ms: AtomicU64,
     /// The progress of the scrub.
@@ -105,6 +107,7 @@ impl State {
             feed,
             checks: Mutex::default(),
             staged_index: AtomicU64::new(0),
+            entry_capacity: OnceLock::new(),
             small_write_ms: AtomicU64::new(0),
             scrub: Mutex::default(),
             queue_fronts: Mutex::default(),
@@ -209,6 +212,16 @@ impl State {
         self.0.staged_index.load(Ordering::Relaxed)
     }
 
+    /// The bytes that one entry may stage on this node, if they are limited. A larger one causes [`Halt::Oversized`].
+    pub(crate) fn entry_capacity(&self) -> Option<u64> {
+        self.0.entry_capacity.get().copied()
+    }
+
+    /// Sets [`State::entry_capacity`], unless it is set.
+    pub(crate) fn set_entry_capacity(&self, bytes: u64) {
+        self.0.entry_capacity.get_or_init(|| bytes);
+    }
+
     fn apply_runs(
         &self,
         entries: &[LogEntry<'_>],
@@ -226,7 +239,11 @@ impl State {
                     stage.begin(entry.index, entry.position)?;
                     stage.start_redo();
                     stage.budget.restart(stage.core.feature_level, allowance);
+                    stage.memory.capacity = self.entry_capacity();
                     let outcome = apply::entry(stage, entry.index, &entry.payload)?;
+                    if stage.memory.is_oversized.get() {
+                        return Err(Halt::Oversized { index: entry.index });
+                    }
                     if let Some(before) = before {
                         is_deferred = stage.budget.is_deferred();
                         if is_deferred {

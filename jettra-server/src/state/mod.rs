@@ -79,7 +79,7 @@ pub use feed::{Scope, Subscription, Unread};
 pub use footprint::{Footprint, ReadFootprint};
 pub use machine::State;
 pub use model::system::{CATALOG, CLUSTERNODES_NAME as CLUSTERNODES};
-pub use model::{ALL_DATABASES, Authorization, BuiltInRole, Permission, RoleGrant, Roles};
+pub use model::{ALL_DATABASES, Authorization, BuiltInRole, Permission, RoleGrant, Roles, check_source};
 pub use model::{
     Audit, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed,
     CheckedCollection, CommandResult, DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent,
@@ -96,7 +96,7 @@ pub use read::{
     Tally,
 };
 pub use read::{AuditScan, CachedVectors, ChangeAccess, VectorReader};
-pub use salvage::{Loss, SalvagedLog, salvage};
+pub use salvage::{Loss, SalvagedLog, members_in, salvage};
 pub use upkeep::{
     Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, VectorWarmer, compare,
 };

@@ -135,6 +135,11 @@ impl Disk {
         self.0.state.lock().volume.alter_commands(from, to);
     }
 
+    /// Deletes a file or a directory of a stopped node.
+    pub fn remove(&self, path: &str) {
+        self.0.state.lock().volume.remove(path.as_ref()).unwrap();
+    }
+
     /// Erases the disk.
     pub fn wipe(&self) {
         self.restore(&Image(Volume::default()));

@@ -16,6 +16,7 @@ mod health;
 mod histories;
 mod interrupted_writes;
 mod membership;
+mod minority;
 mod partial_failures;
 mod quarantine;
 mod skipping_reads;

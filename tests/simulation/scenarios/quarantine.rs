@@ -6,7 +6,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::harness::{Cluster, LIMIT, Node, SECOND, eventually, send, simulate};
-use crate::world::World;
+use crate::world::{DATA_DIR, World};
 
 const DAMAGED: &str = "/api/doc?db=shop&col=prices&id=1";
 
@@ -82,6 +82,35 @@ fn a_quarantined_node_votes_and_passes_leadership_on() {
         })
         .await;
         assert_eq!(second.get(DAMAGED).await.ok()["value"], "right");
+        has_status(damaged, DAMAGED, 503).await;
+    });
+}
+
+#[test]
+fn a_repair_waits_for_a_sound_member() {
+    simulate(async |world| {
+        let cluster = with_damaged_voter(&world).await;
+        let [sound, repaired, damaged] = &cluster.nodes[..] else { unreachable!() };
+
+        // A node with a complete log would rebuild its state from that.
+        repaired.configure("LogRetainEntries", 2);
+        repaired.restart().await;
+        for n in 0..20 {
+            sound.write(&n.to_string()).await;
+            sleep(SECOND).await;
+        }
+
+        sound.kill().await;
+        repaired.kill().await;
+        repaired.machine.disk().remove(&format!("{DATA_DIR}/state"));
+        repaired.start().await;
+        sleep(20 * SECOND).await;
+        let response = repaired.get(&format!("{DAMAGED}&consistency=local")).await;
+        assert!(response.status == 503 && response.body.contains("replacing"), "{}", response.body);
+
+        sound.start().await;
+        has_status(repaired, DAMAGED, 200).await;
+        assert_eq!(repaired.get(DAMAGED).await.ok()["value"], "right");
         has_status(damaged, DAMAGED, 503).await;
     });
 }

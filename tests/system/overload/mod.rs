@@ -2,6 +2,7 @@
 
 mod consensus;
 mod memory;
+mod missing_member;
 mod mix;
 mod requests;
 mod slow_clients;

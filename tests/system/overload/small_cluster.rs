@@ -24,7 +24,7 @@ pub struct SmallCluster {
     _backups: tempfile::TempDir,
 }
 
-fn anonymous_bytes(pid: u32) -> Option<u64> {
+pub fn anonymous_bytes(pid: u32) -> Option<u64> {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let kib = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
     Some(kib.trim().trim_end_matches(" kB").parse::<u64>().ok()? << 10)

@@ -15,6 +15,7 @@ mod encryption;
 mod garbage;
 mod history;
 mod past_definitions;
+mod quarantine;
 mod restart;
 mod restore;
 mod restored_keys;

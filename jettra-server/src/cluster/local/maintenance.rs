@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::disk_guard::{self, DiskGuard};
 use super::lifecycle::Stop;
 use super::node::LocalNode;
-use super::repair::record_corruption;
+use super::repair::record_fault;
 use crate::raft::{Consensus, LogStore, RaftStatus};
 use crate::sys::fatal::FatalError;
 
@@ -155,7 +155,7 @@ impl Maintenance {
     }
 
     async fn halt(&self, consensus: &Consensus, fault: &FatalError) {
-        record_corruption(&self.local, consensus.log(), consensus.store(), fault).await;
+        record_fault(&self.local, consensus.log(), consensus.store(), fault).await;
         self.local.lifecycle.halt(fault);
     }
 

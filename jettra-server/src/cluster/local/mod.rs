@@ -4,6 +4,8 @@
 //! - `identity`, `addresses`: the files `node.json` and `members.json`; `identity_store`: identity and secrets at run time
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
+//! - `oversized`: gets past an entry for which this node lacks the memory
+//! - `liveness`: which other members are known to be down
 //! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
 //! - `disk_pressure`: when freeing garbage and log is not enough; `garbage_monitor`: reports the garbage
@@ -29,11 +31,13 @@ pub mod identity_store;
 pub mod incident;
 mod json_file;
 pub mod lifecycle;
+pub mod liveness;
 pub mod maintenance;
 pub mod moves;
 pub mod node;
 pub mod node_url;
 pub mod options;
+pub mod oversized;
 pub mod repair;
 pub mod retired;
 pub mod shutdown;

@@ -10,18 +10,20 @@
 //! | Switch `state/CURRENT` | Sees the marker and repeats the repair |
 //! | Remove the marker, then the corrupt store | Opens the new store and removes the corrupt one |
 //!
-//! Any member can supply the state, because applied entries are committed.
+//! Any member can supply the state, because applied entries are committed, unless it is in quarantine.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::incident::Incident;
 use super::node::LocalNode;
 use super::options::Options;
+use super::oversized;
 use crate::peers::Target;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
 use crate::sys::fatal::{FatalError, Kind, salvage_steps};
@@ -42,8 +44,12 @@ pub(super) async fn blocking<T: Send + 'static>(
     done.await.map_err(|e| FatalError::other(e.to_string()))?
 }
 
-/// If `fault` is corruption, records it, and requests a restart if the next start can repair it. The caller stops the node.
-pub async fn record_corruption(local: &LocalNode, log: &LogStore, store: &StateStore, fault: &FatalError) {
+/// Records corruption or an oversized entry, and requests a restart if the next start can repair it. The caller stops the node.
+pub async fn record_fault(local: &LocalNode, log: &LogStore, store: &StateStore, fault: &FatalError) {
+    if let Some(index) = store.oversized_entry() {
+        return oversized::record(local, index).await;
+    }
+
     let is_in_state = store.fault().as_ref() == Some(fault);
     let is_in_log = log.unread().as_ref() == Some(fault);
     if fault.kind() != Kind::Damage || !(is_in_state || is_in_log) {
@@ -149,17 +155,31 @@ pub async fn fetch_state(
     others: &[Address],
     min_index: u64,
 ) -> Result<String, FatalError> {
+    let source = fetch_state_within(local, membership, store, others, min_index, Duration::MAX).await?;
+    source.ok_or_else(|| FatalError::other("no member supplies a state"))
+}
+
+/// Like [`fetch_state`], but starts no further round of requests after `limit`, and then returns `None`.
+pub async fn fetch_state_within(
+    local: &LocalNode,
+    membership: &Membership,
+    store: &Arc<StateStore>,
+    others: &[Address],
+    min_index: u64,
+    limit: Duration,
+) -> Result<Option<String>, FatalError> {
     tracing::warn!(min_index, "this node has no usable state; fetching it from another member");
     local.lifecycle.set_repairing();
+    let started = Instant::now();
     let fetch = async {
         let (mut pause, mut logged) = (FIRST_PAUSE, Vec::new());
-        loop {
+        while started.elapsed() < limit {
             let mut failures = Vec::new();
             for source in sources(local, membership, others).await {
                 match fetch_from(local, membership, store, &source, min_index).await {
                     Ok(()) => {
                         tracing::info!(from = source.name, at = store.state().applied().index, "fetched the state");
-                        return source.name;
+                        return Some(source.name);
                     }
                     Err(why) => failures.push(format!("{} at {}: {why}", source.name, source.url)),
                 }
@@ -172,6 +192,7 @@ pub async fn fetch_state(
             tokio::time::sleep(pause).await;
             pause = (2 * pause).min(MAX_PAUSE);
         }
+        None
     };
     local.lifecycle.unless_stopped(fetch).await.ok_or_else(|| FatalError::other("stopped while fetching the state"))
 }
@@ -209,5 +230,5 @@ async fn fetch_from(
     let call = Bytes::from(serde_json::to_vec(&call).map_err(|e| e.to_string())?);
     let opened = peer.receive("/raft/rpc/fetch-state", call).await;
     let (response, key) = opened.map_err(|e| e.to_string())?;
-    fetch::receive(store.clone(), Box::pin(response.bytes_stream()), key, min_index).await
+    fetch::receive(store.clone(), Box::pin(response.bytes_stream()), key, other.raft_id, min_index).await
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::node::LocalNode;
+use super::oversized;
 use super::repair::{blocking, fetch_state, replace_state};
 use crate::raft::{LogStore, StateStore, fetch, mark_path};
 use crate::state::Halt;
@@ -96,6 +97,8 @@ pub async fn open_state(
         }
         fetch_state(local, membership, &store, &others, first - 1).await?;
     }
+
+    oversized::skip(local, membership, &store, &others).await?;
 
     // A fetched state may contain entries of a term that is later than this node's vote.
     if store.has_arrived() {

@@ -246,6 +246,7 @@ mod tests {
             incarnation: "i".into(),
             placement: crate::state::Placement::default(),
             quarantine: std::collections::BTreeSet::new(),
+            entry_capacity: None,
         }
     }
 

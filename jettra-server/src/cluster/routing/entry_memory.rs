@@ -1,12 +1,19 @@
 //! Reserves memory on every member for a log entry that needs more than [`limits::ENTRY_MEMORY`].
 //!
 //! A committed entry must be applied, and `apply` cannot wait for clients to free memory. The proposer therefore asks each
-//! member first, and writes the smallest reservation into the command as its limit. Members are asked in the order of their
-//! ids and serve one proposer at a time, so two proposers cannot wait for each other.
+//! member first, and writes the smallest reservation into the command as its limit.
+//!
+//! A member serves one proposer at a time. A proposer asks all of them concurrently, but queues for a busy one only while it
+//! holds none with a higher id, so two proposers cannot wait for each other.
+//!
+//! A member that is down is not asked, and counts with the capacity in its document. `local::oversized` covers one that
+//! returns with less.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use jettra_client::wire::ErrorCode;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -26,13 +33,14 @@ use crate::sys::task;
 /// An attempt needs at least this multiple of the allowance that was too small, and takes at most the second.
 const MIN_GROWTH: u64 = 2;
 const MAX_GROWTH: u64 = 16;
-/// A member that does not answer is assumed to have this much. It is idle while it catches up, and even the smallest has it then.
-const UNREACHABLE_BYTES: u64 = 256 << 20;
-/// The first wait for a member, which also shows whether it answers. The second constant covers the way there and back.
-const FIRST_WAIT: Duration = Duration::from_millis(500);
+/// The wait for a member whose previous reservation is probably being released.
+const SHORT_WAIT: Duration = Duration::from_millis(500);
+/// Added to each wait, for the way there and back.
 const ROUND_TRIP: Duration = Duration::from_millis(1_500);
 /// The longest time that a member holds memory for a proposer, and then for the entry.
 const MAX_HOLD: Duration = Duration::from_secs(60);
+/// The calls for one release, to a member that is not known to be down. A lost release ends with the reservation's time.
+const MAX_RELEASE_ATTEMPTS: u32 = 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The call `entry-memory`. It is part of the RPC format.
@@ -53,6 +61,16 @@ pub struct Offer {
     capacity: u64,
 }
 
+/// A member's reaction to [`MemoryRequest::Reserve`].
+enum Reply {
+    Reserved(Offer),
+    Busy,
+    /// The request was not executed, because the member is known to be down or cannot be reached.
+    Down,
+    /// The member did not respond, but may still execute the request.
+    Silent,
+}
+
 pub struct EntryMemory {
     local: Arc<LocalNode>,
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -63,8 +81,12 @@ pub struct EntryMemory {
 /// The reservations for one attempt of a command. Dropping this releases them.
 pub struct Reservation {
     owner: Arc<EntryMemory>,
+    consensus: Arc<Consensus>,
     id: u64,
-    members: Vec<u64>,
+    /// The allowance that was too small.
+    exceeded: u64,
+    /// The members that may hold memory for it.
+    members: BTreeSet<u64>,
     smallest: Offer,
     /// The index of the entry: 0 before it is proposed, and `None` while its outcome is unknown.
     pub index: Option<u64>,
@@ -79,17 +101,70 @@ impl Reservation {
         let Offer { bytes, capacity } = self.smallest;
         Allowance::Reserved { bytes, is_final: bytes >= nearly_all(capacity) }
     }
+
+    /// Asks `members` concurrently, and lets each wait for `wait`. Returns those that must be asked again: the first busy
+    /// one, and the later ones that respond.
+    async fn ask(&mut self, members: &[u64], call: &Call, wait: Duration) -> Result<Vec<u64>> {
+        let left_ms = call.left().as_millis() as u64;
+        let wait_ms = wait.as_millis() as u64;
+        let request = MemoryRequest::Reserve { id: self.id, exceeded: self.exceeded, wait_ms, left_ms };
+
+        // Noted first, so that a caller that is canceled releases them too.
+        self.members.extend(members);
+        let calls = members.iter().map(|member| self.owner.reserve_on(&self.consensus, *member, request, wait));
+        let replies = join_all(calls).await;
+
+        let mut remaining = Vec::new();
+        let mut out_of_order = Vec::new();
+        for (&member, reply) in members.iter().zip(replies) {
+            if matches!(reply, Reply::Down) {
+                self.members.remove(&member);
+            }
+            match reply {
+                Reply::Reserved(offer) if remaining.is_empty() => self.limit_to(offer),
+                Reply::Reserved(_) => {
+                    out_of_order.push(member);
+                    remaining.push(member);
+                }
+                Reply::Busy => remaining.push(member),
+                Reply::Down | Reply::Silent => self.limit_to(self.assumed_offer(member)?),
+            }
+        }
+
+        let release = MemoryRequest::Release { id: self.id, index: Some(0) };
+        join_all(out_of_order.iter().map(|member| self.owner.send(&self.consensus, *member, release, ROUND_TRIP)))
+            .await;
+        Ok(remaining)
+    }
+
+    fn limit_to(&mut self, offer: Offer) {
+        self.smallest.bytes = self.smallest.bytes.min(offer.bytes);
+        self.smallest.capacity = self.smallest.capacity.min(offer.capacity);
+    }
+
+    /// The offer of a member that does not respond. It will be idle while it catches up.
+    fn assumed_offer(&self, member: u64) -> Result<Offer> {
+        let doc = self.consensus.state().members().into_iter().find(|doc| doc.raft_id == member);
+        match doc.and_then(|doc| doc.entry_capacity) {
+            Some(capacity) => Ok(Offer { bytes: capacity, capacity }),
+            None if self.exceeded < limits::MIN_ENTRY_CAPACITY => {
+                Ok(Offer { bytes: limits::MIN_ENTRY_CAPACITY, capacity: u64::MAX })
+            }
+            None => Err(Error::busy(format!(
+                "this write needs more than {} MiB of memory on every member, and one of them does not answer and has not \
+                 reported its capacity; nothing was written: send fewer documents at once, or try again when all members \
+                 are up",
+                limits::MIN_ENTRY_CAPACITY >> 20
+            ))),
+        }
+    }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        let Ok(consensus) = self.owner.local.consensus() else { return };
         let request = MemoryRequest::Release { id: self.id, index: self.index };
         for member in std::mem::take(&mut self.members) {
-            let owner = self.owner.clone();
-            let consensus = consensus.clone();
-            // A lost release ends with the reservation's time.
-            task::spawn(async move { owner.ask(&consensus, member, request, ROUND_TRIP).await.ok() });
+            task::spawn(self.owner.clone().release_on(self.consensus.clone(), member, request));
         }
     }
 }
@@ -114,14 +189,23 @@ impl EntryMemory {
         let mut members = [status.voters(), status.learners()].concat();
         members.sort_unstable();
 
-        let id = self.local.environment.random.u64();
-        let smallest = Offer { bytes: u64::MAX, capacity: u64::MAX };
-        let mut reservation = Reservation { owner: self.clone(), id, members: Vec::new(), smallest, index: Some(0) };
-        for member in members {
-            reservation.members.push(member);
-            let offer = self.reserve_on(&consensus, member, call, id, exceeded).await?;
-            reservation.smallest.bytes = reservation.smallest.bytes.min(offer.bytes);
-            reservation.smallest.capacity = reservation.smallest.capacity.min(offer.capacity);
+        let mut reservation = Reservation {
+            owner: self.clone(),
+            consensus,
+            id: self.local.environment.random.u64(),
+            exceeded,
+            members: BTreeSet::new(),
+            smallest: Offer { bytes: u64::MAX, capacity: u64::MAX },
+            index: Some(0),
+        };
+
+        // Without a competitor, this is the only round.
+        let mut remaining = reservation.ask(&members, call, Duration::ZERO).await?;
+        while let Some((first, later)) = remaining.split_first() {
+            if !reservation.ask(&[*first], call, call.left().min(MAX_HOLD) / 2).await?.is_empty() {
+                return Err(busy());
+            }
+            remaining = reservation.ask(later, call, SHORT_WAIT).await?;
         }
         Ok(reservation)
     }
@@ -130,34 +214,38 @@ impl EntryMemory {
         &self,
         consensus: &Arc<Consensus>,
         member: u64,
-        call: &Call,
-        id: u64,
-        exceeded: u64,
-    ) -> Result<Offer> {
-        let ask = |wait: Duration| {
-            let left_ms = call.left().as_millis() as u64;
-            let request = MemoryRequest::Reserve { id, exceeded, wait_ms: wait.as_millis() as u64, left_ms };
-            self.ask(consensus, member, request, wait + ROUND_TRIP)
-        };
-        let is_busy = |error: &PeerError| matches!(error, PeerError::Refused(error) if error.code() == ErrorCode::Busy);
-
-        let mut answer = ask(FIRST_WAIT).await;
-        if answer.as_ref().is_err_and(is_busy) {
-            answer = ask(call.left().min(MAX_HOLD) / 2).await;
+        request: MemoryRequest,
+        wait: Duration,
+    ) -> Reply {
+        if self.local.is_down(consensus, member) {
+            return Reply::Down;
         }
-        match answer {
-            Ok(offer) => Ok(offer),
-            Err(error) if is_busy(&error) => Err(busy()),
-            Err(_) if exceeded < UNREACHABLE_BYTES => Ok(Offer { bytes: UNREACHABLE_BYTES, capacity: u64::MAX }),
-            Err(_) => Err(Error::busy(format!(
-                "this write needs more than {} MiB of memory on every member, and one of them does not answer; nothing was \
-                 written: send fewer documents at once, or try again when all members are up",
-                UNREACHABLE_BYTES >> 20
-            ))),
+
+        let response = self.send(consensus, member, request, wait + ROUND_TRIP);
+        match self.local.unless_down(consensus, member, response).await {
+            Some(Ok(offer)) => Reply::Reserved(offer),
+            Some(Err(PeerError::Refused(error))) if error.code() == ErrorCode::Busy => Reply::Busy,
+            Some(Err(PeerError::NoAnswer { .. })) | None => Reply::Silent,
+            Some(Err(_)) => Reply::Down,
         }
     }
 
-    async fn ask(
+    /// Repeats a release until the member responds. One that was suspended executes the reservation when it resumes, and
+    /// would then keep other proposers waiting.
+    async fn release_on(self: Arc<Self>, consensus: Arc<Consensus>, member: u64, request: MemoryRequest) {
+        let mut attempts = 0;
+        while attempts < MAX_RELEASE_ATTEMPTS && !self.local.lifecycle.is_stopping() {
+            let response = self.send(&consensus, member, request, ROUND_TRIP);
+            match self.local.unless_down(&consensus, member, response).await {
+                Some(Ok(_) | Err(PeerError::Refused(_))) => return,
+                Some(Err(_)) => attempts += 1,
+                None => {}
+            }
+            tokio::time::sleep(SHORT_WAIT).await;
+        }
+    }
+
+    async fn send(
         &self,
         consensus: &Arc<Consensus>,
         member: u64,
@@ -165,7 +253,7 @@ impl EntryMemory {
         limit: Duration,
     ) -> Result<Offer, PeerError> {
         if member == consensus.id() {
-            return self.serve(consensus.clone(), request).await.map_err(PeerError::Refused);
+            return self.serve(consensus.clone(), member, request).await.map_err(PeerError::Refused);
         }
         let Some(url) = consensus.raft_status().member(member).map(|member| member.url.clone()) else {
             return Ok(Offer { bytes: u64::MAX, capacity: u64::MAX });
@@ -176,11 +264,11 @@ impl EntryMemory {
         self.local.peers.member(member, &url).call_json("/raft/rpc/entry-memory", &envelope, limit).await
     }
 
-    /// Executes a request on this member.
+    /// Executes a request of the member `proposer` on this one.
     ///
     /// # Errors
     /// `busy` if the memory does not become free in time.
-    pub async fn serve(&self, consensus: Arc<Consensus>, request: MemoryRequest) -> Result<Offer> {
+    pub async fn serve(&self, consensus: Arc<Consensus>, proposer: u64, request: MemoryRequest) -> Result<Offer> {
         match request {
             MemoryRequest::Reserve { id, exceeded, wait_ms, left_ms } => {
                 let expiry = Instant::now() + Duration::from_millis(left_ms).min(MAX_HOLD) + ROUND_TRIP;
@@ -191,9 +279,14 @@ impl EntryMemory {
 
                 let (release, released) = oneshot::channel();
                 *self.current.lock() = Some((id, release));
+                let local = self.local.clone();
                 task::spawn(async move {
-                    let index = tokio::time::timeout_at(expiry, released).await.ok().and_then(Result::ok).flatten();
+                    // A proposer that is down loses its turn, but not the memory: its command may be in the log.
+                    let released = tokio::time::timeout_at(expiry, released);
+                    let released = local.unless_down(&consensus, proposer, released).await;
                     drop(turn);
+
+                    let index = released.and_then(|in_time| in_time.ok()?.ok()?);
                     wait_for_entry(&consensus, index, expiry).await;
                     drop(charge);
                 });
@@ -212,7 +305,7 @@ impl EntryMemory {
     async fn take(&self, exceeded: u64, deadline: Instant) -> Result<(Offer, Charge)> {
         let memory = &self.local.memory;
         let shared = memory.limits().shared;
-        let for_small_requests = shared / 16;
+        let for_small_requests = memory.limits().for_small_requests();
         let usable = (shared - for_small_requests).saturating_sub(memory.held_by(Class::Measured));
         let capacity = (limits::APPLY_RESERVE + usable) as u64;
 

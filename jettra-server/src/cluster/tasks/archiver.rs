@@ -207,6 +207,9 @@ impl Archiver {
         repository: &Repository,
         foreign: Head,
     ) -> Result<(), String> {
+        // The head looks foreign to a member whose own history is wrong.
+        consensus.state().check_source(consensus.id()).map_err(|e| e.message().to_owned())?;
+
         let new = || Fork { time: cx.clock.time_ms(), from: self.timeline, to: Timeline::random() };
         let fork = self.fork.map_or_else(new, |(_, fork)| fork);
         self.fork = Some((foreign.rev, fork));
@@ -221,11 +224,6 @@ impl Archiver {
 
     /// Uploads at most one segment, if it is this node's turn. Returns whether more records are waiting.
     async fn upload(&mut self, cx: &TaskContext, consensus: &Consensus, archive: &Archive) -> Result<bool, String> {
-        // Its records may be wrong. Another member takes over when the head stalls.
-        if consensus.state().quarantine_of(consensus.id()).is_some() {
-            return Ok(false);
-        }
-
         let after = self.archived();
         let stalled = self.stalled_for(after, consensus.state().applied().rev);
         let is_leader = consensus.standing().0 == ServerState::Leader && !self.is_stopping;
@@ -240,6 +238,11 @@ impl Archiver {
 
         let (now, is_confirmed) = current_point(cx, consensus).await;
         self.has_led |= is_leader && is_confirmed;
+        // Its records may be wrong. Another member takes over when the head stalls.
+        if consensus.state().check_source(consensus.id()).is_err() {
+            return Ok(false);
+        }
+
         let clock_errors = consensus.state().clock_errors();
         let Some((records, end)) = self.read_segment(cx, consensus, now).await? else {
             // After the clocks were set back, the head must not go on claiming writes up to a future time.

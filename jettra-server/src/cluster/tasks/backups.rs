@@ -88,6 +88,7 @@ async fn make(cx: &TaskContext, consensus: &Arc<Consensus>) -> Result<()> {
     if !is_needed(&consensus.state().settings(), &events, now_ms) && !forks::needs_base(consensus, &events) {
         return Ok(());
     }
+    consensus.state().check_source(consensus.id())?;
     let what = what(consensus);
     let made = cx.backups.write(consensus.state(), consensus.cluster().to_owned(), None, &what, now_ms).await?;
     let name = cx.local.name();

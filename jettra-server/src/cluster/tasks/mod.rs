@@ -17,7 +17,7 @@
 //! - `rules`: raises an alarm for rules that lack their index
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: probes them at all times
 //! - `health_monitor`: detects faults and moves leadership away from them; `disk_probe`: syncs an idle log
-//! - `addresses`: stores the members' addresses
+//! - `addresses`: stores the members' addresses; `capacity`: reports this node's memory for a large entry
 //! - `other_clusters`: finds other clusters among `Peers`, and relays their claims; `copy_alarm`: records copied nodes
 //! - `health_check`: runs the doctor for the metrics; `progress`: tracks whether this node keeps up with the leader
 //!
@@ -37,6 +37,7 @@ mod autopilot;
 mod backup_health;
 mod backup_view;
 mod backups;
+mod capacity;
 mod cleanup;
 pub mod context;
 mod copies;
@@ -83,6 +84,9 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, autopilot::Steps::default());
     if cx.local.options().zone.is_some() {
         runner::spawn(cx, consensus, autopilot::ZoneRecorder::default());
+    }
+    if cx.local.options().distributed {
+        runner::spawn(cx, consensus, capacity::CapacityRecorder::default());
     }
     runner::spawn(cx, consensus, addresses::AddressRecorder::default());
     runner::spawn(cx, consensus, other_clusters::ForeignPeers);

@@ -115,6 +115,7 @@ mod tests {
             incarnation: String::new(),
             placement: Placement::default(),
             quarantine: BTreeSet::new(),
+            entry_capacity: None,
         };
         names.chars().map(member).collect()
     }

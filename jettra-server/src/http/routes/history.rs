@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::StreamExt as _;
 use jettra_client::wire::Retention;
 use serde::Deserialize;
 
@@ -57,9 +58,10 @@ async fn purge(app: &Arc<App>, request: &Request) -> Result<Response> {
     let local = backups::list(service, &request.context).ok();
     let files = local.map(|local| local.files.into_iter().chain(local.in_progress).map(|(name, _)| name).collect());
     purged.copies.extend(history::backup_copies(&service.cluster.name(), files));
-    for member in peers::other_members(service)? {
-        let listed = peers::list(service, request, &member, true).await.ok();
-        let files = listed.map(|all| all.iter().filter_map(|one| one["file"].as_str().map(str::to_owned)).collect());
+    let mut listings = peers::list_all(service, request, true)?;
+    while let Some((member, listed)) = listings.next().await {
+        let files =
+            listed.ok().map(|all| all.iter().filter_map(|one| one["file"].as_str().map(str::to_owned)).collect());
         purged.copies.extend(history::backup_copies(&member.id, files));
     }
     Ok(Response::json(&purged)?.index(index))

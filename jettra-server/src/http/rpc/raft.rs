@@ -1,6 +1,7 @@
 //! Raft's messages, and the transfer of snapshots in both directions.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use tokio_util::either::Either;
 
 use super::entry::Incoming;
 use super::{Caller, between_members};
+use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::conn::request_line::RequestLineFilter;
@@ -96,10 +98,18 @@ pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> 
     received
 }
 
+/// How long `fetch-state` tries to catch up with the leader. Its caller waits 2 s for the response.
+const CATCH_UP_WAIT: Duration = Duration::from_millis(750);
+
 /// `fetch-state`: streams the full state to a member that has lost its own. The state must include the requested index.
 pub(super) async fn fetch_state(app: &Arc<App>, admitted: Admitted, body: Bytes) -> Result<Body> {
     let (consensus, call) = between_members::<u64>(app, admitted.from, body)?;
+
+    // This node may not have applied its own quarantine yet. A repair must also work without a majority.
+    app.service.cluster.ready_to_read(&Call::internal(CATCH_UP_WAIT), Consistency::Linearizable, None).await.ok();
     let state = consensus.state();
+    state.check_source(consensus.id())?;
+
     let pin = state.pin();
     if pin.index().is_none_or(|index| index < call.body) {
         return Err(Error::unavailable("this member's state is older than the caller requires: try another member"));

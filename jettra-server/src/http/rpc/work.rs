@@ -57,5 +57,5 @@ pub(super) async fn conflict(app: &Arc<App>, caller: Caller, body: Bytes) -> Res
 /// `entry-memory`: reserves or releases the memory for a large log entry.
 pub(super) async fn entry_memory(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (consensus, call) = between_members::<MemoryRequest>(app, caller.member()?, body)?;
-    json_bytes(&app.service.cluster.routing.writer.entry_memory.serve(consensus, call.body).await?)
+    json_bytes(&app.service.cluster.routing.writer.entry_memory.serve(consensus, call.from, call.body).await?)
 }

@@ -15,11 +15,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::plan::{Candidate, best, read_all};
+use super::plan::{Candidate, best, check_quarantine, read_all};
 use super::{RecoverArgs, switch};
 use crate::cluster::addresses::{self, Address, Addresses};
 use crate::cluster::identity::{Identity, Membership};
 use crate::offline::data_dir::DataDir;
+use crate::offline::quarantine::Override;
 use crate::peers::Secret;
 use crate::raft::offline::{self, Beginning};
 use crate::raft::{Member, Position, point_state_to, state_engine};
@@ -43,13 +44,14 @@ enum Purpose {
 }
 
 /// Makes the copied directory `dir` an independent cluster.
-pub(super) fn run_clone(dir: &Path) -> Result<(), String> {
+pub(super) fn run_clone(dir: &Path, quarantine: Override) -> Result<(), String> {
     // The interrupted command may have been a recovery, which keeps the schedule, so its result is cloned too.
     if super::unfinished(dir, &SystemDisk).is_some() {
         switch::finish(&DataDir::take(dir)?).map_err(|e| format!("failed to finish an interrupted run: {e}"))?;
     }
 
-    let copy = read_all(&[dir.to_owned()])?.swap_remove(0);
+    let copy = read_all(&[dir.to_owned()], quarantine)?.swap_remove(0);
+    check_quarantine(&copy, &[])?;
     crate::sys::permissions::directory(copy.dir.path())?;
     if let Some(damage) = copy.damage() {
         return Err(format!(
@@ -75,11 +77,13 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     let mut dirs = vec![chosen.to_owned()];
     let real = |dir: &Path| dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
     dirs.extend(args.dirs.iter().filter(|dir| real(dir) != real(chosen)).cloned());
-    let mut candidates = read_all(&dirs)?;
+    let mut candidates = read_all(&dirs, args.quarantine)?;
+    check_quarantine(&candidates[0], &candidates)?;
     if let Some(best) = best(&candidates)
         && best.last() > candidates.first().and_then(Candidate::last)
         && !args.though_not_the_best
     {
+        check_quarantine(best, &candidates)?;
         return Err(format!(
             "{} is not the best candidate: the log of {} ends at {}; use that directory, or pass \
              --though-not-the-best to discard its newer entries",

@@ -23,6 +23,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::quarantine::Override;
+
 pub use apply::{NewCluster, begin_in, behind};
 pub use switch::unfinished;
 
@@ -48,6 +50,8 @@ pub struct RecoverArgs {
     /// With --apply: use the readable part of a corrupt log; entries after the corruption are lost
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
+    #[command(flatten)]
+    pub quarantine: Override,
 }
 
 /// The copy that becomes an independent cluster.
@@ -56,17 +60,19 @@ pub struct CloneArgs {
     /// A copy of a node's data directory; it is changed in place
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
+    #[command(flatten)]
+    pub quarantine: Override,
 }
 
 /// Makes a copy independent. Returns the program's exit code, like [`run`].
 pub fn run_clone(args: &CloneArgs) -> u8 {
-    exit_code(apply::run_clone(&args.dir))
+    exit_code(apply::run_clone(&args.dir, args.quarantine))
 }
 
 /// Prints the recovery plan, or applies it. Returns the program's exit code: 0, or 2 after printing an error.
 pub fn run(args: &RecoverArgs) -> u8 {
     exit_code(match &args.apply {
-        None => plan::show(&args.dirs),
+        None => plan::show(&args.dirs, args.quarantine),
         Some(chosen) => apply::run(chosen, args),
     })
 }

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use crate::cluster::identity::{Identity, Membership, path};
 use crate::document::extended::id::for_report;
 use crate::offline::data_dir::DataDir;
+use crate::offline::quarantine::{self, Override};
 use crate::raft::{Position, StateStore, Survey, offline};
-use crate::state::{Command, Op, State, Write};
+use crate::state::{Command, Op, State, Write, check_source};
 use crate::storage::Options;
 use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::fatal::{FatalError, Kind};
@@ -36,6 +37,8 @@ pub(super) struct Candidate {
     pub state: Result<StateStore, String>,
     /// The last position that is known to be committed. No other directory can contradict the entries up to it.
     pub committed: Option<Position>,
+    /// The reason why its state must not be used, although it may be intact. [`read_all`] sets it.
+    pub quarantine: Option<String>,
 }
 
 impl Candidate {
@@ -77,6 +80,7 @@ impl Candidate {
             survey,
             state,
             committed,
+            quarantine: None,
         })
     }
 
@@ -149,7 +153,7 @@ fn applied_position(state: &State) -> Option<Position> {
 }
 
 /// Inspects all directories, which must be distinct and belong to the same cluster.
-pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
+pub(super) fn read_all(dirs: &[PathBuf], quarantine: Override) -> Result<Vec<Candidate>, String> {
     let mut seen = Vec::new();
     for dir in dirs {
         let real = dir.canonicalize().unwrap_or_else(|_| dir.clone());
@@ -158,7 +162,7 @@ pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
         }
         seen.push(real);
     }
-    let candidates: Vec<Candidate> = dirs.iter().map(|dir| Candidate::read(dir)).collect::<Result<_, _>>()?;
+    let mut candidates: Vec<Candidate> = dirs.iter().map(|dir| Candidate::read(dir)).collect::<Result<_, _>>()?;
     if let Some((first, other)) = candidates.first().and_then(|first| {
         Some((first, candidates.iter().find(|c| c.membership.cluster_id != first.membership.cluster_id)?))
     }) {
@@ -170,26 +174,69 @@ pub(super) fn read_all(dirs: &[PathBuf]) -> Result<Vec<Candidate>, String> {
             other.membership.cluster_id
         ));
     }
+    if !quarantine.accept_quarantined {
+        mark_quarantined(&mut candidates)?;
+    }
     Ok(candidates)
 }
 
-/// The intact candidate with the most up-to-date log: the highest last term, and then the highest last index.
+/// Sets [`Candidate::quarantine`] by the newest state and the newest log, because a member may not know of its own.
+fn mark_quarantined(candidates: &mut [Candidate]) -> Result<(), String> {
+    let states = candidates.iter().filter_map(|candidate| Some(candidate.state.as_ref().ok()?.state()));
+    let Some(state) = states.max_by_key(|state| state.applied().index) else { return Ok(()) };
+
+    let mut commands = BTreeMap::new();
+    if let Some(newest) = candidates.iter().filter(|c| !c.survey.is_pristine).max_by_key(|c| c.last()) {
+        let first = state.applied().index.map_or(0, |index| index + 1);
+        offline::read_commands_from(&newest.dir.join("log"), first, &mut commands)?;
+    }
+    let members = quarantine::members_after(state.members(), commands.values());
+
+    // A state that cannot be opened is not used in any case.
+    for candidate in candidates.iter_mut().filter(|candidate| candidate.state.is_ok()) {
+        let checked = check_source(&members, candidate.membership.raft_id);
+        candidate.quarantine = checked.err().map(|error| error.message().to_owned());
+    }
+    Ok(())
+}
+
+/// The intact candidate with the most up-to-date log: the highest last term, and then the highest last index. Among
+/// equals, one that is not in quarantine.
 pub(super) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates
         .iter()
         .filter(|c| c.damage().is_none())
-        .max_by_key(|c| (c.last(), std::cmp::Reverse(c.membership.raft_id)))
+        .max_by_key(|c| (c.last(), c.quarantine.is_none(), std::cmp::Reverse(c.membership.raft_id)))
+}
+
+/// Fails if `chosen` is in quarantine. Its log is as good as any other, and `salvage` can apply it to a sound state.
+pub(super) fn check_quarantine(chosen: &Candidate, candidates: &[Candidate]) -> Result<(), String> {
+    let Some(why) = &chosen.quarantine else { return Ok(()) };
+    let word = |candidate: &Candidate| crate::sys::fatal::shell_word(&candidate.dir.path().display().to_string());
+
+    let sound = candidates.iter().filter(|c| c.damage().is_none() && c.quarantine.is_none()).max_by_key(|c| c.last());
+    Err(match sound {
+        None => format!("{why}: {}", quarantine::ADVICE),
+        Some(sound) if sound.last() >= chosen.last() => format!("{why}: use {}", word(sound)),
+        Some(sound) => format!(
+            "{why}, but its log has the newest entries: to combine them with sound data, run\n  jettra-server salvage \
+             {} {} --into <new directory>",
+            word(sound),
+            word(chosen)
+        ),
+    })
 }
 
 /// Prints a summary of each directory, and recommends one.
-pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
-    let candidates = read_all(dirs)?;
+pub(super) fn show(dirs: &[PathBuf], quarantine: Override) -> Result<(), String> {
+    let candidates = read_all(dirs, quarantine)?;
     let mut table = comfy_table::Table::new();
     table.load_style(comfy_table::presets::UTF8_FULL_CONDENSED);
     table.set_header(["directory", "node", "raft id", "log ends at", "known committed", "in doubt", "intact"]);
     let or_nothing = |at: Option<Position>| at.map_or_else(|| "nothing".to_owned(), |at| at.to_string());
     for candidate in &candidates {
         let (documents, others) = candidate.writes_in_doubt();
+        let defect = candidate.damage().or_else(|| candidate.quarantine.clone());
         table.add_row([
             candidate.dir.path().display().to_string(),
             candidate.identity.name.clone(),
@@ -197,7 +244,7 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
             or_nothing(candidate.last()),
             or_nothing(candidate.committed),
             format!("{}, {}", count_of(documents.len(), "document"), count_of(others, "other command")),
-            candidate.damage().map_or_else(|| "yes".to_owned(), |why| format!("NO: {why}")),
+            defect.map_or_else(|| "yes".to_owned(), |why| format!("NO: {why}")),
         ]);
     }
     if let Some(first) = candidates.first() {
@@ -230,16 +277,19 @@ pub(super) fn show(dirs: &[PathBuf]) -> Result<(), String> {
                 .to_owned(),
         );
     };
+    check_quarantine(best, &candidates)?;
+
     let others: String = candidates
         .iter()
         .filter(|c| c.membership.raft_id != best.membership.raft_id)
         .map(|c| format!(" {}", crate::sys::fatal::shell_word(&c.dir.path().display().to_string())))
         .collect();
     let dir = crate::sys::fatal::shell_word(&best.dir.path().display().to_string());
+    let flag = if quarantine.accept_quarantined { " --accept-quarantined" } else { "" };
     crate::sys::stdio::say!(
         "the best candidate is {dir}: its log ends at the highest term and index, so it contains every acknowledged \
          write found in any of these directories. Writes that only the lost nodes had cannot be recovered.\nNothing \
-         was changed. To recover from it, run:\n  jettra-server recover --apply {dir}{others}"
+         was changed. To recover from it, run:\n  jettra-server recover --apply {dir}{others}{flag}"
     );
     Ok(())
 }

@@ -9,11 +9,12 @@ use clap::Args;
 
 use self::report::Report;
 use super::data_dir::DataDir;
+use super::quarantine::{self, Override};
 use super::recover::backup::{check_is_empty, create_workshop, move_in};
 use super::recover::{NewCluster, RESTORE_ADVICE, begin_in, behind};
 use crate::cluster::identity::{self, Identity};
 use crate::raft::{Position, Survey, offline, state_in_use};
-use crate::state::{SalvagedLog, State, salvage};
+use crate::state::{MemberDoc, SalvagedLog, State, check_source, members_in, salvage};
 use crate::storage::{Options, Remains, Store, detect_engine};
 use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::{checksummed, files, stdio};
@@ -27,6 +28,8 @@ pub struct SalvageArgs {
     /// The new data directory, for a node with the NodeID of the first DIR; it must be empty or not exist
     #[arg(long, value_name = "NEW")]
     pub into: PathBuf,
+    #[command(flatten)]
+    pub quarantine: Override,
 }
 
 /// Returns the exit code: 0 if no document is lost, 1 if some may be, and 2 if no directory was created.
@@ -101,7 +104,7 @@ fn create(args: &SalvageArgs) -> Result<Report, String> {
     let workshop = create_workshop(&args.into)?;
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
     let mut report = Report::new(&workshop).map_err(failed)?;
-    let state = salvage_state(&replicas, &workshop, &mut report)?;
+    let state = salvage_state(&replicas, args.quarantine, &workshop, &mut report)?;
     replay_logs(&replicas, &state, &mut report);
     state.finish_salvage().map_err(|e| e.to_string())?;
     report.finish(&state).map_err(failed)?;
@@ -130,26 +133,78 @@ fn read_logs(replicas: &[Replica]) -> Result<SalvagedLog, String> {
     Ok(log)
 }
 
-/// Builds the state of a checkpoint in `workshop`.
-fn salvage_state(replicas: &[Replica], workshop: &Path, report: &mut Report) -> Result<State, String> {
-    let (scratch, mut remains) = (workshop.join("scratch"), Vec::new());
-    let stores: Vec<PathBuf> = replicas.iter().flat_map(Replica::stores).collect();
-    for (n, store) in stores.iter().enumerate() {
-        match Remains::read(store, &scratch.join(n.to_string())) {
-            Ok(read) => {
-                stdio::say!("{}: unreadable key ranges: {}", store.display(), read.gaps(&[]).count());
-                remains.push(read);
+/// The readable records of one store.
+struct ReadStore {
+    path: PathBuf,
+    remains: Remains,
+    /// The Raft id of its member.
+    raft_id: u64,
+    is_set_aside: bool,
+    /// The index of its checkpoint, and the members at that point.
+    index: u64,
+    members: Vec<MemberDoc>,
+}
+
+fn read_stores(replicas: &[Replica], scratch: &Path) -> Result<Vec<ReadStore>, String> {
+    let mut stores = Vec::new();
+    let paths = replicas.iter().flat_map(|replica| replica.stores().into_iter().map(move |path| (replica, path)));
+    for (n, (replica, path)) in paths.enumerate() {
+        match Remains::read(&path, &scratch.join(n.to_string())) {
+            Ok(remains) => {
+                stdio::say!("{}: unreadable key ranges: {}", path.display(), remains.gaps(&[]).count());
+                let (index, members) = members_in(&remains).map_err(|e| e.to_string())?;
+                let raft_id = replica.identity.membership.as_ref().map_or(0, |membership| membership.raft_id);
+                let is_set_aside = !path.starts_with(replica.dir.join("state"));
+                stores.push(ReadStore { path, remains, raft_id, is_set_aside, index, members });
             }
             Err(e) if e.kind == crate::sys::fatal::Kind::Damage => stdio::say!("skipping {e}"),
             Err(e) => return Err(e.to_string()),
         }
     }
+    Ok(stores)
+}
+
+/// Leaves out the stores of quarantined members. Their logs are as good as any other.
+fn skip_quarantined(stores: &mut Vec<ReadStore>, log: &SalvagedLog) -> Result<(), String> {
+    let Some(newest) = stores.iter().max_by_key(|store| (!store.members.is_empty(), store.index)) else {
+        return Ok(());
+    };
+    let later = log.commands.range(newest.index + 1..).map(|(_, command)| command);
+    let members = quarantine::members_after(newest.members.clone(), later);
+
+    stores.retain(|store| {
+        // `repair --refetch` ends a quarantine, but the store that it has set aside stays wrong.
+        let before_repair = if store.is_set_aside { check_source(&store.members, store.raft_id) } else { Ok(()) };
+        let checked = before_repair.and(check_source(&members, store.raft_id));
+        checked.inspect_err(|why| stdio::say!("skipping {}: {}", store.path.display(), why.message())).is_ok()
+    });
+    if stores.is_empty() {
+        return Err(format!("all readable data is in quarantine: {}", quarantine::ADVICE));
+    }
+    Ok(())
+}
+
+/// Builds the state of a checkpoint in `workshop`.
+fn salvage_state(
+    replicas: &[Replica],
+    quarantine: Override,
+    workshop: &Path,
+    report: &mut Report,
+) -> Result<State, String> {
+    let scratch = workshop.join("scratch");
+    let mut stores = read_stores(replicas, &scratch)?;
+    let log = read_logs(replicas)?;
+    if !quarantine.accept_quarantined {
+        skip_quarantined(&mut stores, &log)?;
+    }
+    let remains = stores.into_iter().map(|store| store.remains).collect();
+
     let mut options = Options::default();
-    options.engine = stores.iter().find_map(|store| detect_engine(store)).unwrap_or(options.engine);
+    let engine = replicas.iter().flat_map(Replica::stores).find_map(|store| detect_engine(&store));
+    options.engine = engine.unwrap_or(options.engine);
     let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
     let level = replicas.iter().map(|replica| replica.identity.feature_level).max().unwrap_or(1);
-    let salvaged =
-        salvage(remains, &read_logs(replicas)?, store, level, |collection, body| report.add_orphan(collection, body));
+    let salvaged = salvage(remains, &log, store, level, |collection, body| report.add_orphan(collection, body));
     let (state, losses) =
         salvaged.map_err(|e| if e.is_damage() { format!("{e}: {RESTORE_ADVICE}") } else { e.to_string() })?;
     report.collections = losses;

@@ -320,10 +320,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             let e = std::io::Error::other("only a pinned view can be sent");
             return Err(StreamingError::Unreachable(Unreachable::new(&e)));
         };
-        // With a second copy, the wrong data could become the majority's.
-        if self.network.snapshots.store.state().quarantine_of(self.network.id).is_some() {
-            let e =
-                std::io::Error::other("this leader's data differs from that of the majority, so it sends no snapshot");
+        if let Err(e) = self.network.snapshots.store.state().check_source(self.network.id) {
             return Err(StreamingError::Unreachable(Unreachable::new(&e)));
         }
 

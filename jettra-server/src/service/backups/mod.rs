@@ -18,7 +18,6 @@ use tokio::time::Instant;
 
 use super::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, Grant, INSPECT, LIST_BACKUPS, RESTORE};
 use super::context::Context;
-use super::quarantine::Extent;
 use super::restore::{self, ArchiveChoice, Origin, RestoreOptions, Restored};
 use super::shared::{Service, internal};
 use super::stream::{Output, Sink, StreamError};
@@ -44,9 +43,9 @@ pub async fn create(service: &Service, context: &Context, db: Option<DatabaseNam
     }
     let cluster = &service.cluster;
     cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
-    service.check_sound(Extent::Unknown)?;
     let consensus = cluster.consensus()?;
     let state = consensus.state();
+    state.check_source(consensus.id()).map_err(|e| Error::unavailable(format!("{}: use another node", e.message())))?;
     if let Some(db) = &db
         && state.list_collections(db).is_empty()
     {

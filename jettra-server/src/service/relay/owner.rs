@@ -109,7 +109,8 @@ impl Owner {
 /// Calls another member on behalf of a client.
 ///
 /// # Errors
-/// The member's error. If it does not respond: `timeout` (outcome unknown) if `may_write`, otherwise `unavailable`.
+/// The member's error; `unavailable` at once if it is known to be down. If it does not respond: `timeout` (outcome
+/// unknown) if `may_write`, otherwise `unavailable`.
 pub async fn call_member<T: DeserializeOwned>(
     service: &Service,
     member: &MemberDoc,
@@ -118,9 +119,14 @@ pub async fn call_member<T: DeserializeOwned>(
     may_write: bool,
 ) -> Result<T> {
     let consensus = service.cluster.consensus()?;
+    let no_response = || format!("{} must serve this request and does not respond", member.id);
+    // A call that has begun is not abandoned, because the member may be at work on it.
+    if service.cluster.local.is_down(&consensus, member.raft_id) {
+        return Err(Error::unavailable(format!("{}: try again", no_response())));
+    }
+
     let peer = service.cluster.peers.member(member.raft_id, &member.url);
     let envelope = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: member.raft_id, body };
-    let no_response = || format!("{} must serve this request and does not respond", member.id);
     peer.call_json(path, &envelope, timeout).await.map_err(|error| match error {
         PeerError::Refused(error) => error,
         PeerError::NoAnswer { .. } if may_write => Error::in_doubt(&no_response()),

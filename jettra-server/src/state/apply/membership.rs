@@ -68,6 +68,7 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
                 incarnation: member.incarnation.clone(),
                 placement: Placement::default(),
                 quarantine: BTreeSet::new(),
+                entry_capacity: None,
             },
         };
         put(stage, doc)?;
@@ -122,6 +123,7 @@ pub(super) fn register(
             incarnation: incarnation.to_owned(),
             placement: Placement::default(),
             quarantine: BTreeSet::new(),
+            entry_capacity: None,
         },
     };
     let raft_id = doc.raft_id;
@@ -161,6 +163,7 @@ pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Comm
             (_, true) => Status::Paused,
             (_, false) => Status::Active,
         };
+        doc.entry_capacity = change.entry_capacity.or(doc.entry_capacity);
         if let Some(url) = &change.url {
             doc.url.clone_from(url);
         }

@@ -364,6 +364,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
         replica: record.find("replica").map(|_| record.value("replica")).transpose()?,
         placement: record.find("placement").map(|_| record.value("placement")).transpose()?,
         quarantine: record.find("quarantine").map(|_| record.value("quarantine")).transpose()?,
+        entry_capacity: record.find("entry_capacity").map(|_| record.value("entry_capacity")).transpose()?,
     })
 }
 

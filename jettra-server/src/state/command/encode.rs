@@ -438,6 +438,9 @@ fn node_change(change: &NodeChange, object: &mut Object<'_>) {
     if let Some(quarantine) = &change.quarantine {
         object.value("quarantine", quarantine);
     }
+    if let Some(bytes) = &change.entry_capacity {
+        object.value("entry_capacity", bytes);
+    }
 }
 
 fn push_json(out: &mut Vec<u8>, value: &impl Serialize) {

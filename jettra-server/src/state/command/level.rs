@@ -227,12 +227,23 @@ fn of_history(action: &HistoryOp) -> u64 {
 }
 
 fn of_node_change(change: &NodeChange) -> u64 {
-    let NodeChange { id: _, role: _, status: _, paused: _, url: _, description: _, replica, placement, quarantine } =
-        change;
+    let NodeChange {
+        id: _,
+        role: _,
+        status: _,
+        paused: _,
+        url: _,
+        description: _,
+        replica,
+        placement,
+        quarantine,
+        entry_capacity,
+    } = change;
     highest([
         needed_if(replica.is_some(), feature::REPLICAS),
         needed_if(placement.is_some(), feature::AUTOPILOT),
         needed_if(quarantine.is_some(), feature::QUARANTINE),
+        needed_if(entry_capacity.is_some(), feature::MEMBER_CAPACITY),
     ])
 }
 

@@ -318,6 +318,8 @@ pub struct NodeChange {
     pub placement: Option<PlacementUpdate>,
     /// Replaces the collections that the member must not serve.
     pub quarantine: Option<BTreeSet<CollectionId>>,
+    /// The bytes of memory that the member has for one log entry.
+    pub entry_capacity: Option<u64>,
 }
 
 impl NodeChange {
@@ -333,6 +335,7 @@ impl NodeChange {
             replica: None,
             placement: None,
             quarantine: None,
+            entry_capacity: None,
         }
     }
 }

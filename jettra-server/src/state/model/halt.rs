@@ -15,6 +15,9 @@ pub enum Halt {
     /// A log entry that this version cannot apply.
     #[error("log entry {index} cannot be applied by this version: {what}; upgrade this node")]
     Command { index: u64, what: String },
+    /// A log entry that needs more memory than this node has.
+    #[error("log entry {index} needs more memory than this node's MemoryBytes allows")]
+    Oversized { index: u64 },
     /// The state needs a newer version: see [`crate::feature`].
     #[error("{what}")]
     Level { what: String },
@@ -35,7 +38,7 @@ impl Halt {
             Halt::Storage(e) => e.kind,
             Halt::Damage { .. } => Kind::Damage,
             Halt::Command { .. } | Halt::Level { .. } => Kind::OtherVersion,
-            Halt::Misuse { .. } => Kind::Other,
+            Halt::Oversized { .. } | Halt::Misuse { .. } => Kind::Other,
         };
         FatalError::new(kind, self.to_string())
     }

@@ -14,7 +14,7 @@ use crate::state::command::{AuthContext, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
     CatalogVersion, ClusterIdentity, Database, Envelope, Halt, Leadership, MemberDoc, Outcome, RESTORING, RULES,
-    SETTINGS_DOC, Settings, Staging, StagingContents, User, staging_name, system,
+    SETTINGS_DOC, Settings, Staging, StagingContents, User, check_source, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -116,6 +116,11 @@ impl State {
         let view = self.view();
         let member = view.core.members.values().find(|member| member.raft_id == raft_id)?;
         (!member.quarantine.is_empty()).then(|| member.quarantine.clone())
+    }
+
+    /// [`check_source`] with the members of this state.
+    pub(crate) fn check_source(&self, raft_id: u64) -> Result<(), Error> {
+        check_source(&self.members(), raft_id)
     }
 
     /// The recent leaderships, oldest first.

@@ -23,8 +23,8 @@ use self::sources::Sources;
 use super::apply;
 use super::machine::State;
 use super::model::{
-    Content, EntrySpans, Envelope, FEATURE_DOC, FeatureDoc, Halt, HistorySummary, META_APPLIED, META_FORMAT,
-    STATE_FORMAT, Stats, StoredOptions, system,
+    Content, EntrySpans, Envelope, FEATURE_DOC, FeatureDoc, Halt, HistorySummary, META_APPLIED, META_FORMAT, MemberDoc,
+    Meta, STATE_FORMAT, Stats, StoredOptions, system,
 };
 use super::stage::Stage;
 use super::view::View;
@@ -88,6 +88,21 @@ pub fn salvage(
         }
     }
     Ok((state, losses))
+}
+
+/// The last log index that a replica has applied, and its readable member documents. Blocks.
+///
+/// # Errors
+/// I/O errors.
+pub fn members_in(replica: &Remains) -> Result<(u64, Vec<MemberDoc>), Halt> {
+    let meta = replica.get(&keys::meta(META_APPLIED))?.value.as_ref().and_then(Meta::decode);
+
+    let mut members = Vec::new();
+    for record in replica.scan(&keys::current_prefix(system::CLUSTERNODES)) {
+        let version = record?.1.value.and_then(|value| Envelope::decode_owned(value).ok());
+        members.extend(version.and_then(|version| serde_json::from_slice::<MemberDoc>(version.body()?).ok()));
+    }
+    Ok((meta.and_then(|meta| meta.index).unwrap_or(0), members))
 }
 
 /// Writes the records of the new store, and adds up their digests.

@@ -2,6 +2,8 @@
 //!
 //! The estimate uses only logical sizes, because the staged records depend on a replica's pins and on its stored history.
 
+use std::cell::Cell;
+
 use super::Stage;
 use crate::error::{Cause, Error, Result};
 use crate::limits;
@@ -13,10 +15,14 @@ pub const WRITE_BYTES: usize = 512;
 const REDO_COPIES: u64 = 2;
 
 /// The estimated memory of an entry.
-#[derive(Debug, Default, Clone, Copy)]
+#[derive(Debug, Default)]
 pub struct EntryMemory {
     /// `None` for an entry that limits itself, such as an expiry.
     pub allowance: Option<Allowance>,
+    /// The most that this node can stage, if that is limited. Unlike the allowance, it differs between members.
+    pub capacity: Option<u64>,
+    /// Whether a command has exceeded `capacity`. Its outcome is then not that of the other members, so `apply` must halt.
+    pub is_oversized: Cell<bool>,
     /// The bytes of the current command, without its redo effects.
     command: u64,
     /// The bytes of the earlier commands, likewise.
@@ -34,6 +40,13 @@ impl EntryMemory {
 
     pub(super) fn next_command(&mut self) {
         self.earlier += std::mem::take(&mut self.command);
+    }
+
+    /// The error only ends the command early.
+    fn check_capacity(&self, used: u64) -> Result<()> {
+        let Some(capacity) = self.capacity.filter(|capacity| used > *capacity) else { return Ok(()) };
+        self.is_oversized.set(true);
+        Err(too_large(capacity))
     }
 
     /// Replaces an error that asks for a reservation with a final one, if the proposer can take a smaller step.
@@ -61,7 +74,7 @@ impl Stage<'_> {
 
         match allowance {
             Allowance::Ordinary | Allowance::Splittable if used <= limits::ENTRY_MEMORY => Ok(()),
-            Allowance::Reserved { bytes, .. } if used <= bytes => Ok(()),
+            Allowance::Reserved { bytes, .. } if used <= bytes => self.memory.check_capacity(used),
             Allowance::Reserved { bytes, is_final: true } => Err(too_large(bytes)),
             _ => Err(Error::too_large("the write needs a reservation of memory").because(Cause::NeedsMemory, true)),
         }

@@ -56,6 +56,17 @@ impl Limits {
         self.total.saturating_sub(limits::APPLY_RESERVE + limits::COMPACTION_RESERVE)
     }
 
+    /// The shared memory that a large log entry must leave to small requests.
+    pub fn for_small_requests(&self) -> usize {
+        self.shared / 16
+    }
+
+    /// The most that one log entry can stage while the node is idle.
+    pub fn entry_capacity(&self) -> u64 {
+        let bytes = limits::APPLY_RESERVE + self.shared - self.for_small_requests();
+        limits::MIN_ENTRY_CAPACITY.max(bytes as u64)
+    }
+
     /// The most that the bodies of all writes can have together.
     pub fn max_request_bytes(&self) -> usize {
         self.requests.min(self.shared / Class::Request.weight())

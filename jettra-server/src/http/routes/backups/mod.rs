@@ -6,6 +6,7 @@ mod schedule;
 
 use std::sync::Arc;
 
+use futures_util::StreamExt as _;
 use jettra_client::wire::{BackupPolicy, BackupScheduleChange, Undo};
 use serde_json::{Value, json};
 
@@ -57,9 +58,10 @@ async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
         all.push(json!({ "file": name, "node": node, "records": records, "state": "being written" }));
     }
     if !request.query.flag("here")? {
-        for member in peers::other_members(&app.service)? {
+        let mut listings = peers::list_all(&app.service, request, detail)?;
+        while let Some((_, files)) = listings.next().await {
             // The backups of an unreachable member could not be used now.
-            all.extend(peers::list(&app.service, request, &member, detail).await.unwrap_or_default());
+            all.extend(files.unwrap_or_default());
         }
         let name = |backup: &Value| backup.as_str().or_else(|| backup["file"].as_str()).unwrap_or_default().to_owned();
         all.sort_by_cached_key(|backup| by_time(&name(backup)));

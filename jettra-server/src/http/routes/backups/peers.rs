@@ -8,6 +8,8 @@ use std::time::Duration;
 use axum::http::HeaderValue;
 use axum::http::header::RANGE;
 use bytes::Bytes;
+use futures_util::stream::FuturesOrdered;
+use futures_util::{Stream, StreamExt as _};
 use jettra_client::wire::ErrorCode;
 use serde_json::Value;
 use tokio::runtime::Handle;
@@ -40,13 +42,23 @@ pub(super) enum Location {
     Remote(Box<MemberDoc>),
 }
 
-pub fn other_members(service: &Service) -> Result<Vec<MemberDoc>> {
+/// Lists the backups of all other members concurrently, in the order of their names.
+pub fn list_all<'a>(
+    service: &'a Service,
+    request: &'a Request,
+    detail: bool,
+) -> Result<impl Stream<Item = (MemberDoc, Result<Vec<Value>>)> + Unpin + Send + 'a> {
     let consensus = service.cluster.consensus()?;
-    Ok(consensus.state().members().into_iter().filter(|member| member.raft_id != consensus.id()).collect())
+    let others = consensus.state().members().into_iter().filter(|member| member.raft_id != consensus.id());
+    let listings = others.map(|member| async move {
+        let files = list(service, request, &member, detail).await;
+        (member, files)
+    });
+    Ok(listings.collect::<FuturesOrdered<_>>())
 }
 
 /// Another member's response to `GET /api/backups`.
-pub async fn list(service: &Service, request: &Request, member: &MemberDoc, detail: bool) -> Result<Vec<Value>> {
+async fn list(service: &Service, request: &Request, member: &MemberDoc, detail: bool) -> Result<Vec<Value>> {
     let listing = request.subrequest("/api/backups", &[("detail", &detail.to_string())]);
     let response = proxy::to_member(service, member, &listing, LIST_TIMEOUT).await?;
     Ok(response.whole().and_then(|body| serde_json::from_slice(body).ok()).unwrap_or_default())
@@ -62,8 +74,9 @@ pub(super) async fn locate(service: &Service, request: &Request, name: &str) -> 
     if request.query.flag("here")? {
         return Err(error);
     }
-    for member in other_members(service)? {
-        match list(service, request, &member, false).await {
+    let mut listings = list_all(service, request, false)?;
+    while let Some((member, names)) = listings.next().await {
+        match names {
             Ok(names) if names.iter().any(|listed| listed == name) => return Ok(Location::Remote(Box::new(member))),
             Ok(_) => {}
             // A member that does not respond may have it.

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
-use jettra_client::wire::{BackupReport, BackupSchedule, BackupStatus, Status};
+use jettra_client::wire::{BackupReport, BackupSchedule, BackupStatus};
 
 use super::peers;
 use crate::error::Result;
@@ -25,12 +24,9 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupReport> {
     let observed = directory.observed.lock().clone();
     let sizes = |name: &str| [directory.size(name), observed.copy_size(name)];
     let mut newest = made.iter().position(|one| sizes(&one.backup.file).into_iter().any(|size| one.has_size(size)));
-    let mut members = peers::other_members(&app.service)?;
-    members.retain(|member| member.status != Status::Inactive);
-    let mut listings: FuturesUnordered<_> =
-        members.iter().map(|member| peers::list(&app.service, request, member, true)).collect();
+    let mut listings = peers::list_all(&app.service, request, true)?;
     while newest.unwrap_or(made.len()) > 0
-        && let Some(files) = listings.next().await
+        && let Some((_, files)) = listings.next().await
     {
         let files = files.unwrap_or_default();
         let size = |name: &str| files.iter().find(|file| file["file"] == name).and_then(|file| file["bytes"].as_u64());

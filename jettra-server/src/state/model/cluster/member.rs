@@ -6,6 +6,7 @@ use jettra_client::wire::{Role, Status};
 use serde::{Deserialize, Serialize};
 
 use super::placement::Placement;
+use crate::error::Error;
 use crate::storage::keys::CollectionId;
 
 /// A document of `_clusternodes`. The order of the fields is part of the stored format.
@@ -40,4 +41,23 @@ pub struct MemberDoc {
     /// The collections and indexes in which the member differs from a majority of the voters. The catalog stands for all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub quarantine: BTreeSet<CollectionId>,
+    /// The bytes of memory that the member has for one log entry, as it last reported them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry_capacity: Option<u64>,
+}
+
+/// Checks that the state of the member `raft_id` may leave it: as a snapshot, for a repair, in a backup or as a new cluster.
+///
+/// # Errors
+/// `unavailable` if the member is in quarantine and `members` has a sound one, whether or not that one responds. With a
+/// second copy, wrong data could become the majority's.
+pub fn check_source(members: &[MemberDoc], raft_id: u64) -> Result<(), Error> {
+    let has_sound_member = members.iter().any(|doc| doc.voter.is_some() && doc.quarantine.is_empty());
+    match members.iter().find(|doc| doc.raft_id == raft_id) {
+        Some(source) if has_sound_member && !source.quarantine.is_empty() => Err(Error::unavailable(format!(
+            "{} is in quarantine, because its data differs from that of the majority",
+            source.id
+        ))),
+        _ => Ok(()),
+    }
 }

@@ -1,0 +1,61 @@
+//! Stores this node's capacity for a large entry in its member document, where it stands for the node while that is down.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::cluster::routing::call::Call;
+use crate::document::NodeName;
+use crate::error::Result;
+use crate::feature;
+use crate::raft::Consensus;
+use crate::state::{Command, NodeChange, Op};
+
+/// The pause between runs until the capacity is stored, and afterwards.
+const FIRST_INTERVAL: Duration = Duration::from_millis(100);
+const INTERVAL: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(super) struct CapacityRecorder {
+    is_stored: bool,
+    /// The log index of the last report. The local document is outdated until that is applied.
+    reported_at: u64,
+}
+
+impl PeriodicTask for CapacityRecorder {
+    const NAME: &'static str = "the task that reports this node's capacity";
+
+    fn due(&self) -> Due {
+        Due::After(if self.is_stored { INTERVAL } else { FIRST_INTERVAL })
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let state = consensus.state();
+        if state.feature_level() < feature::MEMBER_CAPACITY || consensus.applied_index() < self.reported_at {
+            return;
+        }
+
+        let members = state.members();
+        let Some(own) = members.iter().find(|doc| doc.raft_id == consensus.id()) else { return };
+        let capacity = cx.local.options().memory.entry_capacity();
+        self.is_stored = own.entry_capacity == Some(capacity);
+
+        // No other node writes without the only member.
+        if self.is_stored || members.len() == 1 || consensus.raft_status().live_leader.is_none() {
+            return;
+        }
+        match report(cx, &own.id, capacity).await {
+            Ok(index) => self.reported_at = index,
+            Err(error) => tracing::debug!(%error, "failed to report this node's capacity; retrying"),
+        }
+    }
+}
+
+/// Returns the log index of the report.
+async fn report(cx: &TaskContext, name: &str, capacity: u64) -> Result<u64> {
+    let change = NodeChange { entry_capacity: Some(capacity), ..NodeChange::of(NodeName::parse(name)?) };
+    let command = Command::new(Op::ClusterUpdateNode { nodes: vec![change] });
+    Ok(cx.writer.submit(&Call::internal(PROPOSE_TIMEOUT), &command).await?.index)
+}
