@@ -321,6 +321,8 @@ pub const SECOND_HASHES: u64 = 12;
 
 /// From this level on, a member's document has its capacity for a large entry, which counts while the member is down.
 pub const MEMBER_CAPACITY: u64 = 13;
+/// From this level on, a member's document keeps the alias under which it was registered.
+pub const MEMBER_ALIASES: u64 = 13;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

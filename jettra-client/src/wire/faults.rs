@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct NodeFault {
-    /// `disk` (the log is not synced), `apply` (entries are not applied), `full_disk`, `link` or `fenced`. Later
-    /// versions may add kinds.
+    /// `disk` (the log is not synced), `apply` (entries are not applied), `full_disk`, `link`, `fenced` or `move` (the
+    /// node waits to be accepted at another URL). Later versions may add kinds.
     pub kind: String,
     /// The `NodeID` of the affected node.
     pub node: String,

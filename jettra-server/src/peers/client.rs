@@ -49,8 +49,28 @@ impl Peer {
         serde_json::from_slice(&answer?).map_err(|e| self.no_answer(format!("invalid JSON in the response: {e}")))
     }
 
+    /// Calls `path` on a process that claims to be the member, without accepting it. The response is discarded, because it
+    /// may come from a copy.
+    pub(crate) async fn call_claimant(
+        &self,
+        path: &str,
+        body: &impl serde::Serialize,
+        limit: Duration,
+    ) -> Result<(), PeerError> {
+        let call = async { self.call_in(self.session_with_claimant().await?, path, body).await.map(drop) };
+        Box::pin(tokio::time::timeout(limit, call)).await.unwrap_or_else(|_| Err(self.silent(limit)))
+    }
+
     async fn call_once(&self, path: &str, body: &impl serde::Serialize) -> Result<Bytes, PeerError> {
-        let session = self.session().await?;
+        self.call_in(self.session().await?, path, body).await
+    }
+
+    async fn call_in(
+        &self,
+        session: Arc<Session>,
+        path: &str,
+        body: &impl serde::Serialize,
+    ) -> Result<Bytes, PeerError> {
         let sequence = session.next();
         let sealed = session.key.seal_json_call(path, sequence, body);
         let sealed = sealed.map_err(|e| PeerError::Refused(Error::internal(format!("cannot encode the call: {e}"))))?;

@@ -196,6 +196,18 @@ impl Peer {
         outcome.ok()
     }
 
+    /// Opens a session with the process at this URL, although this node does not accept it as the member. No other call may
+    /// use that session.
+    pub(super) async fn session_with_claimant(&self) -> Result<Arc<Session>, PeerError> {
+        let caller = self.peers.caller();
+        let (request, _) = self.exchange_nonces(&caller).await?;
+        let Authenticated { session, responder, .. } = self.exchange_proofs(&caller, request).await?;
+        match responder.rejection {
+            Some(rejection) => Err(PeerError::NotLetIn(Error::unavailable(rejection.to_string()))),
+            None => Ok(Arc::new(session)),
+        }
+    }
+
     /// Returns the request for the second step, without proofs, and whether the peer has a secret. Each side contributes a
     /// nonce, so neither accepts a proof from an earlier handshake.
     async fn exchange_nonces(&self, caller: &Caller) -> Result<(ProveRequest, bool), PeerError> {

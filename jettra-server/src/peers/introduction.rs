@@ -4,7 +4,9 @@
 //! [`Gatekeeper`] decides. Versions before 0.5 ignore the additional fields and send none.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -35,6 +37,10 @@ pub struct Introduction {
     pub is_fenced: bool,
     /// Absent until its Raft has started.
     pub lineage: Option<Lineage>,
+    /// Whether its data directory has run at a URL that the cluster may have registered without its knowledge. Versions before
+    /// 0.7 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_moving: Option<bool>,
 }
 
 /// A summary of a node's history, and of the cluster as that node knows it.
@@ -97,10 +103,66 @@ pub enum Rejection {
     Diverged,
     #[error("one of the two nodes is fenced: see its doctor")]
     Fenced,
+    /// The caller is not at the member's registered URL, and is not accepted at its own yet.
+    #[error("it is not known yet whether the member has moved or was copied: it {wait}")]
+    Waiting { wait: Wait },
     /// Also stands for the reasons of later versions.
     #[error("it is not known yet whether the member has moved or was copied: try again in a moment")]
     #[serde(other)]
     Undecided,
+}
+
+impl Rejection {
+    /// Whether the rejected node may still turn out to be the member.
+    pub fn is_provisional(&self) -> bool {
+        matches!(self, Rejection::Waiting { .. } | Rejection::Undecided)
+    }
+}
+
+/// Why a node is not accepted at another URL than the member's registered one. The most informative reason comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(tag = "for", rename_all = "camelCase")]
+pub enum Wait {
+    /// The member has moved away from that URL, and the data directory is from before the move.
+    Outdated,
+    /// The setting `manualMoves` requires an operator's confirmation.
+    Confirmation,
+    /// The node looks like a copy, so the original gets this long to return. A confirmation does not shorten the wait.
+    Original { seconds: u64 },
+    /// The original must stay silent for this long, unless an operator confirms the move.
+    Silence { seconds: u64 },
+    /// The member has given no reason, or one of a later version.
+    #[serde(other)]
+    Verdict,
+}
+
+impl Wait {
+    /// The rest of this wait after `elapsed`.
+    pub fn after(self, elapsed: Duration) -> Wait {
+        let rest = |seconds: u64| seconds.saturating_sub(elapsed.as_secs()).max(1);
+        match self {
+            Wait::Original { seconds } => Wait::Original { seconds: rest(seconds) },
+            Wait::Silence { seconds } => Wait::Silence { seconds: rest(seconds) },
+            Wait::Outdated | Wait::Confirmation | Wait::Verdict => self,
+        }
+    }
+}
+
+/// The rest of a sentence about the node.
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Wait::Outdated => f.write_str(
+                "waits for an operator, because its data directory is from before the member's move to another URL",
+            ),
+            Wait::Confirmation => f.write_str("waits for an operator, because of the setting manualMoves"),
+            Wait::Original { seconds } => {
+                write!(f, "waits about {seconds} s more, because it looks like a copy whose original is restarting")
+            }
+            Wait::Silence { seconds } => write!(f, "waits about {seconds} s more, because it could be a copy"),
+            Wait::Verdict => f.write_str("waits until the members accept it at that URL"),
+        }
+    }
 }
 
 /// The body of `prove`.

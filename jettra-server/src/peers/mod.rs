@@ -61,7 +61,7 @@ pub use failure::PeerError;
 pub use hearing::ContactTracker as Hearing;
 pub use hearing::{ContactTracker, Other};
 pub(crate) use introduction::{
-    CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello, Tip,
+    CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello, Tip, Wait,
 };
 pub use line::{Line, Receiver, Sender};
 pub use own_process::OwnProcess;

@@ -48,12 +48,13 @@ fn a_member_that_returns_to_its_former_url_during_a_partition_is_found() {
 
         // The member never learns that its second URL was registered.
         mover.machine.stop().await;
-        let before_the_move = mover.machine.disk().image();
         mover.move_port();
         mover.start().await;
+        sleep(2 * SECOND).await;
+        let before_the_registration = mover.machine.disk().image();
         is_registered(&cluster.nodes[0], mover).await;
         mover.kill().await;
-        mover.machine.disk().restore(&before_the_move);
+        mover.machine.disk().restore(&before_the_registration);
 
         cluster.impair(&[2], &[0, 1], LinkFault::RejectOpened);
         mover.machine.set_port(port);

@@ -7,7 +7,7 @@ use super::harness::{Cluster, LIMIT, Node, SECOND, Writers, eventually, send, si
 use crate::network::LinkFault;
 
 /// The id of the document that only copies receive.
-const STAGED: &str = "staged";
+pub const STAGED: &str = "staged";
 
 /// Unstarted nodes on snapshots of the nodes at `positions`, with only each other as `Peers`.
 pub fn copy_of(original: &Cluster, positions: &[usize]) -> Cluster {
@@ -43,16 +43,16 @@ async fn responds_with(node: &Node, path: &str, text: &str) {
     .await;
 }
 
-async fn is_registered(observer: &Node, node: &Node) {
+pub async fn is_registered(observer: &Node, node: &Node) {
     responds_with(observer, &format!("/api/doc?db=_system&col=_clusternodes&id={}", node.id), &node.url()).await;
 }
 
-async fn rejects_writes(node: &Node) {
+pub async fn rejects_writes(node: &Node) {
     let response = node.post("/api/doc?db=shop&col=orders&timeout=3", json!({ "_id": STAGED })).await;
     assert!(response.status >= 500, "{}", response.body);
 }
 
-async fn is_fenced(node: &Node) {
+pub async fn is_fenced(node: &Node) {
     let next = node.advice("is fenced").await;
     assert!(next.contains("jettra-server clone"), "{next}");
     for path in ["/readyz", "/api/dbs?consistency=local"] {
@@ -62,7 +62,7 @@ async fn is_fenced(node: &Node) {
 }
 
 /// Checks that the running nodes have kept their URLs and all writes, and have none of a copy's.
-async fn is_unharmed(cluster: &Cluster, writers: Writers) {
+pub async fn is_unharmed(cluster: &Cluster, writers: Writers) {
     writers.go_on(5).await;
     for node in cluster.running() {
         is_registered(node, node).await;

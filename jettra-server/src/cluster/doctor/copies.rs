@@ -1,9 +1,10 @@
-//! The findings about copied and rolled-back data directories.
+//! The findings about copied and rolled-back data directories, and about moves, which look like copies.
 
 use std::collections::BTreeSet;
 
 use super::finding::Found;
-use super::input::HealthInput;
+use super::input::{HealthInput, is_headless};
+use crate::cluster::local::moves::WaitingMove;
 use crate::cluster::local::split_brain::copy_remedies;
 
 /// The only finding of a node that has fenced itself for `reason`.
@@ -34,4 +35,37 @@ pub(super) fn running(input: &HealthInput, found: &mut Vec<Found>) {
             copy.url
         ),
     }));
+}
+
+/// One finding for each node that waits to be accepted at its URL.
+pub(super) fn moves(input: &HealthInput, found: &mut Vec<Found>) {
+    found.extend(input.moves.iter().map(|waiting| waiting_move(input, waiting)));
+}
+
+pub(super) fn waiting_move(input: &HealthInput, waiting: &WaitingMove) -> Found {
+    let works = if waiting.name == input.asked {
+        "health probes and reads with consistency=local; the other members respond, but do not count this node yet"
+    } else if is_headless(input) {
+        "reads with consistency=local, from each node's own state"
+    } else {
+        "writes and reads on the other nodes"
+    };
+    Found {
+        key: format!("move of {} to {}", waiting.name, waiting.url),
+        since: None,
+        what: waiting.to_string(),
+        works: works.to_owned(),
+        at_risk: format!(
+            "{} neither votes nor replicates; if that node is a copy, accepting it fences the original",
+            waiting.name
+        ),
+        next: move_advice(input, waiting),
+    }
+}
+
+/// The confirmation must go to a node that makes the mover wait.
+pub(super) fn move_advice(input: &HealthInput, waiting: &WaitingMove) -> String {
+    let others = input.members.iter().filter(|member| member.heard && member.id != waiting.name);
+    let via = others.min_by_key(|member| member.id != input.asked);
+    waiting.advice(via.map_or("<another member>", |member| &member.url))
 }

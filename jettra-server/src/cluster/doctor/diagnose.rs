@@ -12,6 +12,7 @@ const FINDINGS: &[Finding] = &[
     votes::incompatible,
     split_brain::foreign_peers,
     copies::running,
+    copies::moves,
     votes::leaderless,
     replication::digest_alarms,
     faults::stalls,
@@ -57,6 +58,12 @@ pub fn diagnose(input: &HealthInput) -> Vec<Found> {
         NodePhase::Starts => return vec![non_member::starts(input)],
         NodePhase::Member | NodePhase::Alone => {}
     }
+
+    // A node that the members do not accept knows nothing current about them.
+    if let Some(waiting) = input.moves.iter().find(|waiting| waiting.name == input.asked) {
+        return vec![copies::waiting_move(input, waiting)];
+    }
+
     let mut found = Vec::from_iter(input.claim.as_ref().map(|claim| split_brain::second(input, claim)));
     FINDINGS.iter().for_each(|finding| finding(input, &mut found));
     found

@@ -3,9 +3,10 @@
 use jettra_client::wire::{ClusterEvent, Quorum};
 
 use crate::cluster::health::Fault;
+use crate::cluster::local::moves::WaitingMove;
 use crate::cluster::local::split_brain::Claim;
 use crate::cluster::status::report::Report;
-use crate::peers::Other;
+use crate::peers::{Other, Wait};
 use crate::raft::Replication;
 
 /// One node's view of the cluster at one moment, from which the checks derive their findings.
@@ -24,6 +25,8 @@ pub struct HealthInput {
     pub members: Vec<MemberHealth>,
     /// Stalled nodes and broken links.
     pub faults: Vec<Fault>,
+    /// The nodes that wait to be accepted at their URLs, which may include the observing node.
+    pub moves: Vec<WaitingMove>,
     /// The open alarms in the cluster event log.
     pub alarms: Vec<ClusterEvent>,
     /// How often the archive was interrupted within the last interval of the backup schedule.
@@ -89,6 +92,11 @@ pub struct MemberHealth {
 pub(super) fn quorum(input: &HealthInput) -> Quorum {
     let voters = input.members.iter().filter(|m| m.voter);
     Quorum::new(voters.clone().count() as u64, voters.filter(|m| m.heard).count() as u64)
+}
+
+/// The wait of `member` at a new URL, where it responds. An outdated directory does not stand for the member.
+pub(super) fn move_of<'a>(input: &'a HealthInput, member: &MemberHealth) -> Option<&'a WaitingMove> {
+    input.moves.iter().find(|waiting| waiting.name == member.id && waiting.wait != Wait::Outdated)
 }
 
 /// Whether the cluster has no leader, or no reachable majority of voters.

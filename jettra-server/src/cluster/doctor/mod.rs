@@ -92,7 +92,6 @@ impl Doctor {
         let mut notices = Vec::new();
         if let Some(consensus) = self.local.lifecycle.running() {
             notices.extend(notices::all(&consensus, environment.clock.now_ms()).await);
-            notices.extend(notices::waiting_moves(&self.local, &consensus.state().settings()));
             notices.extend(zones::notice(&self.local, &consensus).await);
             notices.extend(self.definitions.current(&consensus.state(), environment).await);
         }
@@ -152,6 +151,7 @@ impl Doctor {
             leaderless_since: None,
             members: Vec::new(),
             faults: Vec::new(),
+            moves: local.waiting_moves(),
             alarms: Vec::new(),
             archive_interruptions: 0,
             claim,

@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 use super::input::MemberHealth;
 use super::text::gib;
 use crate::backup::file::moment;
-use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::type_losses::{self, TypeLoss};
@@ -27,23 +26,6 @@ pub(super) async fn all(consensus: &Consensus, now_ms: u64) -> Vec<Finding> {
     let types = type_losses::recorded(consensus).await.into_values().map(lost_types);
     let roles = remaining_roles::notice(&consensus.state());
     schedule.chain(types).chain(roles).collect()
-}
-
-/// The members at new URLs that wait for an operator.
-pub(super) fn waiting_moves(local: &LocalNode, settings: &Settings) -> Vec<Finding> {
-    let notice = |(url, name): (String, String)| Finding {
-        since: local.environment.clock.now_ms(),
-        what: format!("a node at {url} claims to be {name}, and the setting manualMoves makes it wait"),
-        works: "everything that works without that member".to_owned(),
-        at_risk: format!("if that node is a copy, accepting it fences the original {name}"),
-        next: format!(
-            "if {name} has moved there, run jettra-shell {} -c 'cluster register {url}', and if this notice stays, add \
-             {url} to the Peers of this node and restart it; otherwise stop that node",
-            local.url()
-        ),
-        collection: None,
-    };
-    local.moves.waiting().into_iter().filter(|_| settings.manual_moves != 0).map(notice).collect()
 }
 
 pub(super) fn slowed_writes(member: &MemberHealth) -> Option<Finding> {

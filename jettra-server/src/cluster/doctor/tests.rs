@@ -78,6 +78,7 @@ fn healthy(voters: u64) -> HealthInput {
         leaderless_since: None,
         members: (1..=voters).map(member).collect(),
         faults: Vec::new(),
+        moves: Vec::new(),
         alarms: Vec::new(),
         archive_interruptions: 0,
         claim: None,

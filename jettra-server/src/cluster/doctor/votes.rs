@@ -1,9 +1,9 @@
 //! Checks of leadership, reachability and failure tolerance.
 
 use super::finding::Found;
-use super::input::{HealthInput, MemberHealth, is_headless, quorum};
-use super::split_brain;
+use super::input::{HealthInput, MemberHealth, is_headless, move_of, quorum};
 use super::text::{format_elapsed, said, shell};
+use super::{copies, split_brain};
 use crate::cluster::membership::upgrade::FULL_STOP;
 use crate::peers::Other;
 
@@ -34,7 +34,14 @@ pub(super) fn leaderless(input: &HealthInput, found: &mut Vec<Found>) {
     if !is_headless(input) || input.members.iter().any(|m| m.incompatible) {
         return;
     }
-    let silent: Vec<&MemberHealth> = input.members.iter().filter(|m| m.voter && !m.heard).collect();
+
+    // Voters that wait at new URLs respond, and have their own finding. They must not be mistaken for lost ones.
+    let missing = input.members.iter().filter(|m| m.voter && !m.heard);
+    let (moving, silent): (Vec<&MemberHealth>, Vec<_>) = missing.partition(|m| move_of(input, m).is_some());
+    if !quorum.holds() && quorum.active + moving.len() as u64 >= quorum.majority {
+        return;
+    }
+
     let who: Vec<String> =
         silent.iter().map(|m| format!("{} at {}{}", m.id, m.url, format_elapsed(input, m.silent_since))).collect();
     let since = input.leaderless_since.or_else(|| silent.iter().filter_map(|m| m.silent_since).max());
@@ -93,7 +100,9 @@ pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
         return;
     }
     let quorum = quorum(input);
-    for member in input.members.iter().filter(|m| m.is_member && !m.heard && !m.incompatible) {
+    for member in
+        input.members.iter().filter(|m| m.is_member && !m.heard && !m.incompatible && move_of(input, m).is_none())
+    {
         let what = match (member.voter, member.replica) {
             (true, _) => "a voter",
             (false, true) => "a read replica",
@@ -164,7 +173,10 @@ pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
     let since = silent.iter().filter_map(|m| m.silent_since).max();
     let next = match silent.first() {
         Some(member) if member.incompatible => FULL_STOP.to_owned(),
-        Some(member) => how_to_start(member.id.as_str()),
+        Some(member) => match move_of(input, member) {
+            Some(waiting) => copies::move_advice(input, waiting),
+            None => how_to_start(member.id.as_str()),
+        },
         None => format!("register one more node: {}", shell(input, "cluster register http://<its host>:8080")),
     };
     found.push(Found {

@@ -79,10 +79,14 @@ impl Sightings {
 }
 
 /// This node's last change of URL. If the member turns out to be still running there, this node is the copy.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LastMove {
     pub former_url: String,
+    /// The URL at which the node has since caught up and found itself registered. Until then, the cluster may have committed a
+    /// move that the directory lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub completed_at: Option<String>,
 }
 
 impl LastMove {

@@ -11,7 +11,7 @@
 //! - `disk_pressure`: when freeing garbage and log is not enough; `garbage_monitor`: reports the garbage
 //! - `clock`: cluster time
 //! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older
-//! - `copies`: the copied nodes that this one has met, and its own last move
+//! - `copies`: the copied nodes that this one has met, and its own last move; `moves`: the moves that are not registered yet
 //! - `founding`: the promise to found a cluster
 //! - `timeouts`: time limits that scale with the Raft timing
 //! - `node_url`: the canonical form of a node's URL

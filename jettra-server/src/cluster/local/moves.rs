@@ -1,63 +1,197 @@
-//! This node's records of members that appear at new URLs. `membership::incumbents` decides about them.
+//! This node's records of moves that are not registered yet, its own included. `membership::incumbents` decides about them.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A moved node announces itself every few seconds, so an entry of this age is obsolete.
-const LIFETIME: Duration = Duration::from_secs(15);
+use crate::peers::{Introduction, Wait};
+
+/// How long an operator's confirmation lasts. The node may have just been started.
+const APPROVAL_LIFETIME: Duration = Duration::from_secs(15);
+/// A waiting node repeats its handshakes more often than this.
+const CONTACT_LIFETIME: Duration = Duration::from_secs(5);
 const MAX_ENTRIES: usize = 64;
 
-/// Recent entries by URL.
-#[derive(Default)]
-struct Recent(BTreeMap<String, (String, Instant)>);
+/// A node that waits to be accepted as a member at another URL than the registered one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WaitingMove {
+    /// The member's `NodeID`.
+    pub name: String,
+    /// The node's `AdvertiseUrl`.
+    pub url: String,
+    pub wait: Wait,
+}
 
-impl Recent {
-    fn current(&mut self) -> &mut BTreeMap<String, (String, Instant)> {
-        self.0.retain(|_, (_, at)| at.elapsed() < LIFETIME);
-        &mut self.0
+impl WaitingMove {
+    /// The operator's next step. `via` is the URL of a member that does not wait.
+    pub fn advice(&self, via: &str) -> String {
+        let WaitingMove { name, url, wait } = self;
+        let register = format!("jettra-shell {via} -c \"cluster register {url}\"");
+        match wait {
+            Wait::Outdated => format!(
+                "stop that node, and start {name} on its current data directory; if that is lost, deregister {name} \
+                 and add it with an empty one; to accept the old directory although it lacks log entries, run {register}"
+            ),
+            Wait::Confirmation => format!("stop that node if it is a copy; if {name} has moved there, run {register}"),
+            Wait::Original { .. } => format!("wait if {name} has moved there; if that node is a copy, stop it"),
+            Wait::Silence { .. } | Wait::Verdict => {
+                format!("stop that node if it is a copy; if {name} has moved there, wait, or end the wait: {register}")
+            }
+        }
+    }
+}
+
+impl std::fmt::Display for WaitingMove {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} has started at {}, which is not its registered URL, and {}", self.name, self.url, self.wait)
+    }
+}
+
+/// Entries that expire unless they are renewed.
+struct Recent<K, V> {
+    lifetime: Duration,
+    entries: BTreeMap<K, (V, Instant)>,
+}
+
+impl<K: Ord, V> Recent<K, V> {
+    fn new(lifetime: Duration) -> Mutex<Self> {
+        Mutex::new(Recent { lifetime, entries: BTreeMap::new() })
+    }
+
+    fn current(&mut self) -> &mut BTreeMap<K, (V, Instant)> {
+        self.entries.retain(|_, (_, at)| at.elapsed() < self.lifetime);
+        &mut self.entries
     }
 
     /// Returns whether the entry is new.
-    fn insert(&mut self, url: &str, name: &str) -> bool {
+    fn insert(&mut self, key: K, value: V) -> bool {
         let entries = self.current();
-        let has_room = entries.len() < MAX_ENTRIES || entries.contains_key(url);
-        has_room && entries.insert(url.to_owned(), (name.to_owned(), Instant::now())).is_none()
+        let has_room = entries.len() < MAX_ENTRIES || entries.contains_key(&key);
+        has_room && entries.insert(key, (value, Instant::now())).is_none()
     }
 }
 
-#[derive(Default)]
+/// A process at another URL than the registered one of its Raft id.
+struct Claimant {
+    raft_id: u64,
+    name: String,
+    instance: String,
+    /// The reason for its wait, and when that was determined; `None` once it is accepted.
+    wait: Option<(Wait, Instant)>,
+}
+
+impl Claimant {
+    fn remaining_wait(&self) -> Option<Wait> {
+        self.wait.map(|(wait, since)| wait.after(since.elapsed()))
+    }
+}
+
 pub struct Moves {
-    /// The URLs that an operator has just registered, with the operator's name.
-    approved: Mutex<Recent>,
-    /// The URLs of the claimants that wait, with their `NodeID`.
-    waiting: Mutex<Recent>,
+    /// The URLs that an operator has just registered.
+    approved: Mutex<Recent<String, ()>>,
+    /// The claimants by their URL.
+    claimants: Mutex<Recent<String, Claimant>>,
+    /// Why each member, by Raft id, makes this node wait.
+    own_waits: Mutex<Recent<u64, Wait>>,
+    /// Whether this process has caught up, and found itself registered at its own URL.
+    is_registered: AtomicBool,
+}
+
+impl Default for Moves {
+    fn default() -> Self {
+        Moves {
+            approved: Recent::new(APPROVAL_LIFETIME),
+            claimants: Recent::new(CONTACT_LIFETIME),
+            own_waits: Recent::new(CONTACT_LIFETIME),
+            is_registered: AtomicBool::new(false),
+        }
+    }
 }
 
 impl Moves {
-    pub fn approve(&self, url: &str, operator: &str) {
-        self.approved.lock().insert(url, operator);
+    pub fn approve(&self, url: &str) {
+        self.approved.lock().insert(url.to_owned(), ());
     }
 
     pub fn is_approved(&self, url: &str) -> bool {
         self.approved.lock().current().contains_key(url)
     }
 
-    /// Records that the member `name` has appeared at `url`, and is not accepted there yet.
-    pub fn note_waiting(&self, name: &str, url: &str) {
-        if self.waiting.lock().insert(url, name) {
-            tracing::warn!(node = name, url, "a member has appeared at a new URL; it may be a copy, and must wait");
+    /// Records that `peer` is not at its registered URL. Without a `wait`, it is accepted there.
+    pub fn note_claimant(&self, peer: &Introduction, wait: Option<Wait>) {
+        let claimant = Claimant {
+            raft_id: peer.raft_id,
+            name: peer.name.clone(),
+            instance: peer.instance.clone(),
+            wait: wait.map(|wait| (wait, Instant::now())),
+        };
+        if self.claimants.lock().insert(peer.url.clone(), claimant)
+            && let Some(wait) = wait
+        {
+            tracing::warn!(node = peer.name, url = peer.url, "a member has appeared at a new URL, and {wait}");
         }
     }
 
-    pub fn end_waiting(&self, url: &str) {
-        self.waiting.lock().0.remove(url);
+    /// Records another contact with `peer`, and returns its wait if it has one.
+    pub fn renew(&self, peer: &Introduction) -> Option<Wait> {
+        let mut claimants = self.claimants.lock();
+        let (claimant, at) = claimants.current().get_mut(&peer.url).filter(|(one, _)| one.instance == peer.instance)?;
+        *at = Instant::now();
+        claimant.remaining_wait()
     }
 
-    /// The `NodeID` of each claimant that waits, by its URL.
-    pub fn waiting(&self) -> BTreeMap<String, String> {
-        self.waiting.lock().current().iter().map(|(url, (name, _))| (url.clone(), name.clone())).collect()
+    /// Forgets the claimant at `url`, which has turned out to be a copy.
+    pub fn forget(&self, url: &str) {
+        self.claimants.lock().entries.remove(url);
+    }
+
+    /// Ends the waits for `raft_id`, because the process `instance` is the member.
+    pub fn note_accepted(&self, raft_id: u64, instance: &str) {
+        let is_current = |one: &Claimant| one.raft_id != raft_id || (one.instance == instance && one.wait.is_none());
+        self.claimants.lock().entries.retain(|_, (claimant, _)| is_current(claimant));
+    }
+
+    /// The URLs to which member `raft_id` may be moving. It is not moving to one where an outdated directory runs.
+    pub fn urls_of(&self, raft_id: u64) -> Vec<String> {
+        let is_moving = |one: &Claimant| one.raft_id == raft_id && one.remaining_wait() != Some(Wait::Outdated);
+        let mut claimants = self.claimants.lock();
+        claimants.current().iter().filter(|(_, (one, _))| is_moving(one)).map(|(url, _)| url.clone()).collect()
+    }
+
+    /// The other nodes that this one makes wait.
+    pub fn waiting(&self) -> Vec<WaitingMove> {
+        let mut waiting = Vec::new();
+        for (url, (claimant, _)) in self.claimants.lock().current().iter() {
+            if let Some(wait) = claimant.remaining_wait() {
+                waiting.push(WaitingMove { name: claimant.name.clone(), url: url.clone(), wait });
+            }
+        }
+        waiting
+    }
+
+    /// Records whether and why `member` makes this node wait.
+    pub fn note_own_wait(&self, member: u64, wait: Option<Wait>) {
+        let mut waits = self.own_waits.lock();
+        waits.entries.remove(&member);
+        if let Some(wait) = wait {
+            waits.insert(member, wait);
+        }
+    }
+
+    /// Why the members make this node wait.
+    pub fn own_wait(&self) -> Option<Wait> {
+        self.own_waits.lock().current().values().map(|(wait, at)| wait.after(at.elapsed())).min()
+    }
+
+    pub fn set_registered(&self, is_registered: bool) {
+        self.is_registered.store(is_registered, Ordering::Relaxed);
+    }
+
+    /// Whether this process has caught up, and found itself registered at its own URL.
+    pub fn is_registered(&self) -> bool {
+        self.is_registered.load(Ordering::Relaxed)
     }
 }

@@ -10,7 +10,7 @@ use super::data_dir::DataDir;
 use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
 use super::lifecycle::Lifecycle;
-use super::moves::Moves;
+use super::moves::{Moves, WaitingMove};
 use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
@@ -212,11 +212,7 @@ impl LocalNode {
 
     /// Looks up a member by id, URL or `host:port`.
     pub fn find_member(&self, node: &str) -> Result<Option<MemberDoc>> {
-        let urls = match node.contains("://") {
-            true => vec![node.to_owned()],
-            false => vec![format!("http://{node}"), format!("https://{node}")],
-        };
-        let urls: Vec<String> = urls.iter().filter_map(|url| normalize_url(url).ok()).collect();
+        let urls = urls_meant_by(node);
         let members = self.state()?.members();
         // This node's current URL matches too, because a node that restarted on another port is registered there only later.
         let own = urls.iter().any(|url| url == self.url()).then(|| self.name());
@@ -225,11 +221,39 @@ impl LocalNode {
         Ok(found.and_then(|at| members.into_iter().nth(at)))
     }
 
-    /// Like [`Self::find_member`], but fails with `not_found` if there is no such member.
+    /// Like [`Self::find_member`], but also accepts a URL to which a member is moving, and the alias under which it was
+    /// registered. A URL that a member has left does not identify it.
+    pub fn resolve_member(&self, node: &str) -> Result<Option<MemberDoc>> {
+        if let Some(member) = self.find_member(node)? {
+            return Ok(Some(member));
+        }
+
+        let urls = urls_meant_by(node);
+        let is_at = |member: &MemberDoc, url: &String| {
+            self.moves.urls_of(member.raft_id).contains(url)
+                || self.peers.moved_to(member.raft_id).as_ref() == Some(url)
+                || member.alias.as_ref() == Some(url)
+        };
+        Ok(self.members()?.into_iter().find(|member| urls.iter().any(|url| is_at(member, url))))
+    }
+
+    /// Like [`Self::resolve_member`], but fails with `not_found` if there is no such member.
     pub fn known_member(&self, node: &str) -> Result<MemberDoc> {
-        self.find_member(node)?.ok_or_else(|| {
+        self.resolve_member(node)?.ok_or_else(|| {
             Error::not_found(format!("no member has the id or URL {}: see GET /api/cluster", quote_truncated(node)))
         })
+    }
+
+    /// This node's own wait. One member's objection does not matter to a node that has a leader.
+    pub fn own_waiting_move(&self) -> Option<WaitingMove> {
+        let wait = self.moves.own_wait()?;
+        let has_leader = self.lifecycle.running()?.raft_status().live_leader.is_some();
+        (!has_leader).then(|| WaitingMove { name: self.name(), url: self.url().to_owned(), wait })
+    }
+
+    /// The nodes that wait to be accepted at their URLs, beginning with this one.
+    pub fn waiting_moves(&self) -> Vec<WaitingMove> {
+        self.own_waiting_move().into_iter().chain(self.moves.waiting()).collect()
     }
 
     /// Waits up to `limit` for the node to know whether it belongs to a cluster.
@@ -251,6 +275,15 @@ impl LocalNode {
         let node = self.clone();
         supervise::spawn(name, work, move |why| node.lifecycle.fail(why));
     }
+}
+
+/// The URLs for which an operator may have written `node`, which is a URL or `host:port`.
+pub fn urls_meant_by(node: &str) -> Vec<String> {
+    let urls = match node.contains("://") {
+        true => vec![node.to_owned()],
+        false => vec![format!("http://{node}"), format!("https://{node}")],
+    };
+    urls.iter().filter_map(|url| normalize_url(url).ok()).collect()
 }
 
 fn is_corrupt(consensus: &Consensus) -> bool {

@@ -17,7 +17,8 @@ use super::register::{Registration, plan_register, register};
 use super::replicas::{demote, promote};
 use super::upgrade::upgrade;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::routing::call::{Call, Requester};
+use crate::cluster::local::node_url::normalize_url;
+use crate::cluster::routing::call::{Call, NODE_PRINCIPAL, Requester};
 use crate::cluster::routing::cluster_call::{ClusterCall, ClusterRequest};
 use crate::cluster::routing::forward::{Attempt, Forwarder, Reached};
 use crate::cluster::routing::messages::{Forwarded, Work, wrong_answer};
@@ -73,6 +74,16 @@ impl Dispatcher {
 
     async fn route(self: &Arc<Self>, call: &Call, request: ClusterRequest) -> Result<serde_json::Value> {
         self.local.check_not_fenced()?;
+
+        // There may be no leader until this node has accepted the member at its new URL.
+        if let ClusterCall::Register { url, .. } = &request.call
+            && !request.dry_run
+            && call.principal != NODE_PRINCIPAL
+            && let Ok(url) = normalize_url(url)
+        {
+            self.local.moves.approve(&url);
+        }
+
         let (node, who) = (self.clone(), call.requester());
         let local = request.clone();
         let here = move |consensus, limit| {
@@ -95,7 +106,7 @@ impl Dispatcher {
     /// The Raft id of the member that `request` removes, if it is a deregistration and not a dry run.
     fn removal_target(&self, request: &ClusterRequest) -> Result<Option<u64>> {
         let ClusterCall::Deregister { node, .. } = &request.call else { return Ok(None) };
-        Ok(self.local.find_member(node)?.filter(|_| !request.dry_run).map(|member| member.raft_id))
+        Ok(self.local.resolve_member(node)?.filter(|_| !request.dry_run).map(|member| member.raft_id))
     }
 
     /// Whether a removal succeeded although it failed with `e`. An attempt that loses its leader is retried, and the retry

@@ -14,6 +14,7 @@ use crate::cluster::local::node_url::normalize_url;
 use crate::cluster::routing::consistency::ReadBarrier;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Envelope, Member};
 use crate::state::{MemberDoc, NodeChange, Op};
@@ -37,6 +38,7 @@ pub async fn announce_move(
         let members = consensus.state().members();
         let is_registered =
             has_caught_up && members.iter().any(|doc| doc.raft_id == consensus.id() && doc.url == local.url());
+        local.moves.set_registered(is_registered);
 
         let recipients = members.iter().filter(|doc| !is_registered || uninformed.contains(&doc.raft_id));
         let mut urls: BTreeSet<&str> = recipients.map(|doc| doc.url.as_str()).collect();
@@ -134,11 +136,12 @@ pub async fn check_move(local: &LocalNode, raft_id: u64, url: &str) -> Result<()
 }
 
 /// Verifies that member `doc` responds at `url`, and that no second process responds as that member at its registered URL.
-/// Two nodes on copies of one data directory could vote twice in a term.
+/// Two nodes on copies of one data directory could vote twice in a term. Returns whether the registered URL leads to the same
+/// process.
 ///
 /// # Errors
 /// `conflict` if a different node or a copy responds; the error of the call if `url` is unreachable.
-async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()> {
+async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<bool> {
     let at = |url: &str| local.peers.get(&Target { url: url.to_owned(), raft_id: doc.raft_id });
     let is_it = |info: &NodeInfo| info.raft_id == Some(doc.raft_id) && info.incarnation == doc.incarnation;
     let here = at(url).who().await.map_err(|e| match e {
@@ -152,19 +155,26 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()>
         return Err(Error::conflict(format!("the node at {url} is not member {:?}", doc.id)));
     }
 
+    if doc.url == url {
+        return Ok(false);
+    }
+    let Some(there) = at(&doc.url).who().await.ok().filter(is_it) else { return Ok(false) };
+
     // The handshake has already rejected a copy, unless it runs a version before 0.5.
-    if doc.url != url
-        && let Ok(there) = at(&doc.url).who().await
-        && is_it(&there)
-        && there.instance != here.instance
-    {
+    if there.instance != here.instance {
         return Err(Error::conflict(format!(
             "two nodes are running on copies of the data directory of {:?}, at {} and at {url}: stop the one at \
              {url}, and never run a copy while the original is running",
             doc.id, doc.url
         )));
     }
-    Ok(())
+    Ok(true)
+}
+
+/// Whether `url` leads to this process.
+async fn is_own_alias(local: &LocalNode, url: &str) -> bool {
+    let found = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 }).probe().await;
+    found.is_some_and(|found| found.info.instance == local.info().instance)
 }
 
 /// Registers the new URLs of members, after verifying each again. One command carries all moves, because a member may have
@@ -174,17 +184,23 @@ pub async fn follow_moves(
     consensus: &Arc<Consensus>,
     moves: Vec<(MemberDoc, String)>,
 ) -> Result<()> {
+    let has_aliases = consensus.state().feature_level() >= feature::MEMBER_ALIASES;
     let mut proved = Vec::new();
+    let mut keeps_alias = BTreeMap::new();
     for (doc, url) in moves {
         if doc.raft_id == consensus.id() {
             // This node cannot verify its own URL: a name such as localhost leads other members to their own machines.
             if is_reached_by_others(&changes.local, consensus).await {
+                keeps_alias.insert(doc.raft_id, has_aliases && is_own_alias(&changes.local, &doc.url).await);
                 proved.push((doc, url));
             }
             continue;
         }
         match prove_move(&changes.local, &doc, &url).await {
-            Ok(()) => proved.push((doc, url)),
+            Ok(is_alias) => {
+                keeps_alias.insert(doc.raft_id, has_aliases && is_alias);
+                proved.push((doc, url));
+            }
             Err(e) => {
                 tracing::warn!(node = doc.id, url, error = %e, "failed to verify a member's new URL");
                 changes.local.peers.forget_move(doc.raft_id, &url);
@@ -195,7 +211,11 @@ pub async fn follow_moves(
     let mut nodes = Vec::new();
     for (doc, url) in &moves {
         tracing::info!(node = doc.id, from = doc.url, to = url, "a member has moved");
-        nodes.push(NodeChange { url: Some(url.clone()), ..NodeChange::of(NodeName::parse(&doc.id)?) });
+        nodes.push(NodeChange {
+            url: Some(url.clone()),
+            keeps_alias: keeps_alias[&doc.raft_id],
+            ..NodeChange::of(NodeName::parse(&doc.id)?)
+        });
     }
     if nodes.is_empty() {
         return Ok(());
@@ -247,6 +267,7 @@ mod tests {
             placement: crate::state::Placement::default(),
             quarantine: std::collections::BTreeSet::new(),
             entry_capacity: None,
+            alias: None,
         }
     }
 

@@ -11,12 +11,12 @@ use super::assess::assess;
 use super::changes::Changes;
 use super::leadership::{transfer_if_target, transfer_leadership};
 use super::plan::Action;
-use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::node::{LocalNode, urls_meant_by};
 use crate::cluster::routing::forward::Attempt;
 use crate::cluster::status::view::heard_within;
 use crate::document::NodeName;
 use crate::error::{Cause, Error, Result};
-use crate::peers::{Peer, PeerError};
+use crate::peers::{Peer, PeerError, Target};
 use crate::raft::{Consensus, Envelope, NotLeader, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
@@ -82,6 +82,9 @@ pub async fn stop_node(
     }
     // Other changes may proceed during the retries. The URL is read each time, because the member may have just moved.
     drop(queue);
+    if stop_claimant(&changes.local, &consensus, &doc, node).await? {
+        return Ok(json!({"status": "stop_sent"}));
+    }
     let until = Instant::now() + STOP_RETRY_PERIOD.min(limit);
     loop {
         let now_at =
@@ -107,6 +110,27 @@ pub async fn stop_node(
             }
         }
     }
+}
+
+/// Stops the process that claims to be member `doc` at another URL, without accepting it there. Returns false if there is none,
+/// or if the operator's argument `node` means the process at the registered URL.
+async fn stop_claimant(local: &LocalNode, consensus: &Consensus, doc: &MemberDoc, node: &str) -> Result<bool> {
+    let named = urls_meant_by(node);
+    let mut urls = local.moves.urls_of(doc.raft_id);
+    urls.retain(|url| node == doc.id || named.contains(url));
+
+    let (_, call) = call_to(local, consensus, doc, json!({}));
+    let mut has_stopped = false;
+    for url in urls {
+        let peer = local.peers.get(&Target { url, raft_id: doc.raft_id });
+        match peer.call_claimant("/raft/rpc/stop", &call, STOP_RETRY_PERIOD).await {
+            Ok(()) => has_stopped = true,
+            // The call to the registered URL decides.
+            Err(error) if node == doc.id || matches!(error, PeerError::Unreachable { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(has_stopped)
 }
 
 /// Checks, just before a stop is sent, that the other voters are a majority.

@@ -96,7 +96,7 @@ pub async fn plan_register(
         return Ok(verdict);
     }
     // The registration itself would approve the move, without which the node gets no session.
-    if local.moves.waiting().contains_key(&url) {
+    if local.moves.waiting().iter().any(|waiting| waiting.url == url) {
         return Ok(assess(local, consensus, Action::Keep).await);
     }
     match identify_joiner(local, consensus, &url).await {
@@ -127,7 +127,7 @@ pub async fn register(
         return Ok(json!({"status": "registered", "node": member_view(&changes.local, &changes.local.name())?}));
     }
     if principal != NODE_PRINCIPAL {
-        changes.local.moves.approve(&url, principal);
+        changes.local.moves.approve(&url);
     }
 
     let (node, at, principal) = (changes.clone(), url.clone(), principal.to_owned());

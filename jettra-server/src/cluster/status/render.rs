@@ -101,13 +101,14 @@ impl Renderer {
     /// The faults that this node knows of, most severe first. A fenced node knows only its own.
     pub fn faults(&self) -> Vec<NodeFault> {
         if let Err(error) = self.local.check_not_fenced() {
-            let mut fault = NodeFault::default();
-            fault.kind = "fenced".to_owned();
-            fault.node = self.local.name();
-            fault.message = error.message().to_owned();
-            return vec![fault];
+            return vec![node_fault("fenced", self.local.name(), error.message().to_owned())];
         }
-        self.local.health.verdicts().faults.iter().map(Fault::to_wire).collect()
+
+        let mut faults: Vec<NodeFault> = self.local.health.verdicts().faults.iter().map(Fault::to_wire).collect();
+        for waiting in self.local.waiting_moves() {
+            faults.push(node_fault("move", waiting.name.clone(), waiting.to_string()));
+        }
+        faults
     }
 
     /// Builds the response to `GET /api/federated`.
@@ -202,6 +203,10 @@ impl Renderer {
         if raft_status.live_leader.is_some() {
             return None;
         }
+        if self.local.own_waiting_move().is_some() {
+            return Some("none until the members accept this node at its URL".to_owned());
+        }
+
         let quorum = view.quorum();
         let counted =
             format!("{} of {} voters are reachable and {} are needed", quorum.active, quorum.voters, quorum.majority);
@@ -292,6 +297,14 @@ impl Renderer {
         let (state, leader) = consensus.standing();
         (role(state, true), leader)
     }
+}
+
+fn node_fault(kind: &str, node: String, message: String) -> NodeFault {
+    let mut fault = NodeFault::default();
+    fault.kind = kind.to_owned();
+    fault.node = node;
+    fault.message = message;
+    fault
 }
 
 /// Builds one member's entry of `GET /api/cluster`.

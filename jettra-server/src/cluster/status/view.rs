@@ -311,6 +311,7 @@ mod tests {
             placement: crate::state::Placement::default(),
             quarantine: std::collections::BTreeSet::new(),
             entry_capacity: None,
+            alias: None,
         }
     }
 

@@ -116,6 +116,7 @@ mod tests {
             placement: Placement::default(),
             quarantine: BTreeSet::new(),
             entry_capacity: None,
+            alias: None,
         };
         names.chars().map(member).collect()
     }

@@ -70,6 +70,11 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
         // Without a leader this is the cause; with one, this node still serves requests.
         add("version", status.live_leader.is_none(), Err(problem));
     }
+    if status.live_leader.is_none()
+        && let Some(waiting) = cluster.local.waiting_moves().first()
+    {
+        add("move", true, Err(format!("{waiting}: {}", waiting.advice("<another member>"))));
+    }
     let lag = status.committed.saturating_sub(consensus.applied_index());
     let applied = format!("index {} applied, {lag} behind", consensus.applied_index());
     // Without a leader the lag is unknown, and the check of the leader has failed.

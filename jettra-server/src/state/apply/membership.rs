@@ -69,6 +69,7 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
                 placement: Placement::default(),
                 quarantine: BTreeSet::new(),
                 entry_capacity: None,
+                alias: None,
             },
         };
         put(stage, doc)?;
@@ -99,6 +100,7 @@ pub(super) fn register(
     let doc = match known {
         Some(doc) if doc.incarnation == incarnation => MemberDoc {
             url: url.to_owned(),
+            alias: doc.alias.clone().filter(|_| doc.url == url),
             description: description.map(str::to_owned).or(doc.description.clone()),
             ..doc
         },
@@ -124,6 +126,7 @@ pub(super) fn register(
             placement: Placement::default(),
             quarantine: BTreeSet::new(),
             entry_capacity: None,
+            alias: None,
         },
     };
     let raft_id = doc.raft_id;
@@ -164,8 +167,9 @@ pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Comm
             (_, false) => Status::Active,
         };
         doc.entry_capacity = change.entry_capacity.or(doc.entry_capacity);
-        if let Some(url) = &change.url {
-            doc.url.clone_from(url);
+        if let Some(url) = change.url.as_ref().filter(|url| **url != doc.url) {
+            let former = std::mem::replace(&mut doc.url, url.clone());
+            doc.alias = doc.alias.or(Some(former)).filter(|alias| change.keeps_alias && alias != url);
         }
         if let Some(description) = &change.description {
             doc.description = Some(description.clone()).filter(|text| !text.is_empty());
@@ -191,6 +195,12 @@ fn put(stage: &mut Stage<'_>, mut doc: MemberDoc) -> Result<bool, ApplyError> {
     journal::member(stage, before.as_ref(), &doc)?;
     if let Some(event) = cancellation {
         journal::write(stage, event)?;
+    }
+
+    // An alias ends when another member takes that URL.
+    let is_displaced = |other: &&MemberDoc| other.id != doc.id && other.alias.as_ref() == Some(&doc.url);
+    if let Some(other) = stage.core.members.values().find(is_displaced).cloned() {
+        write(stage, MemberDoc { alias: None, ..other })?;
     }
     write(stage, doc)?;
     Ok(true)

@@ -360,6 +360,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
         status: record.find("status").map(|_| record.value("status")).transpose()?,
         paused: record.find("paused").map(|_| record.value("paused")).transpose()?,
         url: record.optional_text("url")?,
+        keeps_alias: record.find("keeps_alias") == Some(b"true"),
         description: record.optional_text("description")?,
         replica: record.find("replica").map(|_| record.value("replica")).transpose()?,
         placement: record.find("placement").map(|_| record.value("placement")).transpose()?,

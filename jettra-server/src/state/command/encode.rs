@@ -441,6 +441,9 @@ fn node_change(change: &NodeChange, object: &mut Object<'_>) {
     if let Some(bytes) = &change.entry_capacity {
         object.value("entry_capacity", bytes);
     }
+    if change.keeps_alias {
+        object.raw("keeps_alias", b"true");
+    }
 }
 
 fn push_json(out: &mut Vec<u8>, value: &impl Serialize) {

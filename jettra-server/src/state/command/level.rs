@@ -233,6 +233,7 @@ fn of_node_change(change: &NodeChange) -> u64 {
         status: _,
         paused: _,
         url: _,
+        keeps_alias,
         description: _,
         replica,
         placement,
@@ -244,6 +245,7 @@ fn of_node_change(change: &NodeChange) -> u64 {
         needed_if(placement.is_some(), feature::AUTOPILOT),
         needed_if(quarantine.is_some(), feature::QUARANTINE),
         needed_if(entry_capacity.is_some(), feature::MEMBER_CAPACITY),
+        needed_if(*keeps_alias, feature::MEMBER_ALIASES),
     ])
 }
 

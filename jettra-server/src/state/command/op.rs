@@ -311,6 +311,8 @@ pub struct NodeChange {
     pub paused: Option<bool>,
     /// The URL at which other members reach the node.
     pub url: Option<String>,
+    /// Whether the URL that `url` replaces leads to the same process.
+    pub keeps_alias: bool,
     /// An empty description removes the existing one.
     pub description: Option<String>,
     /// Whether the member should be a read replica.
@@ -331,6 +333,7 @@ impl NodeChange {
             status: None,
             paused: None,
             url: None,
+            keeps_alias: false,
             description: None,
             replica: None,
             placement: None,

@@ -180,3 +180,32 @@ fn an_invalid_entry_halts_without_changing_the_state() {
     assert!(matches!(replica.state.apply(&[entry(4, &fine)]), Err(Halt::Misuse { .. })), "a gap");
     assert_eq!(dump(replica.state.store()), before);
 }
+
+#[test]
+fn an_alias_lasts_until_its_member_moves_or_another_takes_the_url() {
+    let mut replica = Replica::new();
+    let name = |name: &str| NodeName::parse(name).unwrap();
+    let register = |id: &str, url: &str| Op::ClusterRegister {
+        id: name(id),
+        url: url.into(),
+        incarnation: id.into(),
+        description: None,
+        replica: false,
+    };
+    let change = |url: &str, keeps_alias: bool| Op::ClusterUpdateNode {
+        nodes: vec![NodeChange { url: Some(url.into()), keeps_alias, ..NodeChange::of(name("two")) }],
+    };
+
+    for (op, expected) in [
+        (register("two", "http://a"), None),
+        (change("http://b", true), Some("http://a")),
+        (change("http://c", true), Some("http://a")),
+        (change("http://d", false), None),
+        (change("http://e", true), Some("http://d")),
+        (register("three", "http://d"), None),
+    ] {
+        replica.run(op).unwrap();
+        let two = replica.state.members().into_iter().find(|member| member.id == "two").unwrap();
+        assert_eq!(two.alias.as_deref(), expected, "{two:?}");
+    }
+}

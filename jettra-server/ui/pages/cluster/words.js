@@ -18,7 +18,7 @@ export function standing(node) {
   return { word: "follower", kind: "good", text: "replicates and votes" };
 }
 
-const FAULTS = { disk: "disk stalled", apply: "apply stalled", full_disk: "disk full" };
+const FAULTS = { disk: "disk stalled", apply: "apply stalled", full_disk: "disk full", move: "waits at another URL" };
 
 export const faultLabel = (fault) => (fault.kind === "link" ? `cannot call ${fault.peer}` : FAULTS[fault.kind] ?? fault.kind);
 
@@ -53,6 +53,9 @@ export function verdict(cluster, faults = []) {
     return said("warn", "This node is waiting to be registered", "", `In the web UI of a cluster member, choose “Add a node” and enter ${location.origin}.`);
   }
   const { voters, active, majority } = votes(cluster);
+  const move = faults.find((fault) => fault.kind === "move");
+  const waits = move && `${move.node} waits to be accepted at another URL`;
+  if (move) return cluster.leaderId ? said("warn", waits, move.message) : said("bad", `No leader: ${waits}`, move.message);
   if (!cluster.leaderId) return said("bad", active < majority ? `No leader: ${activeVoters(cluster)}, ${majority} required` : "No leader: an election is in progress");
   const are = (kind, nodes, what) => said(kind, `${names(nodes)} ${nodes.length === 1 ? "is" : "are"} ${what}: ${quorumSummary(cluster)}`);
   const those = (fits) => cluster.nodes.filter(fits);

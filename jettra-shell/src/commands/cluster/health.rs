@@ -68,6 +68,7 @@ fn row(node: &NodeView, faults: &[NodeFault]) -> Vec<String> {
             ("disk", _) => conditions.push("disk stalled"),
             ("apply", _) => conditions.push("apply stalled"),
             ("full_disk", _) => conditions.push("disk full"),
+            ("move", _) => conditions.push("waits at another URL"),
             (kind, _) => conditions.push(kind),
         }
     }

@@ -1,5 +1,6 @@
 //! Decides whether an unknown process is a member that has restarted or moved, or a copy.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,8 +11,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::registry::{Incumbents, Verdict, registered_url};
-use super::rules::authority;
-use crate::peers::{Introduction, Lineage, Rejection, ResponderHello};
+use super::rules::{authority, compare_memberships, predates_move};
+use crate::peers::{Introduction, Lineage, Rejection, ResponderHello, Wait};
 use crate::raft::Consensus;
 use crate::sys::task;
 
@@ -35,10 +36,14 @@ impl Investigation {
     /// No probe is shared between claimants. One that began before a claimant started could find its predecessor, and so
     /// make a restart look like a copy.
     pub async fn verdict(self) -> Verdict {
-        let mut pending = self.start().ok_or(Rejection::Undecided)?;
+        // The probe of a silent machine takes longer than a handshake waits, so the previous verdict stands until it ends.
+        let wait = self.incumbents.local.moves.renew(&self.claimant);
+        let previous = wait.map_or(Rejection::Undecided, |wait| Rejection::Waiting { wait });
+
+        let Some(mut pending) = self.start() else { return Err(previous) };
         match timeout(VERDICT_WAIT, pending.wait_for(Option::is_some)).await {
-            Ok(Ok(verdict)) => (*verdict).clone().unwrap_or(Err(Rejection::Undecided)),
-            _ => Err(Rejection::Undecided),
+            Ok(Ok(verdict)) => (*verdict).clone().unwrap_or(Err(previous)),
+            _ => Err(previous),
         }
     }
 
@@ -76,9 +81,8 @@ impl Investigation {
             tokio::join!(self.find_incumbent(registered.clone()), self.follows_copy())
         };
 
-        if let Some((url, incumbent)) = incumbent
-            && incumbent.info.instance != *instance
-        {
+        let is_at_alias = incumbent.as_ref().is_some_and(|(_, incumbent)| incumbent.info.instance == *instance);
+        if let Some((url, incumbent)) = incumbent.filter(|_| !is_at_alias) {
             // A stale name can lead to a copy. That must not fence a claimant that is configured with the URL.
             if url == self.claimant.url && incumbent.info.url != url {
                 return Err(Rejection::Undecided);
@@ -88,52 +92,74 @@ impl Investigation {
         }
 
         let has_moved = registered.is_some_and(|registered| authority(&registered) != authority(url));
-        let may_move = !has_moved || holder().as_ref() == Some(instance) || self.may_move().await;
+        let is_holder = holder().as_ref() == Some(instance);
+        let move_wait = if has_moved && !is_holder { self.wait_for_move(is_at_alias).await } else { None };
         let holder_now = holder();
         if holder_now.as_ref() == Some(instance) {
             return Ok(());
         }
+        if holder_now != holder_before {
+            return Err(Rejection::Undecided);
+        }
 
         // The remaining evidence is not proof, so it only delays the claimant.
         let uptime = Duration::from_millis(*uptime_ms) + started.elapsed();
-        if follows_copy || holder_now != holder_before || self.should_wait_for_holder(uptime) {
-            return Err(Rejection::Undecided);
+        let waits = [move_wait, self.wait_for_holder(uptime), follows_copy.then_some(Wait::Verdict)];
+        let wait = waits.into_iter().flatten().min();
+        if has_moved {
+            self.incumbents.local.moves.note_claimant(&self.claimant, wait);
         }
-        if !may_move {
-            self.incumbents.local.moves.note_waiting(&self.claimant.name, url);
-            return Err(Rejection::Undecided);
+        match wait {
+            Some(wait) if has_moved => Err(Rejection::Waiting { wait }),
+            Some(_) => Err(Rejection::Undecided),
+            None => {
+                self.incumbents.accept(*id, instance, false);
+                Ok(())
+            }
         }
-        self.incumbents.accept(*id, instance, false);
-        Ok(())
     }
 
-    /// Whether the claimant may take the member's place at its new URL. A copy of a stopped node looks the same, and its original
-    /// may be about to start.
-    async fn may_move(&self) -> bool {
+    /// Why the claimant may not take the member's place at its URL yet. A copy of a stopped node looks the same, and its original
+    /// may be about to start. `is_at_alias` says that the registered URL leads to the claimant too.
+    async fn wait_for_move(&self, is_at_alias: bool) -> Option<Wait> {
         let Introduction { raft_id: id, url, .. } = &self.claimant;
         let local = &self.incumbents.local;
-        let is_named_by_operator = local.moves.is_approved(url) || local.options().peers.contains(url);
-        let was_accepted = local.peers.moved_to(*id).as_ref() == Some(url);
+        if local.moves.is_approved(url) || local.peers.moved_to(*id).as_ref() == Some(url) {
+            return None;
+        }
 
-        let observed = self.incumbents.running_since.get().map_or(Duration::ZERO, Instant::elapsed);
-        let is_automatic = self.consensus.state().settings().manual_moves == 0;
-        let is_gone = is_automatic && self.incumbents.holders.lock().is_gone(*id, observed);
-
-        is_named_by_operator || was_accepted || is_gone || self.is_vouched_for().await
+        // `Peers` keeps the URLs of former machines, so it confirms only a directory that is really moving.
+        let wait = if !is_at_alias && predates_move(&self.claimant, &self.lineage, &self.consensus.lineage()) {
+            Wait::Outdated
+        } else if local.options().peers.contains(url) {
+            return None;
+        } else if self.consensus.state().settings().manual_moves != 0 {
+            Wait::Confirmation
+        } else {
+            let observed = self.incumbents.running_since.get().map_or(Duration::ZERO, Instant::elapsed);
+            let remaining = self.incumbents.holders.lock().time_until_gone(*id, observed);
+            if remaining.is_zero() {
+                return None;
+            }
+            Wait::Silence { seconds: whole_seconds(remaining) }
+        };
+        if self.is_vouched_for().await { None } else { Some(wait) }
     }
 
     /// Whether another member has accepted the move already. This node may have been down at that time.
     async fn is_vouched_for(&self) -> bool {
         let Introduction { raft_id: id, url, .. } = &self.claimant;
-        let own_membership = self.consensus.lineage().membership;
+        let history = self.consensus.committed_history();
+        let own = self.consensus.lineage();
         let mut members = self.consensus.state().members();
         members.retain(|member| member.raft_id != *id && member.raft_id != self.consensus.id());
 
         let mut probes: FuturesUnordered<_> =
             members.iter().map(|member| self.incumbents.find_incumbent(member.raft_id, &member.url)).collect();
         while let Some(found) = probes.next().await {
-            let lineage = found.as_ref().and_then(ResponderHello::lineage);
-            if lineage.is_some_and(|other| other.membership >= own_membership && other.voters.get(id) == Some(url)) {
+            let Some(other) = found.as_ref().and_then(ResponderHello::lineage) else { continue };
+            let is_current = compare_memberships(&history, &own, other).is_some_and(Ordering::is_ge);
+            if is_current && other.voters.get(id) == Some(url) {
                 return true;
             }
         }
@@ -178,8 +204,8 @@ impl Investigation {
         join_all(probes).await.contains(&true)
     }
 
-    /// Whether the claimant looks like a copy of a member that is only restarting.
-    fn should_wait_for_holder(&self, uptime: Duration) -> bool {
+    /// The wait of a claimant that looks like a copy of a member that is only restarting.
+    fn wait_for_holder(&self, uptime: Duration) -> Option<Wait> {
         let id = self.claimant.raft_id;
         let voters = self.consensus.raft_status().voters();
         let holders = self.incumbents.holders.lock();
@@ -189,6 +215,12 @@ impl Investigation {
         let others = voters.iter().filter(|voter| **voter != id && is_available(**voter)).count();
         let is_dispensable = 2 * others > voters.len();
 
-        holders.overlaps(id, uptime) || (is_dispensable && holders.has_longer_log(id, self.lineage.last_index))
+        let lacks_entries = is_dispensable && holders.has_longer_log(id, self.lineage.last_index);
+        let looks_like_copy = holders.overlaps(id, uptime) || lacks_entries;
+        looks_like_copy.then(|| Wait::Original { seconds: whole_seconds(holders.time_to_return(id)) })
     }
+}
+
+fn whole_seconds(duration: Duration) -> u64 {
+    duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
 }

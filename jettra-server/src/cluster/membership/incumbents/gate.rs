@@ -10,7 +10,7 @@ use super::claims::Investigation;
 use super::registry::{Incumbents, Verdict, registered_url};
 use super::rules::{Objection, have_diverged, is_at, is_later_member, is_rolled_back_sole_voter};
 use crate::error::{Error, Result};
-use crate::peers::{Gatekeeper, Introduction, Lineage, ProveRequest, Rejection, ResponderHello};
+use crate::peers::{Gatekeeper, Introduction, Lineage, ProveRequest, Rejection, ResponderHello, Wait};
 use crate::raft::Consensus;
 
 /// How long an objection counts unless it is repeated.
@@ -78,11 +78,9 @@ impl Incumbents {
         if self.is_fenced() {
             return Err(Rejection::Fenced);
         }
-        if !matches!(verdict, Ok(()) | Err(Rejection::Undecided)) {
+        if verdict.as_ref().is_err_and(|rejection| !rejection.is_provisional()) {
             self.local.copies.note(peer);
-        }
-        if verdict != Err(Rejection::Undecided) {
-            self.local.moves.end_waiting(&peer.url);
+            self.local.moves.forget(&peer.url);
         }
         verdict
     }
@@ -151,6 +149,10 @@ impl Incumbents {
         let is_incumbent = registered_url(&consensus, peer.raft_id).as_deref() == Some(url) && self.occupies(peer, url);
         let verdict = self.check(peer, if is_incumbent { Contact::Incumbent } else { Contact::Other }).await;
 
+        if is_incumbent {
+            self.note_own_wait(&consensus, peer.raft_id, responder.rejection.as_ref());
+        }
+
         // Only the side with the later term can see that the histories differ, and that may be this one.
         let divergence = Some(&Rejection::Diverged).filter(|_| verdict == Err(Rejection::Diverged));
         if is_incumbent && let Some(rejection) = divergence.or(responder.rejection.as_ref()) {
@@ -159,16 +161,30 @@ impl Incumbents {
         own_verdict.and(verdict)
     }
 
+    /// Records whether the `rejection` by `member` makes this node wait at its URL. Such a member is not unreachable.
+    fn note_own_wait(&self, consensus: &Consensus, member: u64, rejection: Option<&Rejection>) {
+        let wait = match rejection {
+            Some(Rejection::Waiting { wait }) => Some(*wait),
+            // Versions before 0.7 give no reason.
+            Some(Rejection::Undecided) if self.abandoned_url(consensus).is_some() => Some(Wait::Verdict),
+            _ => None,
+        };
+        if wait.is_some() {
+            self.local.peers.hearing.note(member);
+        }
+        self.local.moves.note_own_wait(member, wait);
+    }
+
     /// Fences this node if its rejection by the incumbent `peer` is conclusive.
     fn weigh_objection(&self, consensus: &Consensus, peer: &Introduction, rejection: &Rejection) {
         let Some(objector) = &peer.lineage else { return };
         let (reason, member_url) = match rejection {
             Rejection::Duplicate { url, .. } => (copy_of(url), Some(url)),
             Rejection::Diverged => (diverged_from(&peer.name), objector.voters.get(&consensus.id())),
-            Rejection::Fenced | Rejection::Undecided => return,
+            Rejection::Fenced | Rejection::Waiting { .. } | Rejection::Undecided => return,
         };
         let knows_former_url =
-            member_url.is_some_and(|url| url != self.local.url() && self.former_url.lock().as_ref() == Some(url));
+            member_url.is_some_and(|url| url != self.local.url() && self.former_url().as_ref() == Some(url));
 
         let own = consensus.lineage();
         let objecting_voters = {
@@ -191,6 +207,7 @@ impl Incumbents {
 impl Gatekeeper for Incumbents {
     fn introduction(&self) -> Option<Introduction> {
         let info = self.local.info();
+        let consensus = self.local.lifecycle.running();
         Some(Introduction {
             cluster: info.cluster_id?,
             raft_id: info.raft_id?,
@@ -199,7 +216,8 @@ impl Gatekeeper for Incumbents {
             url: info.url,
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
             is_fenced: self.is_fenced(),
-            lineage: self.local.lifecycle.running().map(|consensus| consensus.lineage()),
+            lineage: consensus.as_ref().map(|consensus| consensus.lineage()),
+            is_moving: consensus.map(|consensus| self.is_moving(&consensus)),
         })
     }
 
@@ -219,12 +237,18 @@ impl Gatekeeper for Incumbents {
     fn trusts_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool {
         // The next handshake repeats the report.
         let Some(consensus) = self.local.lifecycle.running() else { return false };
+        let own = consensus.lineage();
+
+        // The indexes below have an order only within one history.
+        if lineage.is_some_and(|lineage| have_diverged(&consensus.committed_history(), &own, lineage)) {
+            return false;
+        }
         if consensus.applied_index() >= index && consensus.state().has_member(consensus.id()) {
             return false;
         }
 
         match lineage {
-            Some(lineage) => lineage.latest_membership >= consensus.lineage().membership,
+            Some(lineage) => lineage.latest_membership >= own.membership,
             // Without the sender's history, a leader that still replicates to this node is the better witness.
             None => consensus.raft_status().live_leader.is_none_or(|leader| leader == from),
         }

@@ -100,10 +100,15 @@ impl Holders {
         self.silence(id).is_some_and(|silence| silence < RECENT)
     }
 
-    /// Whether this node has itself observed that the holder of `id` is gone. It has listened for `observed`. A holder that has
-    /// not called in that time may be starting together with this node.
-    pub fn is_gone(&self, id: u64, observed: Duration) -> bool {
-        self.silence(id).map_or(observed >= RESTART_GRACE, |silence| silence >= MOVE_GRACE)
+    /// The time until this node has itself observed that the holder of `id` is gone. It has listened for `observed`. A holder that
+    /// has not called in that time may be starting together with this node.
+    pub fn time_until_gone(&self, id: u64, observed: Duration) -> Duration {
+        self.silence(id).map_or(RESTART_GRACE.saturating_sub(observed), |silence| MOVE_GRACE.saturating_sub(silence))
+    }
+
+    /// How much longer a claimant that looks like a copy waits for the holder of `id`.
+    pub fn time_to_return(&self, id: u64) -> Duration {
+        self.silence(id).map_or(Duration::ZERO, |silence| RESTART_GRACE.saturating_sub(silence))
     }
 
     /// Whether a claimant with this `uptime` has run at the same time as a holder that may still return.

@@ -37,32 +37,51 @@ impl Incumbents {
         });
     }
 
-    /// This node's registered URL, if it advertises another. Copies of a standalone node never call each other, so they may run.
-    fn abandoned_url(&self, consensus: &Consensus) -> Option<String> {
-        registered_url(consensus, consensus.id())
-            .filter(|url| url != self.local.url() && self.local.options().distributed)
+    /// This node's registered URL, unless that leads to this process. Copies of a standalone node never call each other, so they
+    /// may run.
+    pub(super) fn abandoned_url(&self, consensus: &Consensus) -> Option<String> {
+        let url = registered_url(consensus, consensus.id())?;
+        let is_own = url == self.local.url() || self.alias.lock().as_ref() == Some(&url);
+        (!is_own && self.local.options().distributed).then_some(url)
+    }
+
+    /// The registered URL that this node has last left.
+    pub(super) fn former_url(&self) -> Option<String> {
+        self.last_move.lock().as_ref().map(|last| last.former_url.clone())
+    }
+
+    /// See [`Introduction::is_moving`](crate::peers::Introduction::is_moving). A joiner may not know its registration yet.
+    pub(super) fn is_moving(&self, consensus: &Consensus) -> bool {
+        let is_incomplete = |last: &LastMove| last.completed_at.as_deref() != Some(self.local.url());
+        self.abandoned_url(consensus).is_some()
+            || !consensus.state().has_member(consensus.id())
+            || self.last_move.lock().as_ref().is_some_and(is_incomplete)
     }
 
     async fn watch_self(&self, consensus: &Consensus) {
         match LastMove::load(&self.local.data_dir).await {
-            Ok(stored) => *self.former_url.lock() = stored.map(|stored| stored.former_url),
+            Ok(stored) => *self.last_move.lock() = stored,
             Err(error) => tracing::warn!(%error, "cannot read this node's former URL"),
         }
 
-        // A registered URL that has turned out to lead to this process.
-        let mut alias = None;
         while !self.is_fenced() {
-            if let Some(url) = self.abandoned_url(consensus).filter(|url| alias.as_ref() != Some(url)) {
+            if let Some(url) = self.abandoned_url(consensus) {
                 self.note_membership_before_move(consensus);
                 match tokio::join!(self.find_incumbent(consensus.id(), &url), self.find_copied_peer(consensus)) {
-                    (Some(found), _) if found.info.instance == self.local.info().instance => alias = Some(url),
+                    (Some(found), _) if found.info.instance == self.local.info().instance => {
+                        *self.alias.lock() = Some(url)
+                    }
                     (Some(_), _) => self.fence(consensus, copy_of(&url)),
                     (None, Some(peer)) => {
                         let reason = format!("it has a new URL, and {peer} in its Peers is a copy of a running member");
                         self.fence(consensus, reason);
                     }
-                    (None, None) => self.record_move(url).await,
+                    (None, None) => self.record_move(LastMove { former_url: url, completed_at: None }).await,
                 }
+            } else if self.local.moves.is_registered()
+                && let Some(former_url) = self.former_url()
+            {
+                self.record_move(LastMove { former_url, completed_at: Some(self.local.url().to_owned()) }).await;
             }
             self.may_call.send_replace(true);
             sleep(INTERVAL).await;
@@ -110,12 +129,11 @@ impl Incumbents {
         }
     }
 
-    async fn record_move(&self, former_url: String) {
-        let previous = self.former_url.lock().replace(former_url.clone());
-        if previous.as_ref() == Some(&former_url) {
+    async fn record_move(&self, last_move: LastMove) {
+        let previous = self.last_move.lock().replace(last_move.clone());
+        if previous.as_ref() == Some(&last_move) {
             return;
         }
-        let last_move = LastMove { former_url };
         if let Err(error) = last_move.store(&self.local.data_dir).await {
             tracing::warn!(%error, "failed to store this node's former URL");
         }
@@ -124,7 +142,7 @@ impl Incumbents {
     /// Introduces this fenced node to the members, so that their doctor names it for as long as it runs.
     async fn announce_fence(&self, consensus: &Consensus) {
         let mut urls: BTreeSet<String> = consensus.state().members().into_iter().map(|member| member.url).collect();
-        urls.extend(self.former_url.lock().clone());
+        urls.extend(self.former_url());
         join_all(urls.iter().map(|url| self.probe(url))).await;
     }
 

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::holders::Holders;
+use crate::cluster::local::copies::LastMove;
 use crate::cluster::local::node::LocalNode;
 use crate::peers::{Rejection, ResponderHello, Sessions, Target};
 use crate::raft::Consensus;
@@ -27,8 +28,9 @@ pub struct Incumbents {
     pub(super) investigations: Mutex<BTreeMap<String, watch::Receiver<Option<Verdict>>>>,
     /// When each voter last rejected this node as a copy or as diverged.
     pub(super) objections: Mutex<BTreeMap<u64, Instant>>,
-    /// The registered URL that this node has last left.
-    pub(super) former_url: Mutex<Option<String>>,
+    pub(super) last_move: Mutex<Option<LastMove>>,
+    /// A registered URL that has turned out to lead to this process.
+    pub(super) alias: Mutex<Option<String>>,
     /// The membership index before this node moved as the only member, until it accepts another one.
     pub(super) membership_before_move: Mutex<Option<u64>>,
     /// False while Raft opens, and while a node at a new URL first looks for its original.
@@ -48,7 +50,8 @@ impl Incumbents {
             holders: Mutex::default(),
             investigations: Mutex::default(),
             objections: Mutex::default(),
-            former_url: Mutex::default(),
+            last_move: Mutex::default(),
+            alias: Mutex::default(),
             membership_before_move: Mutex::default(),
             may_call: watch::Sender::new(true),
         })
@@ -90,6 +93,7 @@ impl Incumbents {
     /// Accepts `instance` as member `id`, and ends the sessions of its predecessor.
     pub(super) fn accept(&self, id: u64, instance: &str, is_incumbent: bool) {
         *self.membership_before_move.lock() = None;
+        self.local.moves.note_accepted(id, instance);
         if !self.holders.lock().accept(id, instance, is_incumbent) {
             return;
         }

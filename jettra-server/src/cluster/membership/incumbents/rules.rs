@@ -1,6 +1,8 @@
 //! Compares the histories of two nodes of one cluster.
 
-use crate::peers::{Lineage, Rejection};
+use std::cmp::Ordering;
+
+use crate::peers::{Introduction, Lineage, Rejection};
 use crate::raft::History;
 
 /// The host and port of `url`. A member that only turns TLS on or off still occupies its address.
@@ -20,6 +22,19 @@ pub fn is_at(advertised: &str, dialled: &str) -> bool {
 pub fn have_diverged(history: &History, own: &Lineage, other: &Lineage) -> bool {
     let has_ids = own.leadership.is_some() && other.leadership.is_some();
     history.excludes(other.tip()) || (!has_ids && differ_without_ids(own, other))
+}
+
+/// Whether the committed membership of `other` is older or newer than this node's. Indexes of different histories have no order.
+pub fn compare_memberships(history: &History, own: &Lineage, other: &Lineage) -> Option<Ordering> {
+    (!have_diverged(history, own, other)).then(|| other.membership.cmp(&own.membership))
+}
+
+/// Whether `claimant`, which has `lineage` and is not at its registered URL, runs on a directory from before the member left the
+/// claimant's URL. Such a directory believes that it has not moved. So does a current one if this node is behind.
+pub fn predates_move(claimant: &Introduction, lineage: &Lineage, own: &Lineage) -> bool {
+    let is_listed_here = || lineage.voters.get(&claimant.raft_id) == Some(&claimant.url);
+    let is_unmoved = claimant.is_moving.map_or_else(is_listed_here, |is_moving| !is_moving);
+    is_unmoved && lineage.applied < own.applied
 }
 
 /// The weaker comparison for terms below feature level 12, whose numbers can coincide.
@@ -65,7 +80,7 @@ impl Objection<'_> {
         let is_outvoted = 2 * self.objecting_voters > self.own.voters.len() || self.is_abandoned();
         match self.rejection {
             Rejection::Duplicate { has_leader, .. } => {
-                let is_superseded = !self.own.has_leader && self.objector.membership >= self.own.membership;
+                let is_superseded = !self.own.has_leader && self.order().is_some_and(Ordering::is_ge);
                 is_outvoted || is_superseded || (self.knows_former_url && *has_leader)
             }
             Rejection::Diverged => {
@@ -73,17 +88,23 @@ impl Objection<'_> {
                 let has_majority = self.objector.has_leader && self.objector.voters.len() > 1;
                 is_outvoted || (self.knows_former_url && has_majority)
             }
-            Rejection::Fenced | Rejection::Undecided => false,
+            Rejection::Fenced | Rejection::Waiting { .. } | Rejection::Undecided => false,
         }
     }
 
+    /// Whether the objector's membership is older or newer than this node's. Both sides have compared the histories, and either
+    /// reports a difference before any other reason.
+    fn order(&self) -> Option<Ordering> {
+        (*self.rejection != Rejection::Diverged).then(|| self.objector.membership.cmp(&self.own.membership))
+    }
+
     /// Whether a working cluster has committed the moves of a majority of this node's voters, including this node. Those
-    /// machines can elect a leader, and the rest are too few to outvote them.
+    /// machines can elect a leader and commit memberships of their own, and the rest are too few to outvote them.
     fn is_abandoned(&self) -> bool {
         let has_moved = |(id, url): &(&u64, &String)| self.objector.voters.get(id).is_some_and(|now| now != *url);
         self.is_replaced
             && self.objector.has_leader
-            && self.objector.membership > self.own.membership
+            && self.order().is_none_or(Ordering::is_gt)
             && 2 * self.own.voters.iter().filter(has_moved).count() > self.own.voters.len()
     }
 }
@@ -133,6 +154,29 @@ mod tests {
         assert!(!is_rolled_back_sole_voter(5, &alone, &grown), "a joiner replays the log");
         assert!(!is_rolled_back_sole_voter(1, &lineage(1, 50, 40, &[1]), &grown), "the others were removed");
         assert!(!is_rolled_back_sole_voter(1, &alone, &lineage(1, 30, 20, &[1])), "the peer is a read replica");
+    }
+
+    #[test]
+    fn membership_indexes_count_only_within_one_history() {
+        let at = |urls: [&str; 3], membership: u64| Lineage {
+            voters: (1..).zip(urls.map(str::to_owned)).collect(),
+            ..lineage(2, 30, membership, &[])
+        };
+        let objector = at(["new1", "new2", "old3"], 18);
+        let duplicate = Rejection::Duplicate { url: "new1".to_owned(), has_leader: true };
+        for membership in [10, 18, 19] {
+            let own = at(["old1", "old2", "old3"], membership);
+            let objection = Objection {
+                rejection: &Rejection::Diverged,
+                own: &own,
+                objector: &objector,
+                knows_former_url: false,
+                is_replaced: true,
+                objecting_voters: 1,
+            };
+            assert!(objection.is_conclusive(), "{membership}");
+            assert_eq!(Objection { rejection: &duplicate, ..objection }.is_conclusive(), membership < 18);
+        }
     }
 
     #[test]

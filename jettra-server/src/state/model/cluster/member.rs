@@ -41,6 +41,9 @@ pub struct MemberDoc {
     /// The collections and indexes in which the member differs from a majority of the voters. The catalog stands for all.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub quarantine: BTreeSet<CollectionId>,
+    /// The URL under which it was registered, if that still led to it when its own URL replaced that one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// The bytes of memory that the member has for one log entry, as it last reported them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry_capacity: Option<u64>,

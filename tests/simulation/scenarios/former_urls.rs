@@ -1,0 +1,125 @@
+//! The old machines of members that have moved boot again, at URLs that are still in every node's `Peers`.
+
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::copies::{STAGED, is_fenced, is_registered, is_unharmed, rejects_writes};
+use super::harness::{Cluster, Node, SECOND, Writers, send, simulate};
+use crate::network::LinkFault;
+use crate::world::World;
+
+const OUTDATED: &str = "from before the member's move";
+
+async fn founders(world: &World, manual_moves: u64) -> Cluster {
+    let cluster = Cluster::of_peers(world, 3, json!({ "BootstrapExpect": 3 }));
+    cluster.start_all().await;
+    cluster.settled().await;
+
+    let settings = cluster.nodes[0].request("PUT", "/api/cluster/settings");
+    send(settings.json(&json!({ "manualMoves": manual_moves }))).await.unwrap().ok();
+    cluster
+}
+
+/// Moves the directory of the member at `position` to the machine of `successor`, and returns the stopped former node.
+async fn move_to(cluster: &mut Cluster, position: usize, successor: Node) -> Node {
+    let former = std::mem::replace(&mut cluster.nodes[position], successor);
+    let successor = &cluster.nodes[position];
+    former.machine.stop().await;
+    successor.machine.disk().restore(&former.machine.disk().image());
+    cluster.world.trace().set_diverged(former.machine.id(), true);
+    cluster.world.trace().set_diverged(successor.machine.id(), false);
+    successor.start().await;
+    former
+}
+
+/// Like [`move_to`], with a new machine and an operator's confirmation.
+async fn move_to_new_machine(cluster: &mut Cluster, position: usize, writers: Option<&Writers>) -> Node {
+    let node = &cluster.nodes[position];
+    let successor = Node::new(&cluster.world, &node.id, &json!({ "Peers": node.machine.config().peers }));
+    let former = move_to(cluster, position, successor).await;
+    cluster.nodes[(position + 1) % 3].change_membership("register", &cluster.nodes[position]).await;
+    wait_for_move(cluster, position).await;
+
+    if let Some(writers) = writers {
+        writers.know(cluster);
+        writers.go_on(10).await;
+    }
+    former
+}
+
+async fn wait_for_move(cluster: &Cluster, position: usize) {
+    for node in &cluster.nodes {
+        is_registered(node, &cluster.nodes[position]).await;
+    }
+    cluster.settled().await;
+    sleep(3 * SECOND).await;
+}
+
+/// Boots `old` while the last member is down, and checks that it does not take that member's place.
+async fn is_not_accepted(cluster: &Cluster, old: &Node) {
+    let [observer, _, current] = &cluster.nodes[..] else { unreachable!() };
+    current.kill().await;
+    old.start().await;
+    sleep(25 * SECOND).await;
+
+    assert_eq!(old.get("/readyz").await.status, 503);
+    is_registered(observer, current).await;
+    for node in [observer, old] {
+        let next = node.advice(OUTDATED).await;
+        assert!(next.contains("start node3 on its current data directory"), "{next}");
+    }
+    assert_eq!(observer.post("/api/cluster/deregister", json!({ "url": old.url() })).await.status, 404);
+}
+
+#[test]
+fn an_old_machine_does_not_displace_its_stopped_successor() {
+    for (manual_moves, has_clients) in [(0, false), (0, true), (1, false), (1, true)] {
+        simulate(async move |world| {
+            let mut cluster = founders(&world, manual_moves).await;
+            let writers = has_clients.then(|| Writers::start(&cluster));
+            let old = move_to_new_machine(&mut cluster, 2, writers.as_ref()).await;
+            is_not_accepted(&cluster, &old).await;
+
+            cluster.nodes[2].start().await;
+            is_fenced(&old).await;
+            cluster.settled().await;
+            is_unharmed(&cluster, writers.unwrap_or_else(|| Writers::start(&cluster))).await;
+        });
+    }
+}
+
+#[test]
+fn the_old_machines_of_two_successive_moves_are_fenced() {
+    for (is_confirmed, has_clients) in [(false, false), (false, true), (true, false), (true, true)] {
+        simulate(async move |world| {
+            let mut cluster = founders(&world, 0).await;
+            let writers = has_clients.then(|| Writers::start(&cluster));
+            let first = move_to_new_machine(&mut cluster, 0, writers.as_ref()).await;
+            let second = move_to_new_machine(&mut cluster, 1, writers.as_ref()).await;
+
+            for old in [&first, &second] {
+                for node in &cluster.nodes {
+                    world.network().inject(old.machine.name(), node.machine.name(), LinkFault::Partition);
+                }
+                old.start().await;
+            }
+            sleep(25 * SECOND).await;
+            rejects_writes(&first).await;
+            rejects_writes(&second).await;
+
+            // The old machines now commit a membership. Without clients, its index is higher than that of the real one.
+            if is_confirmed {
+                second.change_membership("register", &first).await;
+                is_registered(&second, &first).await;
+                second.write(STAGED).await;
+                sleep(5 * SECOND).await;
+            }
+
+            world.network().heal_all();
+            is_fenced(&first).await;
+            is_fenced(&second).await;
+            cluster.settled().await;
+            is_unharmed(&cluster, writers.unwrap_or_else(|| Writers::start(&cluster))).await;
+        });
+    }
+}
