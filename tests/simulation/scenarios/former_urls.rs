@@ -89,6 +89,27 @@ fn an_old_machine_does_not_displace_its_stopped_successor() {
 }
 
 #[test]
+fn a_current_directory_moves_back_and_outdates_the_one_that_it_leaves() {
+    simulate(async |world| {
+        let mut cluster = founders(&world, 1).await;
+        let first = move_to_new_machine(&mut cluster, 2, None).await;
+
+        // `Peers` confirms this move.
+        let second = move_to(&mut cluster, 2, first).await;
+        wait_for_move(&cluster, 2).await;
+        cluster.nodes[0].write("kept").await;
+        is_not_accepted(&cluster, &second).await;
+
+        // An operator can still decide that the current directory is lost.
+        world.trace().set_diverged(cluster.nodes[2].machine.id(), true);
+        cluster.nodes[2] = second;
+        cluster.nodes[0].change_membership("register", &cluster.nodes[2]).await;
+        cluster.nodes[2].read("kept").await;
+        is_unharmed(&cluster, Writers::start(&cluster)).await;
+    });
+}
+
+#[test]
 fn the_old_machines_of_two_successive_moves_are_fenced() {
     for (is_confirmed, has_clients) in [(false, false), (false, true), (true, false), (true, true)] {
         simulate(async move |world| {

@@ -116,8 +116,9 @@ impl Moves {
         self.approved.lock().insert(url.to_owned(), ());
     }
 
-    pub fn is_approved(&self, url: &str) -> bool {
-        self.approved.lock().current().contains_key(url)
+    /// The time since an operator has confirmed a move to `url`.
+    pub fn approval_age(&self, url: &str) -> Option<Duration> {
+        self.approved.lock().current().get(url).map(|(_, at)| at.elapsed())
     }
 
     /// Records that `peer` is not at its registered URL. Without a `wait`, it is accepted there.

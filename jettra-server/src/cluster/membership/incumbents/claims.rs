@@ -122,14 +122,19 @@ impl Investigation {
     /// Why the claimant may not take the member's place at its URL yet. A copy of a stopped node looks the same, and its original
     /// may be about to start. `is_at_alias` says that the registered URL leads to the claimant too.
     async fn wait_for_move(&self, is_at_alias: bool) -> Option<Wait> {
-        let Introduction { raft_id: id, url, .. } = &self.claimant;
+        let Introduction { raft_id: id, url, uptime_ms, .. } = &self.claimant;
         let local = &self.incumbents.local;
-        if local.moves.is_approved(url) || local.peers.moved_to(*id).as_ref() == Some(url) {
+        let is_outdated = !is_at_alias && predates_move(&self.claimant, &self.lineage, &self.consensus.lineage());
+
+        // A confirmation from before an outdated directory was started concerned the move that first led to this URL.
+        let uptime = Duration::from_millis(*uptime_ms);
+        let is_approved = local.moves.approval_age(url).is_some_and(|age| !is_outdated || age < uptime);
+        if is_approved || local.peers.moved_to(*id).as_ref() == Some(url) {
             return None;
         }
 
         // `Peers` keeps the URLs of former machines, so it confirms only a directory that is really moving.
-        let wait = if !is_at_alias && predates_move(&self.claimant, &self.lineage, &self.consensus.lineage()) {
+        let wait = if is_outdated {
             Wait::Outdated
         } else if local.options().peers.contains(url) {
             return None;
