@@ -5,8 +5,8 @@ fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,fau
     guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak
     shipped)
 random_steps=(properties tree simulation determinism system-soak service-soak power-soak
-    faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} bit-flips differential released openapi mongodb
-    migrate)
+    faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} degraded:{system,shell,drivers}
+    bit-flips differential released openapi mongodb migrate)
 # Their results depend on a corpus or a database outside the checkout, so they are not gates.
 exploring_steps=(fuzz advisories)
 
@@ -54,6 +54,7 @@ inputs_of() {
         faults:* | bit-flips | injected-bugs:faults | sled:faults) inputs+=("${faults[@]}") ;;
         system-soak | unattended | rolling-upgrade | sled:system) inputs+=("${system[@]}") ;;
         shipped) inputs+=("${system[@]}" "${shipped[@]}") ;;
+        degraded:*) inputs+=("${system[@]}" "${shell[@]}" "${drivers[@]}" tests/degraded) ;;
         shell-soak) inputs+=("${shell[@]}") ;;
         service-soak) inputs+=("${rust[@]}" tests/outside examples/orders ':!examples/orders/README.md') ;;
         released-tests:*) inputs+=("${server[@]}" tests/released) ;;

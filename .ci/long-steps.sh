@@ -99,6 +99,11 @@ step_sled() {
     if [ "$1" = system ]; then without_manual tests/run system; else fault_run local; fi
 }
 
+step_degraded() {
+    [ "$1" != drivers ] || use_mongodb
+    tests/degraded/run "$1"
+}
+
 step_bit_flips() { TESTS_NEED_ROOT=1 soak faults --exact soak_bit_flips; }
 
 step_injected_bugs() {

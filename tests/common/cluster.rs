@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::degraded::{Degradation, Leader};
 use super::node::{Node, free_ports, member_config};
 use super::wait::{SECOND, eventually};
 
@@ -19,6 +20,8 @@ pub const LIMIT: Duration = Duration::from_secs(30);
 /// A cluster of server processes. Dropping it kills the nodes and removes their files.
 pub struct Cluster {
     pub nodes: Vec<Node>,
+    /// The other members, with `JETTRA_TEST_CLUSTER=degraded`.
+    degradation: Option<Degradation>,
     dir: TempDir,
     _turn: SemaphorePermit<'static>,
 }
@@ -48,12 +51,21 @@ impl Cluster {
             (number <= size).then_some(config)
         })
         .await;
+        let mut degradation = Degradation::if_requested();
         for node in &mut cluster.nodes {
+            if let Some(degradation) = &degradation {
+                degradation.admit(node);
+            }
             node.start().await;
         }
         for place in 1..size {
             cluster.register(place).await;
         }
+        if let Some(degradation) = &mut degradation {
+            degradation.apply(&cluster.nodes[0], Leader::OwnNode).await;
+        }
+
+        cluster.degradation = degradation;
         cluster.settled().await;
         cluster
     }
@@ -65,12 +77,16 @@ impl Cluster {
         let nodes = (1..)
             .map_while(|number| config(number).map(|config| Node::new(dir.path(), &format!("node{number}"), config)))
             .collect();
-        Cluster { nodes, dir, _turn: turn }
+        Cluster { nodes, degradation: None, dir, _turn: turn }
     }
 
     /// Adds a node without starting or registering it.
     pub fn add(&mut self, id: &str, config: Value) -> &mut Node {
-        self.nodes.push(Node::new(self.dir.path(), id, config));
+        let mut node = Node::new(self.dir.path(), id, config);
+        if let Some(degradation) = &self.degradation {
+            degradation.admit(&mut node);
+        }
+        self.nodes.push(node);
         self.nodes.last_mut().unwrap()
     }
 
@@ -131,6 +147,8 @@ impl Cluster {
             })
             .await;
         };
+        // A degraded cluster has one more running member.
+        let running = self.nodes.len() + usize::from(self.degradation.is_some());
         set(1_000).await;
         eventually(LIMIT, "the digests of all nodes are compared", async || {
             let leader = &self.nodes[self.leader().await];
@@ -139,7 +157,7 @@ impl Cluster {
             assert!(!text.lines().any(|line| differs(&line)), "{:?}", text.lines().find(differs));
             let index: u64 = leader.metric("jettra_digest_check_index").await?;
             let nodes: usize = leader.metric("jettra_digest_compared_nodes").await?;
-            if index > applied && nodes == self.nodes.len() { Ok(()) } else { Err(format!("{nodes} nodes at {index}")) }
+            if index > applied && nodes == running { Ok(()) } else { Err(format!("{nodes} nodes at {index}")) }
         })
         .await;
         set(300_000).await;

@@ -214,6 +214,10 @@ class Server:
             self.process.kill()
             self.process.wait()
 
+    def freeze(self) -> None:
+        """Suspends the process. Its connections stay open, as on a machine that hangs."""
+        os.kill(self.pid, signal.SIGSTOP)
+
     def __enter__(self: AnyServer) -> AnyServer:
         with contextlib.ExitStack() as on_failure:
             on_failure.push(self.__exit__)
@@ -263,6 +267,23 @@ class Node(Server):
         if self.config["distributed"] and not self.config.get("Bootstrap") and not self.config.get("Peers"):
             return self.http.answers("/livez")
         return self.http.answers("/readyz") and self.http.answers("/api/dbs")
+
+    def start_continuous_backup(self, **destination: str) -> None:
+        """Waits for the first full backup and the archive. Without `to`, the members must share a `BackupDir`."""
+        def has_begun() -> bool:
+            status = self.http.call("GET", "/api/backup/schedule")
+            return bool(status.get("last") and status.get("archivedRev"))
+
+        self.http.call("PUT", "/api/backup/schedule", {"every": "1h", "continuous": True, **destination})
+        wait_until("the archive has begun", has_begun)
+
+    def wait_until_inactive(self, *members: Node) -> None:
+        """Waits until this node reports the failure of the members."""
+        def are_inactive() -> bool:
+            statuses = {node["id"]: node["status"] for node in self.http.call("GET", "/api/cluster")["nodes"]}
+            return all(statuses[member.config["NodeID"]] == "INACTIVE" for member in members)
+
+        wait_until("the failures are detected", are_inactive)
 
 
 class Mongod(Server):

@@ -11,6 +11,7 @@
 //! - `programs`: the programs under test and their versions; `routes`: the routes that tests must cover
 //! - `node`: starts, kills, stops, pauses and restarts one `jettra-server` process
 //! - `cluster`: several nodes that form a cluster
+//! - `degraded`: adds failed members and a continuous backup to a test's nodes, if `JETTRA_TEST_CLUSTER` asks for it
 //! - `tunnel`: a forwarded port that records its traffic
 //! - `writers`: clients that write continuously and record the acknowledged writes
 //!
@@ -25,6 +26,7 @@ mod blocking;
 mod checkout;
 mod cluster;
 pub mod contention;
+mod degraded;
 mod host;
 mod http;
 mod nginx;

@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 
+use super::degraded::{Degradation, Leader, founder_config};
 use super::http::{Answer, Http, send};
 use super::programs::program;
 use super::wait::{SECOND, eventually};
@@ -52,6 +53,8 @@ pub struct Node {
     http: Http,
     /// The temporary directory of a standalone node, which is removed when the node is dropped.
     _own_dir: Option<tempfile::TempDir>,
+    /// The other members, if a standalone node runs as a follower of a degraded cluster.
+    _degradation: Option<Box<Degradation>>,
 }
 
 impl Node {
@@ -81,6 +84,7 @@ impl Node {
             has_run: false,
             http: Http::new(40 * SECOND),
             _own_dir: None,
+            _degradation: None,
         };
         let mut node = node;
         node.trust_own_ca();
@@ -89,11 +93,31 @@ impl Node {
     }
 
     /// Starts a standalone node in a temporary directory. `settings` override the defaults.
+    ///
+    /// With `JETTRA_TEST_CLUSTER=degraded`, it is a follower in a cluster in which a minority has failed.
     pub async fn standalone(settings: Value) -> Self {
+        Self::standalone_with_env(settings, &[]).await
+    }
+
+    async fn standalone_with_env(settings: Value, environment: &[(&str, &str)]) -> Self {
+        let degradation = Degradation::if_requested();
+        let config = if degradation.is_some() { founder_config("alone", &settings) } else { settings };
+
         let dir = tempfile::tempdir().unwrap();
-        let mut node = Node::new(dir.path(), "alone", settings);
+        let mut node = Node::new(dir.path(), "alone", config);
         node._own_dir = Some(dir);
-        node.start().await;
+        for (name, value) in environment {
+            node.set_env(name, value);
+        }
+
+        if let Some(mut degradation) = degradation {
+            degradation.admit(&mut node);
+            node.start().await;
+            degradation.apply(&node, Leader::Partner).await;
+            node._degradation = Some(Box::new(degradation));
+        } else {
+            node.start().await;
+        }
 
         // A driver waits until `hello` succeeds, which needs a leader. The tests' client does not.
         if node.mongo_address().is_some() {
@@ -104,12 +128,7 @@ impl Node {
 
     /// A running node of its own whose fixed timeouts for idle clients are a fifth as long.
     pub async fn with_short_timeouts() -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let mut node = Node::new(dir.path(), "alone", json!({}));
-        node._own_dir = Some(dir);
-        node.set_env("TEST_TIMEOUT_DIVISOR", "5");
-        node.start().await;
-        node
+        Self::standalone_with_env(json!({}), &[("TEST_TIMEOUT_DIVISOR", "5")]).await
     }
 
     /// A running standalone node that also serves MongoDB's wire protocol.
@@ -141,6 +160,11 @@ impl Node {
     /// Whether the node was started and is not known to have exited. A paused node counts as running.
     pub fn is_running(&self) -> bool {
         self.process.is_some()
+    }
+
+    /// The content of its `config.json`.
+    pub(super) fn config(&self) -> &Value {
+        &self.config
     }
 
     /// Changes the configuration for the next start.

@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+import degraded
 import pymongo
 import servers
 from launcher import HOST, INHERITING, Cluster, Endpoint, issue_certificate, wait_until
@@ -88,10 +89,15 @@ def restartable_jettra(
         if secure:
             settings |= {"TlsCert": str(issue_certificate(program, Path(root))), "AdminPassword": PASSWORD}
 
-        with Cluster(program, Path(root), {"distributed": size > 1, **settings}, INHERITING, size) as cluster:
+        if degraded.is_requested():
+            running = degraded.cluster(program, Path(root), settings, size)
+        else:
+            running = Cluster(program, Path(root), {"distributed": size > 1, **settings}, INHERITING, size)
+
+        with running as cluster:
             deployment = Deployment(
-                ports=[node.mongo_port for node in cluster.nodes],
-                http_ports=[node.port for node in cluster.nodes],
+                ports=[node.mongo_port for node in cluster.nodes[:size]],
+                http_ports=[node.port for node in cluster.nodes[:size]],
                 ca=cluster.nodes[0].http.ca,
                 pids={node.config["NodeID"]: node.pid for node in cluster.nodes},
             )
