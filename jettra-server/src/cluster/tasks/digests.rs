@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_client::wire::{ClusterEvent, EventKind};
+use jettra_client::wire::{ClusterEvent, EventKind, Status};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -185,7 +185,8 @@ async fn propose(cx: &TaskContext, forward: bool) -> bool {
     }
 }
 
-/// Requests the digests of the members that have not responded yet. Returns whether all have responded.
+/// Requests the digests of the members that have not responded yet. Returns whether all have responded, except those that
+/// are known to be down: a verdict on the others must not wait for them.
 async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc], round: &mut Round) -> bool {
     let (index, total) = (round.check.index, round.check.total());
     let mut asked = tokio::task::JoinSet::new();
@@ -218,7 +219,9 @@ async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc]
     while let Some(answer) = asked.join_next().await {
         round.held.extend(answer.ok().flatten());
     }
-    members.iter().all(|doc| doc.raft_id == consensus.id() || round.held.contains_key(&doc.id))
+
+    let mut awaited = members.iter().filter(|doc| doc.raft_id != consensus.id() && doc.status != Status::Inactive);
+    awaited.all(|doc| round.held.contains_key(&doc.id))
 }
 
 /// Raises alarms for new differences, and clears the alarms of resolved ones.
