@@ -355,6 +355,9 @@ fn commands() -> Vec<Command> {
     commands.push(Command::new(Op::UnorderedBatch(vec![write(save("u1"), Some(Condition::Absent))])));
     let writes = vec![write(save("u1"), Some(Condition::Absent))];
     commands.push(Command::new(Op::InsertSlice { writes, step_len: 9, skips_rejected: true, returns_ids: false }));
+    let capacity = NodeChange { entry_capacity: Some(1 << 30), ..NodeChange::of(node()) };
+    let alias = NodeChange { url: Some("http://db2:8080".into()), keeps_alias: true, ..NodeChange::of(node()) };
+    commands.push(Command::new(Op::ClusterUpdateNode { nodes: vec![capacity, alias] }));
     commands
 }
 
