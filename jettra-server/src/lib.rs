@@ -6,7 +6,7 @@
 //!
 //! From the lowest layer to the highest. A module imports only modules listed before it.
 //!
-//! - `limits`, `error`, [`feature`], [`planted`]: limits, the public error type, feature levels, injected bugs
+//! - `limits`, `error`, [`feature`], [`planted`], `probes`: limits, the public error type, feature levels, injected bugs, code probes
 //! - `sys`: the environment (clock, network, disk, randomness), signals, the job scheduler and task supervision
 //! - `storage`: ordered keys and values, atomic batches, checkpoints
 //! - [`config`]: settings from the file, the environment and flags
@@ -56,6 +56,8 @@ mod offline;
 #[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 pub mod peers;
 pub mod planted;
+#[doc(hidden)]
+pub mod probes;
 mod query;
 #[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod raft;

@@ -24,6 +24,8 @@ const LONG_OBSERVATION: Duration = Duration::from_secs(60);
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Only runs with a smaller entry memory can afford a write that exceeds it.
+const MAX_LARGE_WRITE_BYTES: u64 = 64 << 10;
 
 /// The state of a machine under lasting faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,6 +122,26 @@ pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]
             check_doctors(world, machine).await;
         }
     }
+
+    if let Some((sound, _)) = machines.iter().find(|(_, condition)| *condition == Condition::Sound) {
+        check_large_write(world, sound).await;
+    }
+}
+
+/// A write that needs a reservation of memory succeeds although a minority is faulty.
+async fn check_large_write(world: &World, machine: &Machine) {
+    let bytes = world.settings().limits.entry_memory;
+    if bytes > MAX_LARGE_WRITE_BYTES {
+        return;
+    }
+
+    let url = format!("{}/api/doc?db=probe&col=large", machine.url());
+    let document = json!({ "_id": "large", "text": "x".repeat(bytes as usize) });
+    let write = async || {
+        let response = world.http().request("POST", &url).json(&document).timeout(MAX_OUTAGE).send().await;
+        response.ok().filter(|response| response.status < 300)
+    };
+    world.until("a large write succeeds under lasting faults", MAX_OUTAGE, write).await;
 }
 
 /// Probes a node until it serves after the end of the observation. Describes an outage that is too long.

@@ -35,6 +35,8 @@ pub struct Options {
     pub has_schedule: bool,
     /// Whether the counters, the job queue and the MongoDB clients run.
     pub updates: bool,
+    /// Whether requests are sent again long after they have completed.
+    pub repeats_old_requests: bool,
 }
 
 impl Default for Options {
@@ -50,6 +52,7 @@ impl Default for Options {
             scenarios: false,
             has_schedule: false,
             updates: false,
+            repeats_old_requests: true,
         }
     }
 }

@@ -13,20 +13,17 @@ use super::log::Entry;
 /// the limit.
 const TARGET: Duration = Duration::from_secs(1);
 const MIN_BYTES: usize = 128 << 10;
-const INITIAL_BYTES: usize = 1 << 20;
 /// The most bytes that one read of the log returns for replication, unless a single entry is larger.
 pub(super) const MAX_BYTES: usize = 4 << 20;
 
 /// The bytes of commands that the next request to one follower may carry.
 pub(super) struct BatchLimit(usize);
 
-impl Default for BatchLimit {
-    fn default() -> Self {
-        BatchLimit(INITIAL_BYTES)
-    }
-}
-
 impl BatchLimit {
+    pub(super) fn new(initial_bytes: usize) -> Self {
+        BatchLimit(initial_bytes)
+    }
+
     /// The number of leading `entries` that fit, at least one if there is any, and their size in bytes.
     pub(super) fn fit(&self, entries: &[Entry]) -> (usize, usize) {
         let (mut count, mut bytes) = (0, 0);
@@ -61,7 +58,8 @@ mod tests {
 
     #[test]
     fn the_limit_follows_bandwidth_and_not_latency() {
-        let mut limit = BatchLimit::default();
+        const INITIAL_BYTES: usize = 1 << 20;
+        let mut limit = BatchLimit::new(INITIAL_BYTES);
         limit.record(100, Duration::from_secs(4));
         assert_eq!(limit.0, INITIAL_BYTES);
         limit.record(1_200_000, Duration::from_secs(4));

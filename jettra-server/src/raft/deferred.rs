@@ -10,20 +10,20 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 
 use super::log::{Entry, LogStore, Proposal};
+use crate::probes::probe;
 
 /// The size limit of one log read for `apply`. A single entry may exceed it.
 pub const READ_BYTES: usize = 1 << 20;
 const READ_ENTRIES: u64 = 1024;
 /// A range gets this budget for each of its entries, which limits the total of the ranges that are read ahead.
 const BYTES_PER_ENTRY: u64 = 8 << 10;
-const MAX_RANGE_BYTES: u64 = 8 << 20;
 
 /// The bytes of commands that a range of entries may still hold.
 pub struct Budget(u64);
 
 impl Budget {
-    pub fn for_entries(count: u64) -> Budget {
-        Budget(count.saturating_mul(BYTES_PER_ENTRY).min(MAX_RANGE_BYTES))
+    pub fn for_entries(count: u64, max_bytes: u64) -> Budget {
+        Budget(count.saturating_mul(BYTES_PER_ENTRY).min(max_bytes))
     }
 
     /// Charges the entry's command to the budget, or removes it if it does not fit.
@@ -51,6 +51,7 @@ impl Loader {
             return Ok(entry);
         }
 
+        probe!(CommandReloaded);
         let id = entry.log_id;
         if let Some(found) = self.read_ahead.find(|entry| entry.log_id == id) {
             return Ok(found);

@@ -16,6 +16,7 @@ use super::position::log_id;
 use super::store::StateStore;
 use crate::feature;
 use crate::peers::EntryId;
+use crate::probes::probe;
 use crate::state::Leadership;
 
 /// openraft starts a term's replication a moment before it appends the first entry.
@@ -85,6 +86,7 @@ impl Leaderships {
             }
 
             if matches!(entry.payload, EntryPayload::Blank) && self.must_identify(term) {
+                probe!(LeadershipIdentified);
                 let id = self.store.environment().random.u64();
                 entry.payload = EntryPayload::Normal(encode(Leadership { term, index, previous_term, id })?);
             }

@@ -11,6 +11,7 @@ use super::leaderships::entry_id;
 use super::log::{LogId, Vote};
 use super::types::{StoredMembership, TypeConfig};
 use crate::peers::{Lineage, Tip};
+use crate::probes::probe;
 use crate::state::Leadership;
 
 /// Keeps an introduction within the size limit of a handshake.
@@ -84,6 +85,7 @@ impl Consensus {
         let followed = self.log().vote().filter(|own| own.is_committed()).map(|own| *own.leader_id());
         let has_rival = followed.is_some_and(|own| own.term == leader.term && own.voted_for != leader.voted_for);
         if has_rival || foreign.is_some_and(|foreign| foreign.term == leader.term) {
+            probe!(RivalLeader);
             tracing::warn!(term = leader.term, "this term has had two leaders, after a rollback; forcing an election");
             return Admission::NeedsNewTerm(Vote::new(leader.term + 1, self.id()));
         }
@@ -96,6 +98,7 @@ impl Consensus {
 
     /// openraft truncates its log only at a conflict, so this shows it one at the first entry of `foreign`.
     async fn truncate_from(&self, foreign: Leadership, vote: Vote) -> Admission {
+        probe!(ForeignEntriesTruncated);
         tracing::warn!(term = foreign.term, index = foreign.index, "removing uncommitted entries of another history");
         let prev_log_id = Some(LogId::new_term_index(foreign.previous_term, foreign.index));
         let conflict = AppendEntriesRequest { vote, prev_log_id, leader_commit: None, entries: Vec::new() };
@@ -113,7 +116,10 @@ impl Consensus {
     pub(super) fn is_contradicted_by(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
         let Some(committed) = self.log().committed().map(entry_id) else { return false };
         let mut ids = request.entries.iter().map(|entry| entry.log_id).chain(request.prev_log_id);
-        ids.any(|id| entry_id(id).contradicts(committed)) && !self.is_deposed(request.vote.leader_id().term)
+        let contradicts = ids.any(|id| entry_id(id).contradicts(committed));
+        let term = request.vote.leader_id().term;
+        probe!(DeposedLeaderContradicts if contradicts && self.is_deposed(term));
+        contradicts && !self.is_deposed(term)
     }
 
     /// Only the leaders from an entry's commit on must have that entry.

@@ -14,6 +14,7 @@ use super::leaderships::Leaderships;
 use super::log::{Entry, LogId, LogStore, Vote};
 use super::types::TypeConfig;
 use super::{batch_limit, deferred};
+use crate::probes::probe;
 
 /// The log, for openraft.
 #[derive(Clone)]
@@ -74,7 +75,8 @@ impl RaftLogReader<TypeConfig> for LogStorage {
             }
         });
 
-        let mut budget = deferred::Budget::for_entries(end.saturating_sub(start));
+        let mut budget =
+            deferred::Budget::for_entries(end.saturating_sub(start), self.log.tunables().committed_range_bytes);
         Box::pin(pieces.flat_map(stream::iter).map_ok(move |entry| budget.admit(entry)))
     }
 
@@ -132,6 +134,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         // A queued append that ran after the truncation would bring conflicting entries back.
         self.log.drain().await?;
         if let Some(leaderships) = &self.leaderships {
+            probe!(FirstEntryTruncated if leaderships.history().leaderships.iter().any(|first| Some(first.index) > last.map(|id| id.index)));
             leaderships.retain(|index| last.is_some_and(|last| index <= last.index));
         }
         self.log.truncate_after(last).await

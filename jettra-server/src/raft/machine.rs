@@ -30,8 +30,6 @@ use crate::sys::supervise::panic_text;
 
 /// The approximate size limit of one batch of applied entries.
 const BATCH_BYTES: usize = 1 << 20;
-/// The maximum number of entries applied in one batch.
-const BATCH_ENTRIES: usize = 1024;
 /// Batches up to this size are applied on the async thread.
 const MAX_INLINE_BYTES: usize = 64 << 10;
 /// Steps, about two milliseconds, after which the remaining entries move to a thread that may block. A short command can
@@ -425,7 +423,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
 
             bytes += size(&entry);
             batch.push((entry, responder));
-            if bytes >= BATCH_BYTES || batch.len() >= BATCH_ENTRIES {
+            if bytes >= BATCH_BYTES || batch.len() >= self.store.environment().tunables.apply_batch_entries {
                 self.apply_batch(std::mem::take(&mut batch)).await?;
                 bytes = 0;
             }

@@ -106,6 +106,11 @@ impl Writer {
         Writer { export: Some(Box::new(state.export(pin))), records: RecordWriter::default(), framer }
     }
 
+    /// Overrides the usual size of a chunk. Call this before the first one.
+    pub fn with_chunk_bytes(self, bytes: Option<usize>) -> Writer {
+        Writer { records: RecordWriter::new(bytes), ..self }
+    }
+
     /// The next chunk, or `None` after the end marker. Blocks.
     pub fn next_chunk(&mut self) -> Result<Option<Chunk>, Halt> {
         let started = Instant::now();

@@ -71,7 +71,9 @@ impl SnapshotSender {
         let response = peer.stream("/raft/rpc/snapshot", head, |sealed_head, key| {
             let (state, pin) = *view;
             let (frames, mut receiver) = snapshot_producer::channel();
-            let producer = Producer { writer: Writer::new(&state, &pin, key), frames, transfer: transfer.clone() };
+            let chunk_bytes = self.store.environment().tunables.snapshot_chunk_bytes;
+            let writer = Writer::new(&state, &pin, key).with_chunk_bytes(chunk_bytes);
+            let producer = Producer { writer, frames, transfer: transfer.clone() };
             let producing = producer.run(MAX_IDLE, self.store.environment().blocking.clone());
             task::spawn(ended.run_until_cancelled_owned(producing));
 

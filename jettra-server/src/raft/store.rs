@@ -171,7 +171,9 @@ impl StateStore {
         environment: &Environment,
     ) -> Result<Self, Halt> {
         let path = dir.join(generation.to_string());
-        let state = State::open(Arc::new(backend.open_store(&path, options)?))?;
+        let mut store = backend.open_store(&path, options)?;
+        store.tunables = environment.tunables.shared;
+        let state = State::open(Arc::new(store))?;
         state.durable_point()?;
 
         Ok(StateStore {
@@ -269,7 +271,8 @@ impl StateStore {
             disk.remove_dir_all(&path).map_err(|e| halt(&path, &e))?;
         }
 
-        let store = self.backend.open_store(&path, &self.options)?;
+        let mut store = self.backend.open_store(&path, &self.options)?;
+        store.tunables = self.environment.tunables.shared;
         Ok(Fresh { generation, path, store: Some(Arc::new(store)), disk, _permit: permit })
     }
 

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use super::consensus::Consensus;
 use crate::feature;
 use crate::peers::Peers;
+use crate::probes::probe;
 use crate::sys::environment::Environment;
 
 /// The delay between the campaigns of successive voters, which avoids split votes.
@@ -58,6 +59,7 @@ impl Consensus {
         drop(given_up);
 
         if is_released && !self.is_paused() {
+            probe!(FastFailover);
             tracing::info!(
                 leader,
                 "the leader's process has exited: its connections closed and its port refuses connections"

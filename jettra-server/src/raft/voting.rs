@@ -7,6 +7,7 @@ use super::consensus::Consensus;
 use super::history::History;
 use super::messages::{TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use crate::error::{Error, Result};
+use crate::probes::probe;
 
 /// Decides whether this node would vote for a candidate. Changes neither its term nor its vote.
 pub(super) async fn pre_vote(
@@ -60,6 +61,7 @@ pub(super) async fn vote(
 
     let decision = consensus.raft().vote(request.clone());
     let response = if is_released { Some(decision.await) } else { consensus.unless_promised(decision).await };
+    probe!(VoteDeniedByPromise if response.is_none());
     let Some(response) = response else { return denial(consensus) };
     let response = VoteResponse::from(response.map_err(stopped)?);
 

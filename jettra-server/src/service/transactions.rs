@@ -16,6 +16,7 @@ use crate::cluster::{Call, Consistency};
 use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error, KeyRejection, Result};
 use crate::planted::inject;
+use crate::probes::probe;
 use crate::state::{AuthContext, Command, CommandResult, Models, Op, RequestKey};
 use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
@@ -185,6 +186,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
                 command
             }
             Commit::Retry(command) => {
+                probe!(CommitRepeated);
                 // Without the record of an earlier attempt, the log would apply the command a second time.
                 if matches!(command.request, Some(RequestKey::Key { .. })) && may_be_forgotten(service, id).await? {
                     outcome(service, context, id, false).await?;
@@ -349,6 +351,7 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
         return Ok(outcome);
     }
     if fences {
+        probe!(CommitFenced);
         // An empty commit takes the transaction's key, so the real commit is applied before it or never.
         let op = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
         service.cluster.write(&context.call, &Command { request: Some(transaction::end_key(id, by)), op }).await?;

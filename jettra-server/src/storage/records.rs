@@ -18,11 +18,17 @@ const HEADER_BYTES: usize = 8;
 #[derive(Default)]
 pub struct RecordWriter {
     chunk: Vec<u8>,
+    /// Replaces [`CHUNK_BYTES`].
+    chunk_bytes: Option<usize>,
     /// The number of records so far.
     pub count: u64,
 }
 
 impl RecordWriter {
+    pub fn new(chunk_bytes: Option<usize>) -> Self {
+        RecordWriter { chunk_bytes, ..RecordWriter::default() }
+    }
+
     /// Adds a record, and passes each chunk that it completes to `emit`.
     pub fn push<E>(&mut self, (key, value): &Pair, mut emit: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
         self.count += 1;
@@ -34,7 +40,7 @@ impl RecordWriter {
             return value.chunks(CHUNK_BYTES).try_for_each(emit);
         }
         self.chunk.put_slice(value);
-        if self.chunk.len() >= CHUNK_BYTES { self.flush(emit) } else { Ok(()) }
+        if self.chunk.len() >= self.chunk_bytes.unwrap_or(CHUNK_BYTES) { self.flush(emit) } else { Ok(()) }
     }
 
     /// Passes the remaining records, if any, to `emit`.

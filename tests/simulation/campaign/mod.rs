@@ -33,7 +33,7 @@ fn fixed_seeds_pass() {
     }
 
     // Runs that never reach these events would pass without testing much.
-    for event in ["fault", "action", "election", "purge", "snapshot-installed"] {
+    for event in ["fault", "action", "election", "purge", "snapshot-installed", "lease-checked"] {
         assert!(totals.count(event) > 0, "no run had the event {event}:\n{totals}");
     }
 }
@@ -71,6 +71,12 @@ fn soak_explore() {
         println!("{}", describe_failure(&run, outcome, SHRINK_RUNS));
     }
     assert!(failures.is_empty(), "{} seeds failed:\n{}", failures.len(), failures.join("\n"));
+
+    // Fewer runs, or fewer kinds of fault, may miss a rare branch. A release build has no probes.
+    if cfg!(debug_assertions) && totals.count("fault") >= CAMPAIGN_FAULTS && Run::from_knobs(first).is_complete() {
+        let unreached = totals.unreached_probes();
+        assert!(unreached.is_empty(), "no run reached the probes {unreached:?}");
+    }
 }
 
 #[test]

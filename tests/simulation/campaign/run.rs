@@ -48,6 +48,11 @@ impl Run {
         }
     }
 
+    /// Whether the run has its usual length, and may draw any fault.
+    pub fn is_complete(&self) -> bool {
+        self.selection.text == Selection::default().text && self.seconds >= DEFAULT_SECONDS && self.only.is_none()
+    }
+
     pub fn replay_command(&self) -> String {
         let mut words = vec![format!("JETTRA_SIM_SEED={}", self.seed)];
         if self.selection.text != Selection::default().text {
@@ -97,6 +102,7 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
 
     // Safety must hold under any faults, so these need not leave a majority.
     let clients = clients::start(world).await;
+    tokio::task::spawn_local(safety::forbid_overlapping_leases(world.clone()));
     enter("transient faults");
     let background = injector.start(Phase::Background);
     let transient = injector.start(Phase::Transient);

@@ -67,3 +67,23 @@ fn cold_copies_displace_no_original() {
 fn returned_machines_are_fenced() {
     survives("returned-machines", 1, 1);
 }
+
+#[test]
+fn a_leader_that_seems_to_have_exited_serves_no_stale_read() {
+    survives("false-exit,divergent-tail", 1, 6);
+}
+
+#[test]
+fn a_corrupt_state_is_replaced() {
+    survives("corrupt-state", 1, 4);
+}
+
+#[test]
+fn the_entries_of_a_rival_leader_are_replaced() {
+    survives("rival-leaders", 1, 1);
+}
+
+#[test]
+fn differing_data_stays_on_its_member() {
+    survives("differing-data", 1, 1);
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use jettra_server::probes::Probe;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 
@@ -17,6 +18,14 @@ pub struct Totals {
     faults: BTreeMap<String, u64>,
     actions: BTreeMap<String, u64>,
     events: BTreeMap<String, u64>,
+    probes: BTreeMap<&'static str, Reach>,
+}
+
+/// How often a probe was reached, and by how many runs.
+#[derive(Default, Clone, Copy)]
+struct Reach {
+    times: u64,
+    runs: u64,
 }
 
 impl Totals {
@@ -29,7 +38,13 @@ impl Totals {
         self.runs += 1;
 
         for (kind, count) in &outcome.recording.counts {
-            *self.events.entry((*kind).to_owned()).or_default() += count;
+            if Probe::ALL.iter().any(|probe| probe.name() == *kind) {
+                let reach = self.probes.entry(kind).or_default();
+                reach.times += count;
+                reach.runs += 1;
+            } else {
+                *self.events.entry((*kind).to_owned()).or_default() += count;
+            }
         }
         for event in &outcome.recording.events {
             let by_kind = match event.kind {
@@ -52,6 +67,10 @@ impl Totals {
         format!("{runs} runs, {faults} faults, {simulated:.0} simulated s in {cpu_seconds:.0} CPU s ({speed:.1}x)")
     }
 
+    pub fn unreached_probes(&self) -> Vec<Probe> {
+        Probe::ALL.iter().copied().filter(|probe| !self.probes.contains_key(probe.name())).collect()
+    }
+
     pub fn count(&self, event: &str) -> u64 {
         self.events.get(event).copied().unwrap_or(0)
     }
@@ -59,13 +78,18 @@ impl Totals {
 
 impl Display for Totals {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (title, counts) in
-            [("faults", &self.faults), ("operator actions", &self.actions), ("coverage", &self.events)]
+        for (title, counts) in [("faults", &self.faults), ("operator actions", &self.actions), ("events", &self.events)]
         {
             writeln!(formatter, "{title}:")?;
             for (name, count) in counts {
                 writeln!(formatter, "{count:>9} {name}")?;
             }
+        }
+
+        writeln!(formatter, "probes (times, runs):")?;
+        for probe in Probe::ALL {
+            let Reach { times, runs } = self.probes.get(probe.name()).copied().unwrap_or_default();
+            writeln!(formatter, "{times:>9} {runs:>5} {}", probe.name())?;
         }
 
         formatter.write_str(&self.summary())

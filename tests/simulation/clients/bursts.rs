@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::world::{Rng, World};
+use crate::world::{MachineId, Rng, World};
 
 /// The instruction to each client of a workload.
 #[derive(Clone, Copy, Default)]
@@ -15,6 +15,8 @@ pub struct Burst {
     pub steps: u64,
     /// The longest pause before a step.
     pub spread: Duration,
+    /// The node that most first attempts should go to.
+    pub target: Option<MachineId>,
 }
 
 pub struct Bursts {
@@ -40,17 +42,24 @@ impl Bursts {
     pub async fn run(self) {
         let Bursts { world, rng, workloads } = self;
         let trace = world.trace();
-        let commit_ms = 2 * world.settings().latency.end() + world.settings().sync_latency.end();
+        let commit_ms = world.settings().commit_ms();
         let max_pause_ms = *rng.pick(&[1_000, 2_000, 4_000]);
 
+        let mut target = None;
         loop {
             // A narrow burst races within one commit; a wide one spans an election.
-            let spread = Duration::from_millis(*rng.pick(&[commit_ms / 2, commit_ms, 2 * commit_ms, 500]));
+            let wide_ms = if target.is_some() { 3 * commit_ms } else { 500 };
+            let spread = Duration::from_millis(*rng.pick(&[commit_ms / 2, commit_ms, 2 * commit_ms, wide_ms]));
             let (name, clients) = rng.pick(&workloads);
-            clients.send_replace(Burst { steps: rng.range(1..=4), spread });
+            clients.send_replace(Burst { steps: rng.range(1..=4), spread, target });
             trace.record(None, "burst", name);
 
-            tokio::time::timeout(rng.millis(100..=max_pause_ms), trace.next("fault")).await.ok();
+            // The writes to a leader that is being cut off become the tail of its log.
+            target = tokio::select! {
+                biased;
+                leader = trace.next("leader-cut") => leader,
+                _ = tokio::time::timeout(rng.millis(100..=max_pause_ms), trace.next("fault")) => None,
+            };
         }
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use super::bursts::{Burst, Bursts};
 use super::expiry::Expiry;
+use super::tallies::Tallies;
 use super::{indexes, stale_reads};
 use crate::workload::Work;
 use crate::workload::clients::counter::Counter;
@@ -23,7 +24,7 @@ use crate::workload::clients::wire::PATIENCE;
 use crate::workload::clients::{Client, ClientContext, ClientHistory, groups, queue};
 use crate::workload::history::SendMode;
 use crate::workload::seed::Seed;
-use crate::world::World;
+use crate::world::{World, machine_name};
 
 /// Starts all clients. Each waits for the bursts of its workload.
 pub fn start(
@@ -32,6 +33,7 @@ pub fn start(
     seed: &Seed,
     bursts: &mut Bursts,
     expiry: &Rc<Expiry>,
+    tallies: &Rc<Tallies>,
 ) -> Vec<JoinHandle<ClientHistory>> {
     let mut team = Team { work, seed, tasks: Vec::new() };
 
@@ -71,6 +73,13 @@ pub fn start(
         team.add(&updates, queue::Worker::new(way));
     }
 
+    let several = bursts.add("tallies", &[1, 2, 4]);
+    for way in [SendMode::Keyed, SendMode::Session, SendMode::Session] {
+        let tallies = tallies.clone();
+        let mut commands = Commands::new(way);
+        team.spawn(&several, async move |desk| tallies.step(desk, &mut commands).await);
+    }
+
     let builds = bursts.add("indexes", &[0, 1, 3]);
     for _ in 0..3 {
         let world = world.clone();
@@ -101,12 +110,14 @@ impl Team<'_> {
         let mut desk = ClientContext::new(self.work, self.seed, self.tasks.len() as u32 + 1);
         self.tasks.push(spawn_local(async move {
             while bursts.changed().await.is_ok() {
-                let Burst { steps, spread } = *bursts.borrow();
+                let Burst { steps, spread, target } = *bursts.borrow();
                 for _ in 0..steps {
                     tokio::time::sleep(desk.seed.between(Duration::ZERO, spread)).await;
                     if desk.work.is_over() {
                         break;
                     }
+                    let aimed = target.filter(|_| desk.seed.chance(70));
+                    desk.next_node = aimed.and_then(|machine| desk.work.directory.find(&machine_name(machine)));
                     step(&mut desk).await;
                 }
             }

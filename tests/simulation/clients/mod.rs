@@ -4,13 +4,14 @@
 //!
 //! - `bursts`: when each workload is active
 //! - `mix`: the clients of each workload
-//! - `expiry`, `indexes`, `stale_reads`: the workloads that only the simulator has
+//! - `expiry`, `indexes`, `stale_reads`, `tallies`: the workloads that only the simulator has
 
 mod bursts;
 pub mod expiry;
 pub mod indexes;
 mod mix;
 mod stale_reads;
+mod tallies;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use serde_json::json;
 use tokio::task::{JoinHandle, spawn_local};
 
 use self::expiry::Expiry;
+use self::tallies::Tallies;
 use crate::transport::Connector;
 use crate::workload::clients::{ClientContext, indexed, queue, retry, transactions, wire};
 use crate::workload::directory::{Directory, Target};
@@ -35,6 +37,7 @@ pub struct Clients {
     running: Running,
     work: Arc<Work>,
     expiry: Rc<Expiry>,
+    tallies: Rc<Tallies>,
     conductor: JoinHandle<()>,
 }
 
@@ -42,6 +45,7 @@ pub struct Clients {
 pub struct History {
     pub requests: history::History,
     pub expiry: Rc<Expiry>,
+    pub tallies: Rc<Tallies>,
     pub desk: ClientContext,
 }
 
@@ -57,18 +61,21 @@ pub async fn start(world: &World) -> Clients {
         // A watcher that moves soon often subscribes while further writes are applied.
         watcher_stay: Duration::from_millis(*rng.pick(&[10, 100, 200, 3_000])),
         updates: true,
+        // The results of older requests would be evicted.
+        repeats_old_requests: world.settings().limits.max_requests == u64::MAX,
         ..Options::default()
     };
 
     let (expiry, ()) =
         tokio::join!(Expiry::create(world, &directory, draw_model(&rng)), create_schema(&directory, &options, &rng));
     let expiry = Rc::new(expiry);
+    let tallies = Rc::default();
 
     let mut bursts = bursts::Bursts::new(world, rng.fork("bursts"));
     let running = Running::start(&directory, &Seed::new(rng.u64()), options, |work, seed| {
-        mix::start(world, work, seed, &mut bursts, &expiry)
+        mix::start(world, work, seed, &mut bursts, &expiry, &tallies)
     });
-    Clients { work: running.work().clone(), running, expiry, conductor: spawn_local(bursts.run()) }
+    Clients { work: running.work().clone(), running, expiry, tallies, conductor: spawn_local(bursts.run()) }
 }
 
 impl Clients {
@@ -76,7 +83,12 @@ impl Clients {
     pub async fn stop(self) -> History {
         self.conductor.abort();
         let requests = self.running.stop().await;
-        History { requests, expiry: self.expiry, desk: ClientContext::new(&self.work, &Seed::new(0), 0) }
+        History {
+            requests,
+            expiry: self.expiry,
+            tallies: self.tallies,
+            desk: ClientContext::new(&self.work, &Seed::new(0), 0),
+        }
     }
 }
 
@@ -122,6 +134,7 @@ async fn create_schema(directory: &Directory, options: &Options, rng: &Rng) {
     tokio::join!(
         indexed::make(directory),
         queue::create_index(directory),
+        tallies::create(directory),
         wire::set_up(directory, "/api/index", &by_group)
     );
 }

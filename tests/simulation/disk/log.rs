@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use super::device::Handle;
 use super::records::{LogContent, LogFile};
 use super::volume::{Inode, Node, Volume};
+use crate::world::{Failure, Hardware};
 
 /// Writes near the end of a chunk take the node's queue. Small chunks make that frequent.
 const CHUNK_BYTES: [u64; 3] = [16 << 10, 64 << 10, 8 << 20];
@@ -58,12 +59,31 @@ struct OpenLog {
 }
 
 impl OpenLog {
+    fn check_append(&self, previous: Option<LogId>, entry: &Entry) {
+        let Some(member) = self.writer.handle.member() else { return };
+        let term_before = member.ledger.newest_term();
+        report(member, member.ledger.check_append(previous, entry));
+
+        if member.ledger.newest_term() > term_before {
+            self.writer.handle.record("term-begun", entry.log_id);
+        }
+    }
+
     fn check_commit(&self, indexes: Range<u64>) {
         let Some(member) = self.writer.handle.member() else { return };
+        let term_before = member.ledger.committed_term();
         let entries = self.content.entries.range(indexes.start..indexes.end.max(indexes.start)).map(|(_, entry)| entry);
-        if let Err(violation) = member.ledger.check_commit(entries) {
-            member.trace.fail(violation.check, format!("{}: {}", member.name, violation.message));
+        report(member, member.ledger.check_commit(entries));
+
+        if member.ledger.committed_term() > term_before {
+            self.writer.handle.record("term-committed", indexes.end - 1);
         }
+    }
+}
+
+fn report(member: &Hardware, verdict: Result<(), Failure>) {
+    if let Err(violation) = verdict {
+        member.trace.fail(violation.check, format!("{}: {}", member.name, violation.message));
     }
 }
 
@@ -81,7 +101,7 @@ impl Wal for OpenLog {
     fn write(&mut self, record: WalRecord) -> io::Result<()> {
         let handle = &self.writer.handle;
         let mut volume = handle.cached()?;
-        let committed_before = self.content.state.committed;
+        let before = self.content.state;
         self.content.apply(record.clone())?;
         self.open_chunk_bytes = (self.open_chunk_bytes + record.bytes() as u64) % self.max_chunk_bytes;
 
@@ -90,14 +110,13 @@ impl Wal for OpenLog {
             WalRecord::Truncate(index) => handle.record("truncate", format_args!("from {index}")),
             WalRecord::Purge(id) => handle.record("purge", format_args!("up to {id}")),
             WalRecord::Append(entry) => {
-                if let EntryPayload::Membership(membership) = &entry.payload
-                    && membership.get_joint_config().len() > 1
-                {
-                    handle.record("joint-configuration", entry.log_id);
+                if let EntryPayload::Membership(membership) = &entry.payload {
+                    let is_joint = membership.get_joint_config().len() > 1;
+                    handle.record(if is_joint { "joint-configuration" } else { "configuration" }, entry.log_id);
                 }
-                handle.member().into_iter().for_each(|member| member.ledger.note_append(entry));
+                self.check_append(before.last, entry);
             }
-            WalRecord::Commit(id) => self.check_commit(committed_before.map_or(0, |id| id.index + 1)..id.index + 1),
+            WalRecord::Commit(id) => self.check_commit(before.committed.map_or(0, |id| id.index + 1)..id.index + 1),
         }
         log_file(&mut volume, self.writer.inode).push(record);
         Ok(())

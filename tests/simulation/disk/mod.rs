@@ -19,7 +19,9 @@ mod records;
 mod tests;
 mod volume;
 
+use std::io;
 use std::ops::RangeInclusive;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +29,7 @@ use jettra_server::environment::{self, Backend, Blocking, Host};
 
 use self::device::{Device, Handle};
 use self::volume::Volume;
-use crate::world::Hardware;
+use crate::world::{DATA_DIR, Hardware};
 
 /// A machine's disk. Clones share it, and no method needs a runtime.
 #[derive(Clone)]
@@ -138,6 +140,14 @@ impl Disk {
     /// Deletes a file or a directory of a stopped node.
     pub fn remove(&self, path: &str) {
         self.0.state.lock().volume.remove(path.as_ref()).unwrap();
+    }
+
+    /// Leaves the marker of a node that has found its state corrupt, so that its next start replaces that state.
+    pub fn mark_state_corrupt(&self) -> io::Result<()> {
+        let marker = Path::new(DATA_DIR).join("state/damaged");
+        let written = self.boot().disk.write(&marker, b"a simulated corruption");
+        self.kill();
+        written
     }
 
     /// Erases the disk.

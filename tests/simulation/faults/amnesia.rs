@@ -1,4 +1,4 @@
-//! Emptied, rolled-back and copied data directories.
+//! Emptied, corrupt, rolled-back and copied data directories.
 //!
 //! Raft assumes that a node remembers its votes and the entries that it has acknowledged. These faults break that
 //! assumption, so each keeps to the conditions under which the cluster can still be correct.
@@ -33,6 +33,24 @@ pub async fn emptied(cx: &Injection) -> Option<()> {
     // No other node may be emptied or removed before this one has been replaced.
     wait_until_caught_up(cx).await;
     Some(())
+}
+
+/// A node's state is corrupt. It keeps its log and its vote, and rebuilds the state or fetches it from another member.
+pub async fn corrupt_state(cx: &Injection) -> Option<()> {
+    let _membership = cx.claim_minority().await?;
+    timeout(MAX_WAIT, wait_until_serving(cx, &cx.victim)).await.ok()?;
+    let process = cx.claim_process(&cx.victim)?;
+
+    cx.victim.kill().await;
+    let marked = cx.victim.disk().mark_state_corrupt();
+    if marked.is_ok() {
+        cx.hold("").await;
+    }
+    cx.victim.start().await;
+    drop(process);
+
+    wait_until_caught_up(cx).await;
+    marked.ok()
 }
 
 /// A node returns to an earlier state of its disk, in the same membership.

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::injection::{Injection, Resource, Shared};
 use super::kinds::{Effect, Phase};
 use super::plan::{Fault, Target};
-use super::{amnesia, clocks, disks, finale, links, loads, names, processes};
+use super::{amnesia, clocks, disks, failovers, finale, links, loads, names, processes};
 use crate::liveness::{Condition, MAX_RECOVERY};
 use crate::operator;
 use crate::world::{Machine, MachineId, Rng, World};
@@ -195,6 +195,7 @@ async fn inject(injection: Injection) {
         Effect::DistantNode => links::distant_node(cx).await,
         Effect::Reset => links::reset(cx),
         Effect::Emptied => amnesia::emptied(cx).await,
+        Effect::CorruptState => amnesia::corrupt_state(cx).await,
         Effect::RolledBack => amnesia::rolled_back(cx).await,
         Effect::RolledBackFounder => amnesia::rolled_back_founder(cx).await,
         Effect::CopiedNode => amnesia::copied(cx, std::slice::from_ref(&cx.victim)).await,
@@ -205,11 +206,16 @@ async fn inject(injection: Injection) {
         Effect::NeighbourCluster => names::neighbour_cluster(cx).await,
         Effect::LargeWrites => loads::large_writes(cx).await,
         Effect::RevertedMajority => finale::directories::reverted_majority(cx).await,
+        Effect::RivalLeaders => finale::directories::rival_leaders(cx).await,
+        Effect::DifferingData => finale::quarantine::differing_data(cx).await,
         Effect::ColdCopies => finale::directories::cold_copies(cx).await,
         Effect::ReturnedMachines => finale::directories::returned_machines(cx).await,
         Effect::LostZone => finale::autopilot::lost_zone(cx).await,
         Effect::UnreachedVoter => finale::autopilot::unreached_voter(cx).await,
         Effect::InterruptedChange => processes::interrupted_change(cx).await,
+        Effect::InterruptedSwap => processes::interrupted_swap(cx).await,
+        Effect::DivergentTail => failovers::divergent_tail(cx).await,
+        Effect::FalseExit => failovers::false_exit(cx).await,
         Effect::Operator(action) => operate(cx, action).await,
     };
 

@@ -14,6 +14,9 @@ pub enum Effect {
     ZoneOutage,
     RestartedVoters,
     InterruptedChange,
+    InterruptedSwap,
+    DivergentTail,
+    FalseExit,
     Freeze,
     Starvation,
     BusyHost,
@@ -40,11 +43,14 @@ pub enum Effect {
     NeighbourCluster,
     LargeWrites,
     Emptied,
+    CorruptState,
     RolledBack,
     RolledBackFounder,
     CopiedNode,
     CopiedCluster,
     RevertedMajority,
+    RivalLeaders,
+    DifferingData,
     ColdCopies,
     ReturnedMachines,
     LostZone,
@@ -55,10 +61,17 @@ pub enum Effect {
 impl Effect {
     /// Whether the effect needs no members, and so can hit a cluster that is still forming.
     pub fn suits_formation(self) -> bool {
-        use Effect::{ClockJump, Emptied, InterruptedChange, LargeWrites, NeighbourCluster, Operator, RolledBack};
         !matches!(
             self,
-            ClockJump | Emptied | InterruptedChange | RolledBack | NeighbourCluster | LargeWrites | Operator(_)
+            Effect::ClockJump
+                | Effect::Emptied
+                | Effect::CorruptState
+                | Effect::InterruptedChange
+                | Effect::InterruptedSwap
+                | Effect::RolledBack
+                | Effect::NeighbourCluster
+                | Effect::LargeWrites
+                | Effect::Operator(_)
         )
     }
 }
@@ -114,6 +127,9 @@ const FAULTS: &[Kind] = &[
     transient("zone-outage", Effect::ZoneOutage, 2),
     transient("restarted-voters", Effect::RestartedVoters, 2),
     transient("interrupted-change", Effect::InterruptedChange, 4),
+    transient("interrupted-swap", Effect::InterruptedSwap, 4),
+    transient("divergent-tail", Effect::DivergentTail, 12),
+    transient("false-exit", Effect::FalseExit, 6),
     transient("freeze", Effect::Freeze, 5),
     transient("starvation", Effect::Starvation, 4),
     transient("clock-skew", Effect::ClockSkew, 3),
@@ -137,6 +153,7 @@ const FAULTS: &[Kind] = &[
     transient("neighbour-cluster", Effect::NeighbourCluster, 1),
     transient("large-writes", Effect::LargeWrites, 4),
     transient("emptied", Effect::Emptied, 3),
+    transient("corrupt-state", Effect::CorruptState, 3),
     transient("rolled-back", Effect::RolledBack, 5),
     lasting("lasting-kill", Effect::Kill, Condition::Broken),
     lasting("lasting-power-loss", Effect::PowerLoss, Condition::Broken),
@@ -155,6 +172,8 @@ const FAULTS: &[Kind] = &[
     lasting("copied-node", Effect::CopiedNode, Condition::Sound),
     lasting("copied-cluster", Effect::CopiedCluster, Condition::Sound),
     finale("reverted-majority", Effect::RevertedMajority),
+    finale("rival-leaders", Effect::RivalLeaders),
+    finale("differing-data", Effect::DifferingData),
     finale("cold-copies", Effect::ColdCopies),
     finale("returned-machines", Effect::ReturnedMachines),
     finale("lost-zone", Effect::LostZone),

@@ -6,6 +6,7 @@
 mod amnesia;
 mod clocks;
 mod disks;
+mod failovers;
 mod finale;
 mod injection;
 mod injector;

@@ -3,11 +3,13 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use jettra_server::probes::Probe;
+
 use super::kinds::{Kind, Phase};
 use crate::world::Rng;
 
 /// Events of the trace after which a node is most vulnerable.
-const MOMENTS: [&str; 12] = [
+const MOMENTS: &[&str] = &[
     "large-write",
     "burst",
     "burst",
@@ -20,6 +22,10 @@ const MOMENTS: [&str; 12] = [
     "purge",
     "snapshot-begin",
     "snapshot-installed",
+    "term-begun",
+    "configuration",
+    Probe::MemoryReserved.name(),
+    Probe::LeaseGranted.name(),
 ];
 
 const FORMATION_TARGETS: [Target; 5] =
@@ -130,7 +136,7 @@ fn draw_duration(rng: &Rng) -> Duration {
 }
 
 fn draw_target(rng: &Rng) -> Target {
-    let moment = *rng.pick(&MOMENTS);
+    let moment = *rng.pick(MOMENTS);
     match rng.below(10) {
         0..2 => Target::Leader,
         2..5 => Target::Follower,

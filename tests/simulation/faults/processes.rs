@@ -10,6 +10,9 @@ use super::links::partition;
 use crate::operator::{self, Action};
 use crate::world::Machine;
 
+/// How long a fault waits for a change of the membership. It covers the periods of the autopilot.
+const MAX_CHANGE_WAIT: Duration = Duration::from_secs(8);
+
 pub async fn kill(cx: &Injection) -> Option<()> {
     let _process = cx.claim_process(&cx.victim)?;
     cx.victim.kill().await;
@@ -81,23 +84,50 @@ pub async fn restarted_voters(cx: &Injection) -> Option<()> {
     Some(())
 }
 
-/// The operator changes the voters, and the leader loses power soon after it has appended the joint configuration.
+/// The operator changes the members, and the leader loses power soon after it has appended the new configuration.
 pub async fn interrupted_change(cx: &Injection) -> Option<()> {
     let _membership = cx.claim(Resource::Membership)?;
     let action = *cx.rng.pick(&[Action::Demote, Action::Promote, Action::Register, Action::Deregister]);
 
     let interruption = async {
-        let appended = timeout(Duration::from_secs(5), cx.world.trace().next("joint-configuration"));
-        let leader = cx.world.machine(appended.await.ok()??);
-        sleep(cx.rng.millis(1..=3 * cx.world.settings().sync_latency.end())).await;
-
-        let _process = cx.claim_process(&leader)?;
-        leader.power_off().await;
-        cx.hold(format!("{} during {}", leader.name(), action.name())).await;
-        restart(&leader).await;
-        Some(())
+        let leader = next_to_append(cx, "configuration").await?;
+        interrupt(cx, &leader, action.name()).await
     };
     join(interruption, operator::perform(&cx.world, action, cx.rng.clone())).await.0
+}
+
+/// A member is down until the autopilot replaces it. The leader then loses power in the joint configuration.
+pub async fn interrupted_swap(cx: &Injection) -> Option<()> {
+    if !cx.world.settings().autopilot || cx.world.members().len() < 4 {
+        return None;
+    }
+    let process = cx.claim_process(&cx.victim)?;
+    cx.victim.power_off().await;
+    cx.announce("");
+
+    let leader = next_to_append(cx, "joint-configuration").await;
+    restart(&cx.victim).await;
+    drop(process);
+    if let Some(leader) = leader {
+        interrupt(cx, &leader, "a swap").await;
+    }
+    Some(())
+}
+
+async fn next_to_append(cx: &Injection, configuration: &'static str) -> Option<Machine> {
+    let appended = timeout(MAX_CHANGE_WAIT, cx.world.trace().next(configuration));
+    Some(cx.world.machine(cx.phase_end.run_until_cancelled(appended).await?.ok()??))
+}
+
+/// Cuts the power of `leader` at about the time that its latest entry commits.
+async fn interrupt(cx: &Injection, leader: &Machine, change: &str) -> Option<()> {
+    sleep(cx.rng.millis(1..=cx.world.settings().commit_ms())).await;
+
+    let _process = cx.claim_process(leader)?;
+    leader.power_off().await;
+    cx.hold(format!("{} during {change}", leader.name())).await;
+    restart(leader).await;
+    Some(())
 }
 
 /// The process is not scheduled at all.

@@ -1,4 +1,4 @@
-//! Routes log events and panics to the trace of the run that caused them.
+//! Routes log events, code probes and panics to the trace of the run that caused them.
 //!
 //! The subscriber and the panic hook belong to the whole test process. Each run has its own thread, so they find the
 //! run through thread-locals.
@@ -8,6 +8,7 @@ use std::fmt::{Debug, Write as _};
 use std::io::Write as _;
 use std::sync::Once;
 
+use jettra_server::probes::{self, Probe};
 use tracing::field::Field;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
@@ -64,6 +65,7 @@ fn install_subscriber() {
     // turmoil would log each tick.
     let filter = requested
         .with_targets(OBSERVED_TARGETS.map(|target| (target, tracing::Level::INFO)))
+        .with_target(probes::TARGET, tracing::Level::TRACE)
         .with_target("turmoil", tracing::Level::WARN);
     tracing::subscriber::set_global_default(tracing_subscriber::registry().with(TraceLayer).with(filter)).unwrap();
 }
@@ -106,6 +108,11 @@ impl<S: tracing::Subscriber> Layer<S> for TraceLayer {
             "message" => write!(line, "{value:?} ").unwrap(),
             name => write!(line, "{name}={value:?} ").unwrap(),
         });
+
+        if event.metadata().target() == probes::TARGET {
+            let probe = Probe::ALL.iter().find(|probe| probe.name() == line.trim_end()).unwrap();
+            return trace.signal(MACHINE.get(), probe.name());
+        }
 
         match line.strip_prefix(LEADER_MESSAGE).filter(|_| event.metadata().target() == LEADER_TARGET) {
             Some(term) => trace.record(MACHINE.get(), "election", term.trim()),

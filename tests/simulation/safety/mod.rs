@@ -2,9 +2,11 @@
 
 mod digests;
 mod elections;
+mod leases;
 
 use std::time::Duration;
 
+pub use self::leases::forbid_overlapping_leases;
 use crate::clients::expiry::Expiry;
 use crate::clients::{History, indexes};
 use crate::workload::checks::{self, Verdict};
@@ -25,7 +27,7 @@ pub async fn forbid_fences(world: World) {
 pub async fn check(world: &World, history: History) {
     elections::check(world);
 
-    let History { requests, expiry, desk } = history;
+    let History { requests, expiry, tallies, desk } = history;
     let directory = &desk.work.directory;
 
     let mut end = Final::gather(directory, &requests).await;
@@ -33,8 +35,14 @@ pub async fn check(world: &World, history: History) {
     let report = checks::check(&requests, &end);
     world.trace().record(None, "history", report.to_string().lines().take(4).collect::<Vec<_>>().join("; "));
 
-    // A violation often leaves other checks undecided, and only the first failure is reported.
     let mut verdicts = report.checks;
+    verdicts.push(("a write of several documents has the effect that it reports", tallies.check(&desk).await));
+    if may_have_repeated_a_request(world) {
+        world.trace().count("history-unchecked");
+        verdicts.clear();
+    }
+
+    // A violation often leaves other checks undecided, and only the first failure is reported.
     verdicts.sort_by_key(|(_, verdict)| !matches!(verdict, Verdict::False(_)));
     for (name, verdict) in verdicts {
         match verdict {
@@ -48,6 +56,12 @@ pub async fn check(world: &World, history: History) {
         check_indexes(world, &desk, &node.url).await;
         check_expiry(world, &desk, &node.url, &expiry).await;
     }
+}
+
+/// A retry that arrives after its result was evicted is applied again, which can explain any anomaly of the history.
+fn may_have_repeated_a_request(world: &World) -> bool {
+    // Requests whose first attempt stored no result are out of order in the queue, so this leaves a margin.
+    world.ledger().max_retry_distance() >= world.settings().limits.max_requests / 4 * 3
 }
 
 /// Every build ends, and its index has all documents.

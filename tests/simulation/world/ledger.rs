@@ -27,6 +27,12 @@ struct Records {
     proposed: Vec<(u64, Configuration)>,
     /// The highest index that each machine has ever synced in each term. A disk that is erased later still counts.
     synced: BTreeMap<String, BTreeMap<u64, u64>>,
+    /// The highest term of an entry in any log.
+    newest_term: u64,
+    /// The request keys of the committed commands, each with the number of different keys before it.
+    keys: BTreeMap<String, u64>,
+    /// See [`Ledger::max_retry_distance`].
+    max_retry_distance: u64,
 }
 
 impl Ledger {
@@ -40,10 +46,44 @@ impl Ledger {
         *self.0.lock() = None;
     }
 
-    pub fn note_append(&self, entry: &Entry) {
-        if let (Some(records), Some(configuration)) = (&mut *self.0.lock(), configuration_of(entry)) {
+    /// Checks an entry that a node appends after `previous`.
+    pub fn check_append(&self, previous: Option<LogId>, entry: &Entry) -> Result<(), Failure> {
+        let Some(records) = &mut *self.0.lock() else { return Ok(()) };
+        if let Some(configuration) = configuration_of(entry) {
             records.proposed.push((entry.log_id.index, configuration));
         }
+        if term(entry.log_id) <= records.newest_term {
+            return Ok(());
+        }
+
+        records.newest_term = term(entry.log_id);
+        match records.last_committed() {
+            Some(committed) if previous < Some(committed) || entry.log_id.index <= committed.index => {
+                let message = format!("{} follows {previous:?}, but {committed} is committed", entry.log_id);
+                Err(Failure { check: "a new leader has all committed entries", message })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The highest term whose leader has appended an entry.
+    pub fn newest_term(&self) -> Option<u64> {
+        Some(self.0.lock().as_ref()?.newest_term)
+    }
+
+    /// The highest term whose leader has committed an entry.
+    pub fn committed_term(&self) -> Option<u64> {
+        self.0.lock().as_ref()?.last_committed().map(term)
+    }
+
+    /// The term of the committed entry at `index`.
+    pub fn term_at(&self, index: u64) -> Option<u64> {
+        Some(term(self.0.lock().as_ref()?.committed.get(&index)?.log_id))
+    }
+
+    /// The most request keys that the log has between the first attempt of a request and a retry.
+    pub fn max_retry_distance(&self) -> u64 {
+        self.0.lock().as_ref().map_or(0, |records| records.max_retry_distance)
     }
 
     /// Records that the log of `machine` is on its disk up to `last`.
@@ -67,6 +107,10 @@ impl Ledger {
 }
 
 impl Records {
+    fn last_committed(&self) -> Option<LogId> {
+        self.committed.last_key_value().map(|(_, entry)| entry.log_id)
+    }
+
     /// A leader uses the last configuration in its log, which may be any of the proposed ones.
     fn is_on_majority(&self, id: LogId) -> bool {
         let has_entry = |name: &&String| {
@@ -91,9 +135,20 @@ impl Records {
         }
 
         self.committed.insert(index, entry.clone());
+        self.note_keys(entry);
         self.proposed.retain(|(proposed_at, _)| *proposed_at > index);
         self.configuration = configuration_of(entry).or(self.configuration.take());
         Ok(())
+    }
+
+    fn note_keys(&mut self, entry: &Entry) {
+        let EntryPayload::Normal(command) = &entry.payload else { return };
+        for rest in String::from_utf8_lossy(&command.0).split(r#""key":""#).skip(1) {
+            let key = rest.split('"').next().unwrap();
+            let count = self.keys.len() as u64;
+            let position = *self.keys.entry(key.to_owned()).or_insert(count);
+            self.max_retry_distance = self.max_retry_distance.max(count - position);
+        }
     }
 }
 

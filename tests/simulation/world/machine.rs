@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use jettra_server::config::{Config, FileText, Flags};
-use jettra_server::environment::{Environment, Random, WallClock};
+use jettra_server::environment::{Environment, Random, Tunables, WallClock};
 use jettra_server::node::{self, StartError};
 use serde_json::{Map, Value, json};
 use tokio::sync::{oneshot, watch};
@@ -17,6 +17,7 @@ use tokio::sync::{oneshot, watch};
 use super::hardware::Hardware;
 use super::process::Process;
 use super::settings::{ADMIN_PASSWORD, CLUSTER_SECRET, DATA_DIR, Settings};
+use super::sizes;
 use super::trace::MachineId;
 use crate::disk::Disk;
 use crate::network::SimNetwork;
@@ -64,6 +65,7 @@ struct Shared {
     network: SimNetwork,
     config: RefCell<Map<String, Value>>,
     feature_level: Cell<u64>,
+    tunables: Tunables,
     clock_offset_ms: Arc<AtomicI64>,
     max_clock_offset_ms: Cell<i64>,
 
@@ -87,10 +89,20 @@ struct Shared {
 impl Machine {
     pub(super) fn new(hardware: Hardware, network: SimNetwork, settings: &Settings) -> Self {
         network.power_on(&hardware.name);
+
+        let mut config = base_config(&hardware.name, settings);
+        let mut tunables = Tunables { shared: settings.limits, ..Tunables::default() };
+        if settings.has_mixed_sizes {
+            let rng = hardware.rng.fork("sizes");
+            config.extend(sizes::draw_memory(&rng));
+            tunables = sizes::draw_tunables(&rng, settings);
+        }
+
         let machine = Machine(Rc::new(Shared {
             disk: Disk::new(hardware.clone(), settings.sync_latency.clone()),
             network,
-            config: RefCell::new(base_config(&hardware.name, settings)),
+            config: RefCell::new(config),
+            tunables,
             hardware,
             feature_level: Cell::new(settings.feature_level),
             clock_offset_ms: Arc::default(),
@@ -339,6 +351,7 @@ impl Machine {
             disk: mount.disk,
             host: mount.host,
             feature_level: self.feature_level(),
+            tunables: shared.tunables,
         };
 
         let (shutdown, signal) = oneshot::channel();

@@ -9,6 +9,7 @@ mod machine;
 mod process;
 mod rng;
 mod settings;
+mod sizes;
 mod time;
 mod trace;
 

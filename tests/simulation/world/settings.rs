@@ -3,10 +3,12 @@
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
 
+use jettra_server::environment::SharedTunables;
 use jettra_server::feature;
 use serde_json::{Map, Value};
 
 use super::rng::Rng;
+use super::sizes;
 
 /// The lowest feature level at which a random run starts.
 const OLDEST_LEVEL: u64 = 10;
@@ -31,6 +33,9 @@ pub struct Settings {
     pub latency: RangeInclusive<u64>,
     /// The duration of an fsync in milliseconds.
     pub sync_latency: RangeInclusive<u64>,
+    pub limits: SharedTunables,
+    /// Whether each machine draws its own memory and its other limits.
+    pub has_mixed_sizes: bool,
     /// Keys of `config.json` for all machines.
     pub config: Map<String, Value>,
 }
@@ -46,6 +51,8 @@ impl Settings {
             feature_level: feature::LEVEL,
             latency: 1..=2,
             sync_latency: 1..=3,
+            limits: SharedTunables::default(),
+            has_mixed_sizes: false,
             config: Map::new(),
         }
     }
@@ -53,6 +60,11 @@ impl Settings {
     pub fn with(mut self, key: &str, value: impl Into<Value>) -> Self {
         self.config.insert(key.to_owned(), value.into());
         self
+    }
+
+    /// The longest time that a commit takes without faults.
+    pub fn commit_ms(&self) -> u64 {
+        2 * self.latency.end() + self.sync_latency.end()
     }
 
     /// The settings of a random run.
@@ -71,6 +83,8 @@ impl Settings {
             feature_level: if rng.percent(25) { older_level } else { feature::LEVEL },
             latency: rng.range(1..=max_latency)..=max_latency,
             sync_latency: 1..=max_sync_latency,
+            limits: sizes::draw_shared(&rng.fork("limits")),
+            has_mixed_sizes: true,
             ..Settings::new(nodes)
         };
         settings.autopilot = nodes > 1 && settings.feature_level == feature::LEVEL && rng.fork("autopilot").percent(65);
@@ -85,13 +99,14 @@ impl Settings {
 
 impl Display for Settings {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Settings { nodes, feature_level, autopilot, latency, sync_latency, .. } = self;
+        let Settings { nodes, feature_level, autopilot, latency, sync_latency, limits, .. } = self;
         let formation = match (self.standalone, self.founders) {
             (true, _) => "standalone",
             (false, true) => "founders",
             (false, false) => "bootstrap",
         };
         write!(formatter, "{nodes} nodes ({formation}), level {feature_level}, autopilot {autopilot}, ")?;
+        write!(formatter, "{limits:?}, ")?;
         write!(formatter, "latency {latency:?} ms, fsync {sync_latency:?} ms, {}", Value::from(self.config.clone()))
     }
 }

@@ -85,10 +85,13 @@ impl Trace {
     pub fn record(&self, machine: Option<MachineId>, kind: &'static str, detail: impl Display) {
         self.mix(format!("{machine:?} {kind} {detail}").as_bytes());
         self.note(machine, kind, detail);
-        if self.is_hidden(machine, kind) {
-            return;
+        if !self.is_hidden(machine, kind) {
+            self.signal(machine, kind);
         }
+    }
 
+    /// Counts an event and wakes its waiters, but leaves it out of the timeline.
+    pub fn signal(&self, machine: Option<MachineId>, kind: &'static str) {
         self.count(kind);
         let waiters = self.0.waiters.lock().remove(kind);
         for waiter in waiters.into_iter().flatten() {
@@ -148,6 +151,15 @@ impl Trace {
     /// The machine of the latest event of this kind.
     pub fn last(&self, kind: &str) -> Option<MachineId> {
         self.0.recording.lock().events.iter().rfind(|event| event.kind == kind)?.machine
+    }
+
+    /// The machines that have led, starting with the most recent one.
+    pub fn leaders(&self) -> Vec<MachineId> {
+        let mut leaders = Vec::new();
+        for event in self.0.recording.lock().events.iter().rev().filter(|event| event.kind == "election") {
+            leaders.extend(event.machine.filter(|machine| !leaders.contains(machine)));
+        }
+        leaders
     }
 
     /// Ends the run after this tick. Only the first failure is kept, because later ones are usually its effects.

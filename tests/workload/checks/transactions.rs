@@ -19,9 +19,34 @@ enum Moment {
 }
 
 pub fn serializable(history: &History) -> Verdict {
+    if let Some((earlier, later)) = stale_snapshot(history) {
+        return Verdict::False(format!("{later:?}\nbegan after this commit, and does not include it: {earlier:?}"));
+    }
+
     let databases: BTreeSet<&str> = history.transactions.iter().map(|done| done.database).collect();
     let mut verdicts = databases.into_iter().map(|database| serializable_in(history, database));
     verdicts.find(|verdict| *verdict != Verdict::True).unwrap_or(Verdict::True)
+}
+
+/// Finds an acknowledged commit, and a transaction that began after it with an older snapshot.
+fn stale_snapshot(history: &History) -> Option<(&TransactionRecord, &TransactionRecord)> {
+    let committed_at = |done: &TransactionRecord| if let End::Committed(rev) = done.outcome { rev } else { 0 };
+    let mut by_end: Vec<&TransactionRecord> = history.transactions.iter().collect();
+    by_end.sort_by_key(|done| done.end);
+    let mut by_start: Vec<_> = history.transactions.iter().filter(|done| done.protocol == Protocol::Http).collect();
+    by_start.sort_by_key(|done| done.start);
+
+    let mut ended = by_end.into_iter().peekable();
+    let mut newest = None;
+    for later in by_start {
+        while let Some(earlier) = ended.next_if(|earlier| earlier.end < later.start) {
+            newest = newest.into_iter().chain([earlier]).max_by_key(|done| committed_at(done));
+        }
+        if let Some(earlier) = newest.filter(|earlier| committed_at(earlier) > later.since) {
+            return Some((earlier, later));
+        }
+    }
+    None
 }
 
 fn serializable_in(history: &History, database: &str) -> Verdict {

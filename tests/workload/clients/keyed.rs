@@ -43,7 +43,7 @@ impl Keyed {
 
 impl Client for Keyed {
     async fn step(&mut self, desk: &mut ClientContext) {
-        if desk.seed.chance(10) && !self.answered.is_empty() {
+        if desk.seed.chance(10) && !self.answered.is_empty() && desk.work.options.repeats_old_requests {
             let at = desk.seed.below(self.answered.len());
             return ask_again(desk, &self.answered[at]).await;
         }
@@ -95,6 +95,7 @@ pub async fn call(
                     in_doubt = true;
                     why
                 }
+                rejected @ Outcome::Refused(_) if !in_doubt && desk.trusts_rejection() => break (rejected, None),
                 // A rejected attempt reveals nothing about earlier attempts, so keep retrying.
                 Outcome::Refused(why) if why != "no version" => why,
                 settled => break (exact(&op, settled), Some(shown(&answer))),

@@ -50,6 +50,8 @@ pub struct ClientContext {
     pub http: Http,
     pub number: u32,
     pub book: ClientHistory,
+    /// The result of the next call of [`ClientContext::node`].
+    pub next_node: Option<Target>,
 }
 
 /// The part of the history that one client recorded.
@@ -81,6 +83,7 @@ impl ClientContext {
             http: Http::new(&work.directory),
             number,
             book: ClientHistory::default(),
+            next_node: None,
         }
     }
 
@@ -136,8 +139,17 @@ impl ClientContext {
 
     /// Picks a random node, or returns `None` if the directory is empty.
     pub fn node(&mut self) -> Option<Target> {
+        if let Some(node) = self.next_node.take() {
+            return Some(node);
+        }
         let targets = self.work.directory.targets();
         (!targets.is_empty()).then(|| self.seed.pick(&targets).clone())
+    }
+
+    /// Whether to give up a write that the cluster has only rejected so far. A retry would hide a rejected attempt that was
+    /// applied after all.
+    pub fn trusts_rejection(&mut self) -> bool {
+        self.seed.chance(50)
     }
 
     /// Returns the node that follows `name` in the directory, wrapping around.

@@ -66,6 +66,7 @@ async fn settle(desk: &mut ClientContext, write: &mut impl Retryable) -> Reply<V
             settled @ (Reply::Done(_) | Reply::Invalid(_)) => return settled,
             // A rejection says nothing about earlier attempts.
             Reply::Rejected(_) if matches!(outcome, Reply::Unknown(_)) => {}
+            rejected @ Reply::Rejected(_) if desk.trusts_rejection() => return rejected,
             failed => outcome = failed,
         }
         if Instant::now() > give_up || desk.work.is_over() {
@@ -97,7 +98,7 @@ impl Commands {
         } else {
             ("Idempotency-Key", format!("{client}-{sequence}"))
         };
-        Command { header, body: json!({ "command": text }).to_string() }
+        Command { header, body: json!({ "command": text }).to_string(), may_conflict: false }
     }
 }
 
@@ -105,6 +106,16 @@ impl Commands {
 pub struct Command {
     header: (&'static str, String),
     body: String,
+    may_conflict: bool,
+}
+
+impl Command {
+    /// Marks a command that runs like a transaction, and so may fail under contention.
+    #[must_use]
+    #[allow(dead_code, reason = "only the simulator uses it")]
+    pub fn that_may_conflict(self) -> Self {
+        Command { may_conflict: true, ..self }
+    }
 }
 
 impl Retryable for Command {
@@ -119,9 +130,15 @@ impl Retryable for Command {
         if answer.status == 200 {
             return answer.success().map_or_else(Reply::Invalid, Reply::Done);
         }
+
+        // A bulk write counts the operations that it has applied before the error.
+        let is_partial =
+            serde_json::from_str::<Value>(&answer.body).is_ok_and(|body| body["error"]["result"].is_object());
         match answer.error_code().as_str() {
+            _ if is_partial => Reply::Unknown(answer.summary()),
+            "conflict" if self.may_conflict => Reply::Rejected(answer.summary()),
             "timeout" | "internal" => Reply::Unknown(answer.summary()),
-            // The state machine evaluates these commands, so they never conflict.
+            // The state machine evaluates the other commands, so they never conflict.
             "conflict" | "bad_request" | "not_found" => Reply::Invalid(answer.summary()),
             _ => Reply::Rejected(answer.summary()),
         }

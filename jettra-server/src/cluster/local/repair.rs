@@ -25,6 +25,7 @@ use super::node::LocalNode;
 use super::options::Options;
 use super::oversized;
 use crate::peers::Target;
+use crate::probes::probe;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
 use crate::sys::fatal::{FatalError, Kind, salvage_steps};
 
@@ -107,6 +108,7 @@ pub async fn replace_state(
             "rebuilt its state from its log".to_owned()
         }
     };
+    probe!(StateRepaired);
 
     // The corrupt store stays until now, so that it can be salvaged if the repair fails.
     blocking(local, move |options| {

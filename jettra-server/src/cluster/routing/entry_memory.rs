@@ -1,4 +1,4 @@
-//! Reserves memory on every member for a log entry that needs more than [`limits::ENTRY_MEMORY`].
+//! Reserves memory on every member for a log entry that needs more than [`crate::limits::ENTRY_MEMORY`].
 //!
 //! A committed entry must be applied, and `apply` cannot wait for clients to free memory. The proposer therefore asks each
 //! member first, and writes the smallest reservation into the command as its limit.
@@ -304,10 +304,11 @@ impl EntryMemory {
     /// Charges as much as the command may need, which stops other large requests, and waits until enough of it is free.
     async fn take(&self, exceeded: u64, deadline: Instant) -> Result<(Offer, Charge)> {
         let memory = &self.local.memory;
+        let apply_reserve = self.local.environment.tunables.apply_reserve;
         let shared = memory.limits().shared;
         let for_small_requests = memory.limits().for_small_requests();
         let usable = (shared - for_small_requests).saturating_sub(memory.held_by(Class::Measured));
-        let capacity = (limits::APPLY_RESERVE + usable) as u64;
+        let capacity = (apply_reserve + usable) as u64;
 
         let wanted = usable.min(exceeded.saturating_mul(MAX_GROWTH) as usize);
         let needed = exceeded.saturating_mul(MIN_GROWTH).min(nearly_all(capacity));
@@ -317,7 +318,7 @@ impl EntryMemory {
             let free_bytes = memory.free_bytes() + (memory.held_by(Class::Entry) - wanted) as isize;
             let held_by_others = (for_small_requests as isize - free_bytes).max(0) as usize;
             let free = wanted.saturating_sub(held_by_others);
-            let bytes = (limits::APPLY_RESERVE + free) as u64;
+            let bytes = (apply_reserve + free) as u64;
 
             // The request itself may hold the rest.
             let is_late = Instant::now() >= deadline;

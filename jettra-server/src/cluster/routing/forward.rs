@@ -14,6 +14,7 @@ use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::peers::PeerError;
+use crate::probes::probe;
 use crate::raft::{Consensus, Envelope, Member, NotLeader};
 use crate::sys::log_limiter::LogLimiter;
 
@@ -113,11 +114,13 @@ impl Forwarder {
             }
             match not.leader {
                 Some((id, member)) if id != consensus.id() => {
+                    probe!(ForwardRepeated if doubt);
                     let first = work()?;
                     let sent = async {
                         match self.send(&consensus, id, &member, call, first, Transport::Batch).await? {
                             // The leader did not propose a deferred command, so sending it again cannot apply it twice.
                             Forwarded::Deferred => {
+                                probe!(CommandDeferred);
                                 let again = work().map_err(PeerError::Refused)?;
                                 self.send(&consensus, id, &member, call, again, Transport::Alone).await
                             }

@@ -27,8 +27,8 @@ use crate::cluster::local::write_throttle::MIN_DELAYED_BYTES;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
-use crate::limits;
 use crate::planted::inject;
+use crate::probes::probe;
 use crate::raft::{Committed, Consensus};
 use crate::state::Allowance;
 use crate::state::{Command, CommandResult, Head, Models, Op, RequestKey};
@@ -38,7 +38,7 @@ use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 const MAX_PREFLIGHTS: usize = 4;
 /// Larger commands take over a millisecond to encode, for which other requests must not wait.
 const MAX_INLINE_WRITES: usize = 1_000;
-/// With its old versions, index entries and redo record, a larger command may exceed [`limits::ENTRY_MEMORY`].
+/// With its old versions, index entries and redo record, a larger command may exceed [`crate::limits::ENTRY_MEMORY`].
 const MAX_UNRESERVED_LEASED_BYTES: usize = 4 << 20;
 
 /// Proposes commands.
@@ -203,9 +203,10 @@ impl Writer {
 
     /// Proposes a command again with ever larger reservations. An attempt that exceeds one has written and recorded nothing.
     async fn commit_large(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
-        let mut exceeded = limits::ENTRY_MEMORY;
+        let mut exceeded = self.local.environment.tunables.shared.entry_memory;
         loop {
             let mut reservation = self.entry_memory.reserve(call, exceeded).await?;
+            probe!(MemoryReserved);
             reservation.index = None;
             let done = self.commit_once(call, command, reservation.allowance()).await?;
             reservation.index = Some(done.index);
@@ -213,6 +214,7 @@ impl Writer {
                 return Ok(done);
             }
 
+            probe!(ReservationExceeded);
             exceeded = exceeded.max(reservation.bytes());
         }
     }

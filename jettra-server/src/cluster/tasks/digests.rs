@@ -20,6 +20,7 @@ use crate::cluster::status::alarms::{AlarmKey, DIGEST_MISMATCH, concerns, open_a
 use crate::cluster::status::events::recent_events;
 use crate::error::Result;
 use crate::feature;
+use crate::probes::probe;
 use crate::raft::{Consensus, Envelope, ServerState};
 use crate::state::{
     CheckedCollection, CollectionId, Command, Difference, DigestCheck, MemberDoc, NewEvent, Op, compare,
@@ -286,6 +287,7 @@ async fn update_quarantine(
     }
 
     let nodes = suspects.judge(&state.members(), replicas);
+    probe!(QuarantineChanged if !nodes.is_empty());
     if !nodes.is_empty()
         && let Err(error) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
     {

@@ -57,7 +57,8 @@ impl PeriodicTask for IndexBuilds {
             steps.job.set_done(done);
             steps.job.set_total(total);
 
-            let limit = steps.limit(rev).filter(|_| state.feature_level() >= feature::SIZED_STEPS);
+            let limit = steps.limit(rev).into_iter().chain(cx.local.environment.tunables.index_step_documents).min();
+            let limit = limit.filter(|_| state.feature_level() >= feature::SIZED_STEPS);
             let proposals = builds.iter().map(|&(collection, index)| match limit {
                 Some(documents) => propose(cx, Op::BuildIndexUpTo { collection, index, documents: documents as u64 }),
                 None => propose(cx, Op::BuildIndex { collection, index }),

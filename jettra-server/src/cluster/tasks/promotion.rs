@@ -19,6 +19,7 @@ use crate::cluster::membership::plan::Action;
 use crate::cluster::membership::register::join_node;
 use crate::error::{Error, Result};
 use crate::peers::Target;
+use crate::probes::probe;
 use crate::raft::{Consensus, Member, RaftStatus};
 use crate::sys::log_limiter::LogLimiter;
 
@@ -93,6 +94,7 @@ impl Promotion {
         let raft_status = consensus.raft_status();
         if raft_status.is_joint() {
             let Some(_queue) = cx.changes.try_lock() else { return };
+            probe!(JointChangeFinished);
             if let Err(error) = finish_joint_change(consensus, CHANGE_TIMEOUT).await {
                 self.fail("failed to finish a membership change; retrying", error);
             }

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::{Consensus, KIB};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::probes::probe;
 use crate::raft::log::{Member, Proposal};
 use crate::raft::types::TypeConfig;
 use crate::state::Outcome;
@@ -185,6 +186,7 @@ impl Consensus {
                 )))
             }
             RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => {
+                probe!(ProposalDiscarded);
                 Err(Error::in_doubt("another node was elected before a majority had confirmed it"))
             }
             RaftError::APIError(ClientWriteError::PreconditionFailed(e)) => {

@@ -55,8 +55,9 @@ pub(super) use self::survey::{ends_and, entries_from};
 use self::sync_counts::SyncCounts;
 pub use self::wal::{SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
 use crate::planted::inject;
+use crate::probes::probe;
 use crate::sys::blocking::off_runtime;
-use crate::sys::environment::Environment;
+use crate::sys::environment::{Environment, Tunables};
 use crate::sys::fatal::FatalError;
 
 /// The range of sizes at which a chunk is closed. A purge frees only whole chunks. The library keeps the newest chunk in
@@ -197,7 +198,7 @@ impl LogStore {
                 queue: Queue::default(),
                 writer: Mutex::new(Writer::new(log, syncs.clone())),
                 syncs,
-                recent: Mutex::new(Recent::default()),
+                recent: Mutex::new(Recent::new(environment.tunables.log_cache_bytes)),
                 durable: watch::Sender::new(Durable { last, epoch: 0 }),
                 mark: Mutex::new(mark),
                 purged: AtomicU64::new(purged),
@@ -497,6 +498,10 @@ impl LogStore {
         Ok(())
     }
 
+    pub(super) fn tunables(&self) -> &Tunables {
+        &self.shared.environment.tunables
+    }
+
     /// The log id of the entry at `index`; `None` if the log does not contain that index.
     pub(super) async fn id_at(&self, index: u64) -> io::Result<Option<LogId>> {
         let (first, next) = self.bounds();
@@ -515,6 +520,7 @@ impl LogStore {
 
         // Queued writes must reach the log before its files are read.
         self.drain().await?;
+        probe!(LogCacheMissed);
         let log = self.clone();
         let read = self.shared.environment.blocking.spawn(move || {
             log.shared.queue.readers.fetch_add(1, Ordering::Relaxed);

@@ -5,17 +5,19 @@ use std::collections::VecDeque;
 use super::codec::content_bytes;
 use super::entry::Entry;
 
-/// The approximate size limit of the cache, in bytes.
-const CAPACITY: usize = 8 << 20;
-
 /// Consecutive entries that end with the last entry of the log. The cache may be empty.
-#[derive(Default)]
 pub struct Recent {
     entries: VecDeque<Entry>,
     bytes: usize,
+    /// The approximate limit of `bytes`.
+    capacity: usize,
 }
 
 impl Recent {
+    pub fn new(capacity: usize) -> Self {
+        Recent { entries: VecDeque::new(), bytes: 0, capacity }
+    }
+
     /// Appends entries, and evicts the oldest beyond the capacity.
     pub fn push(&mut self, entries: Vec<Entry>) {
         for entry in entries {
@@ -26,7 +28,7 @@ impl Recent {
             self.bytes += size(&entry);
             self.entries.push_back(entry);
         }
-        while self.bytes > CAPACITY && self.entries.len() > 1 {
+        while self.bytes > self.capacity && self.entries.len() > 1 {
             self.pop_front();
         }
     }

@@ -39,6 +39,7 @@ use super::snapshot_sender::SnapshotSender;
 use super::types::TypeConfig;
 use super::wire::{CallWithHistory, Envelope};
 use crate::peers::{Peer, PeerError, Peers, Target};
+use crate::probes::probe;
 
 type RpcError = RPCError<TypeConfig>;
 
@@ -86,7 +87,7 @@ impl Network {
             head: Envelope { cluster: self.cluster.clone(), from: self.id, to: target, body: () },
             stream: Mutex::new(AppendStream::new(follower.clone(), self.leaderships.clone(), append_timeout)),
             follower,
-            batch_limit: BatchLimit::default(),
+            batch_limit: BatchLimit::new(self.peers.environment().tunables.append_bytes),
             reported: None,
             snapshot_pause: Duration::ZERO,
             heartbeats_since: None,
@@ -248,6 +249,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
         // The result names the last entry that was sent, and openraft continues after it.
         let (count, bytes) = self.batch_limit.fit(&rpc.entries);
+        probe!(AppendSplit if count < rpc.entries.len());
         rpc.entries.truncate(count);
 
         let sent = self.describe(&rpc, bytes);

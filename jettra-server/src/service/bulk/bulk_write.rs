@@ -17,7 +17,7 @@ use crate::dialect::{BulkOperation, BulkOperations};
 use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
-use crate::limits;
+use crate::probes::probe;
 use crate::service::budgets::overload::{Applicant, Footprint};
 use crate::service::budgets::parsing::ParseCost;
 use crate::service::budgets::parsing::off_runtime;
@@ -33,7 +33,7 @@ use crate::sys::blocking::off_runtime_if;
 /// A request of this many operations waits under overload, before it is parsed.
 const MIN_HEAVY_OPERATIONS: usize = 32;
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
-const MAX_STEP: StepSize = StepSize::new(limits::BULK_DOCUMENTS, 2 << 20);
+const MAX_STEP_BYTES: usize = 2 << 20;
 
 /// Inserts and failed operations wait for nothing, so the task yields after this many operations.
 const YIELD_INTERVAL: usize = 32;
@@ -408,11 +408,12 @@ impl Bulk {
         mut rest: &[Insert],
         result: &mut BulkResult,
     ) -> Result<()> {
-        let mut size = MAX_STEP;
+        let max_documents = service.environment().tunables.shared.bulk_step_documents;
+        let mut size = StepSize::new(max_documents, MAX_STEP_BYTES);
         let mut inserter = Inserter::new(service, &self.namespace, self.model, self.is_ordered);
         while let Some(&Insert { position: first, .. }) = rest.first().filter(|_| !self.has_stopped(result)) {
             let batch = &rest[..size.fitting(rest.iter().map(|insert| insert.stable_bytes))];
-            let is_first_command = first == 0 && size.documents() == MAX_STEP.documents();
+            let is_first_command = first == 0 && size.documents() == max_documents;
             let mut context = step(service, context, (first, batch.len()), is_first_command);
             context.call.may_split = true;
 
@@ -426,7 +427,10 @@ impl Bulk {
                     result.add_inserted(batch, inserted)?;
                     rest = &rest[count..];
                 }
-                Err(error) if batch.len() > 1 && is_operation_error(&error) => size.shrink(batch.len(), &error),
+                Err(error) if batch.len() > 1 && is_operation_error(&error) => {
+                    probe!(BulkStepShrunk);
+                    size.shrink(batch.len(), &error);
+                }
                 Err(error) => {
                     result.fail(first, error)?;
                     size.resize(1);

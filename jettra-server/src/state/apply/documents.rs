@@ -126,7 +126,7 @@ fn in_order(
         match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut totals) {
             Ok(result) => tell(result),
             Err(ApplyError::Answer(error)) if are_many => {
-                let error = if n > 0 { stage.memory.split_instead(error) } else { error };
+                let error = if n > 0 { stage.split_instead(error) } else { error };
                 return Err(error.with_operation(n as u64).into());
             }
             Err(stop) => return Err(stop),

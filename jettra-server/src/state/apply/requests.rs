@@ -13,6 +13,7 @@ use super::run_for;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, KeyRejection};
 use crate::feature;
+use crate::probes::probe;
 use crate::state::command::{Head, Op, RequestKey};
 use crate::state::model::{Envelope, Halt, Outcome, Settings, User, system};
 use crate::state::stage::{Queue, Stage};
@@ -146,7 +147,7 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
         records: system::REQUESTS,
         order: system::REQUEST_ORDER,
         at_least_ms: ttl_ms,
-        max_count: settings.max_requests,
+        max_count: settings.max_requests.min(stage.tunables().max_requests),
         max_bytes: settings.max_request_bytes,
     };
     let known = stage.live(queue.records, &id)?;
@@ -155,6 +156,7 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
     let known = known.filter(|record| record.rev >= stage.meta.forgotten_before);
     if let Some(record) = known.filter(|record| !has_expired(record, ttl_ms, stage.present_ms())) {
         let doc: RequestDoc = system::parse(record.body().map_or(&[], |body| body), "a request's record")?;
+        probe!(KeyReplayed);
         return match hash.check(&doc.hash) {
             Ok(()) => replay(&doc.outcome),
             Err(reused) => Ok(Outcome::of(stage.rev, Err(reused))),
@@ -191,6 +193,7 @@ fn by_session(
         return Ok(Outcome::of(stage.rev, Err(reused)));
     }
     if let Ok(at) = doc.outcomes.binary_search_by_key(&sequence, |known| known.sequence) {
+        probe!(SessionReplayed);
         return replay(&doc.outcomes[at].outcome);
     }
     if let Err(superseded) = doc.check(sequence, acked) {
@@ -237,6 +240,7 @@ fn by_step(
     }
 
     let outcome = by_key(stage, id, RequestHash::OfStep(hash), head, op)?;
+    probe!(StepReplayed if outcome.replayed);
     // The first operation of the request may have failed before it reached the log.
     if acked > doc.acked {
         doc.acknowledge(acked);

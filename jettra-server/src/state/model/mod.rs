@@ -44,7 +44,7 @@ pub use catalog::{
 };
 pub use cluster::clock_errors::{CLOCK_DOC, ClockDoc, ClockErrors, ClockReading, Neighbours};
 pub use cluster::event::{NewEvent, event_id};
-pub use cluster::leadership::{Leadership, LeadershipDoc, MAX_LEADERSHIPS};
+pub use cluster::leadership::{Leadership, LeadershipDoc};
 pub use cluster::member::{MemberDoc, check_source};
 pub use cluster::placement::{Placement, PlacementUpdate};
 pub use cluster::settings::{

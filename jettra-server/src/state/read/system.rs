@@ -181,8 +181,8 @@ impl State {
         const MAX_RECORD_BYTES: u64 = 32 << 20;
         let view = self.view();
         let (settings, stats) = (&view.core.settings, view.stats.get(system::REQUESTS));
-        let is_full =
-            stats.count >= settings.max_requests || stats.bytes + MAX_RECORD_BYTES >= settings.max_request_bytes;
+        let max_requests = settings.max_requests.min(self.store().tunables.max_requests);
+        let is_full = stats.count >= max_requests || stats.bytes + MAX_RECORD_BYTES >= settings.max_request_bytes;
         let stored = self.store().get(&keys::current(system::SETTINGS, SETTINGS_DOC))?;
         let changed_ms = stored.map(|bytes| Envelope::decode(&bytes)).transpose()?.map_or(0, |doc| doc.time_ms);
         if !(is_full || (or_limits_changed && changed_ms > since_ms)) {

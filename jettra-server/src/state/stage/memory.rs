@@ -6,7 +6,6 @@ use std::cell::Cell;
 
 use super::Stage;
 use crate::error::{Cause, Error, Result};
-use crate::limits;
 use crate::state::command::Allowance;
 
 /// The keys, the envelope, the change record and the result of one write.
@@ -48,15 +47,15 @@ impl EntryMemory {
         self.is_oversized.set(true);
         Err(too_large(capacity))
     }
-
-    /// Replaces an error that asks for a reservation with a final one, if the proposer can take a smaller step.
-    pub fn split_instead(&self, error: Error) -> Error {
-        let may_split = self.allowance == Some(Allowance::Splittable) && error.has_cause(Cause::NeedsMemory);
-        if may_split { too_large(limits::ENTRY_MEMORY) } else { error }
-    }
 }
 
 impl Stage<'_> {
+    /// Replaces an error that asks for a reservation with a final one, if the proposer can take a smaller step.
+    pub fn split_instead(&self, error: Error) -> Error {
+        let may_split = self.memory.allowance == Some(Allowance::Splittable) && error.has_cause(Cause::NeedsMemory);
+        if may_split { too_large(self.tunables().entry_memory) } else { error }
+    }
+
     /// The estimated memory of all commands of this entry.
     pub fn entry_memory(&self) -> u64 {
         self.memory.earlier + self.memory.command + REDO_COPIES * self.redo.len() as u64
@@ -73,7 +72,7 @@ impl Stage<'_> {
         let used = more + self.memory.command + REDO_COPIES * self.redo.len_since_savepoint() as u64;
 
         match allowance {
-            Allowance::Ordinary | Allowance::Splittable if used <= limits::ENTRY_MEMORY => Ok(()),
+            Allowance::Ordinary | Allowance::Splittable if used <= self.tunables().entry_memory => Ok(()),
             Allowance::Reserved { bytes, .. } if used <= bytes => self.memory.check_capacity(used),
             Allowance::Reserved { bytes, is_final: true } => Err(too_large(bytes)),
             _ => Err(Error::too_large("the write needs a reservation of memory").because(Cause::NeedsMemory, true)),

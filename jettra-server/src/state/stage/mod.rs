@@ -33,6 +33,7 @@ use crate::document::budget::steps::StepBudget;
 use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
+use crate::sys::environment::SharedTunables;
 
 pub use digest_cache::DigestCache;
 pub use expiry::{ExpirySchedule, expiry_key};
@@ -212,6 +213,10 @@ impl<'a> Stage<'a> {
             created_collections: Vec::new(),
             queue_fronts_before: None,
         }
+    }
+
+    pub fn tunables(&self) -> SharedTunables {
+        self.store.tunables
     }
 
     /// Starts the next entry.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Stage;
 use crate::feature;
+use crate::probes::probe;
 use crate::state::model::{Envelope, Halt, parse_id, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
@@ -76,6 +77,7 @@ impl Stage<'_> {
             if keep {
                 self.enqueue(queue, &record)?;
             } else {
+                probe!(RecordEvicted if too_many);
                 self.remove(queue.records, &record)?;
             }
         }

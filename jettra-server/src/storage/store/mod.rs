@@ -30,6 +30,7 @@ use super::{
     Backlog, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Result, StorageError, Throttle, Urgency,
     keys,
 };
+use crate::sys::environment::SharedTunables;
 use crate::sys::supervise::DropGuard;
 
 /// Ordinary batches exceed the halves of a smaller buffer, and should not wait for that.
@@ -58,6 +59,8 @@ pub struct Store {
     pub cores: Cores,
     /// See [`Options::vector_cache_bytes`](super::Options::vector_cache_bytes).
     pub vector_cache_bytes: usize,
+    /// The limits by which the state in this store applies commands.
+    pub tunables: SharedTunables,
     pub(super) probe: Probe,
     engine: Box<dyn Engine>,
     cold_reads: ColdReads,
@@ -96,6 +99,7 @@ impl Store {
         Store {
             cores: Cores::default(),
             vector_cache_bytes: 0,
+            tunables: SharedTunables::default(),
             probe: Probe::default(),
             engine,
             cold_reads: ColdReads::default(),

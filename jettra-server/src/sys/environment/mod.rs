@@ -9,6 +9,7 @@ mod disk;
 mod host;
 mod network;
 mod random;
+mod tunables;
 
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ pub use self::disk::{DirectoryLock, Disk, InPlaceFile, SystemDisk};
 pub use self::host::{Host, SystemHost};
 pub use self::network::{BoxSocket, ListeningSocket, Network, Socket, SocketOptions, SystemNetwork};
 pub use self::random::Random;
+pub use self::tunables::{SharedTunables, Tunables};
 
 /// The machine of one node. Clones share it.
 #[derive(Clone)]
@@ -30,6 +32,7 @@ pub struct Environment {
     pub host: Arc<dyn Host>,
     /// The highest feature level that the node supports.
     pub feature_level: u64,
+    pub tunables: Tunables,
 }
 
 impl Environment {
@@ -43,6 +46,7 @@ impl Environment {
             disk: Arc::new(SystemDisk),
             host: Arc::new(SystemHost::default()),
             feature_level: crate::feature::supported(),
+            tunables: Tunables::default(),
         }
     }
 }

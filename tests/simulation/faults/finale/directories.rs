@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jettra_server::feature::LEADERSHIP_IDS;
-use tokio::time::sleep;
+use jettra_server::probes::Probe;
+use tokio::time::{sleep, timeout};
 
 use super::{read_ids, try_write, write};
 use crate::faults::injection::{Injection, names};
-use crate::faults::links::impair;
+use crate::faults::links::{impair, partition};
 use crate::liveness::{self, MAX_RECOVERY};
 use crate::network::LinkFault;
 use crate::operator;
@@ -68,6 +69,46 @@ pub async fn reverted_majority(cx: &Injection) -> Option<()> {
         machine.start().await;
     }
     check_one_history(cx, &majority, count + 1).await;
+    Some(())
+}
+
+/// A leader is cut off at its first entry. Its voters return to snapshots from before their votes, and elect the same
+/// term again. The first leader has committed nothing, so it must replace its entries and serve.
+pub async fn rival_leaders(cx: &Injection) -> Option<()> {
+    let world = &cx.world;
+    split_members(cx).await.filter(|_| world.settings().feature_level >= LEADERSHIP_IDS)?;
+    operator::disable_autopilot(world).await;
+    let members = world.members();
+
+    join_all(members.iter().map(Machine::kill)).await;
+    let mut images: Vec<_> = members.iter().map(|machine| (machine, machine.disk().image())).collect();
+    join_all(members.iter().map(Machine::start)).await;
+    let elected = timeout(MAX_RECOVERY, world.trace().next(Probe::LeadershipIdentified.name()));
+    let first = world.machine(elected.await.ok()??);
+
+    images.retain(|(machine, _)| machine.id() != first.id());
+    let others: Vec<Machine> = images.iter().map(|(machine, _)| (*machine).clone()).collect();
+    let cut = partition(cx, &first, &others);
+    join_all(others.iter().map(Machine::kill)).await;
+    try_write(cx, &first, "lost").await;
+    first.kill().await;
+    drop(cut);
+    cx.announce(first.name());
+
+    images.iter().for_each(|(machine, image)| machine.disk().restore(image));
+    join_all(others.iter().map(Machine::start)).await;
+    let count = cx.rng.range(1..=5);
+    for number in 0..count {
+        write(cx, &others[0], &format!("kept-{number}")).await;
+    }
+
+    // The first leader returns in its own term, or after a further election.
+    if cx.rng.percent(30) {
+        join_all(others.iter().map(Machine::kill)).await;
+    }
+    join_all(members.iter().map(Machine::start)).await;
+    check_one_history(cx, &others, count).await;
+    liveness::check_recovery(world, world.now()).await;
     Some(())
 }
 

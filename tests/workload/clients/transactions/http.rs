@@ -43,31 +43,47 @@ impl Client for Transactions {
             self.has_index = ask(desk, &url, Method::POST, "/api/index?", index().to_string()).await.is_ok();
         }
         let start = desk.work.now();
-        let Ok(begun) = ask(desk, &url, Method::POST, "/api/tx/begin?", String::new()).await else { return };
-        let (id, since) = (begun["txID"].as_str().unwrap().to_owned(), begun["rev"].as_u64().unwrap());
+        let Some(mut transaction) = Transaction::begin(desk, url, DATABASE).await else { return };
+        transaction.is_slow = self.is_slow;
         let done = TransactionRecord {
             tag: desk.work.tag(),
             start,
             database: DATABASE,
-            since,
+            since: transaction.since,
             ..TransactionRecord::default()
         };
-        run(desk, &mut Transaction { url, id, is_slow: self.is_slow }, self.pattern, done).await;
+        run(desk, &mut transaction, self.pattern, done).await;
     }
 }
 
-struct Transaction {
+/// An open transaction.
+pub struct Transaction {
     url: String,
     id: String,
+    database: &'static str,
+    /// The revision of its snapshot.
+    since: u64,
     is_slow: bool,
 }
 
 impl Transaction {
+    pub async fn begin(desk: &ClientContext, url: String, database: &'static str) -> Option<Self> {
+        let begun = ask(desk, &url, Method::POST, "/api/tx/begin?", String::new()).await.ok()?;
+        let id = begun["txID"].as_str().unwrap().to_owned();
+        Some(Transaction { url, id, database, since: begun["rev"].as_u64().unwrap(), is_slow: false })
+    }
+
+    /// Runs a statement in mongosh syntax.
+    #[allow(dead_code, reason = "only the simulator uses it")]
+    pub async fn command(&self, desk: &mut ClientContext, text: &str) -> Option<Value> {
+        self.ask(desk, Method::POST, "command?", json!({ "command": text }).to_string()).await.ok()
+    }
+
     async fn ask(&self, desk: &mut ClientContext, method: Method, path: &str, body: String) -> Result<Value, Value> {
         // Another node relays the request to the owner.
         let relay = if desk.seed.chance(15) { desk.node() } else { None };
         let url = relay.as_ref().map_or(&self.url, |node| &node.url);
-        ask(desk, url, method, &format!("/api/{path}&db={DATABASE}&tx={}", self.id), body).await
+        ask(desk, url, method, &format!("/api/{path}&db={}&tx={}", self.database, self.id), body).await
     }
 
     async fn read(&self, desk: &mut ClientContext, path: &str) -> Result<Value, Value> {
@@ -100,11 +116,12 @@ impl Transport for Transaction {
 
     async fn commit(&mut self, desk: &mut ClientContext, attempts: usize) -> End {
         let path = format!("/api/tx/commit?txID={}", self.id);
-        for _ in 0..attempts {
+        for attempt in 0..attempts {
             match ask(desk, &self.url, Method::POST, &path, String::new()).await {
                 Ok(answer) => return End::Committed(answer["rev"].as_u64().unwrap()),
                 // Both mean that nothing was written.
                 Err(error) if error["code"] == "conflict" || error["code"] == "not_found" => return End::Not,
+                Err(error) if attempt == 0 && is_definite(&error) && desk.trusts_rejection() => return End::Not,
                 Err(_) => tokio::time::sleep(Duration::from_millis(300)).await,
             }
             if let Some(other) = desk.node() {
@@ -113,4 +130,9 @@ impl Transport for Transaction {
         }
         End::Unknown
     }
+}
+
+/// Whether this error of a commit promises that its attempt was not applied.
+fn is_definite(error: &Value) -> bool {
+    error["code"].as_str().is_some_and(|code| !matches!(code, "timeout" | "internal" | "unavailable"))
 }

@@ -6,7 +6,7 @@
 //!
 //! This file chooses the reads and writes; a [`Transport`] sends them.
 
-mod http;
+pub mod http;
 
 use std::sync::atomic::Ordering;
 

@@ -10,6 +10,7 @@ use futures_util::FutureExt as _;
 
 use crate::cluster::routing::call::Call;
 use crate::planted::inject;
+use crate::probes::probe;
 use crate::raft::{Consensus, Verdict};
 use crate::state::{Pin, ReadFootprint};
 
@@ -60,6 +61,7 @@ async fn wait_for_conflicts(consensus: &Consensus, call: &Call, index: u64, reac
                 // Responses report the cluster time of `index`, and tokens expire by it.
                 let state = consensus.state();
                 metrics::counter!("jettra_reads_ahead_of_apply_total").increment(1);
+                probe!(EntriesSkipped);
                 inject!(ForgetSkippedTime => return Some(()));
                 state.record_second(state.rev_of(index), time_ms.max(newest.time_ms()) / 1000);
                 return Some(());

@@ -19,6 +19,7 @@ use crate::document::budget::steps::StepBudget;
 use crate::document::filter::MeteredFilter;
 use crate::error::Error;
 use crate::feature;
+use crate::probes::probe;
 use crate::raft::Consensus;
 use crate::state::{Modify, Op, State};
 use crate::sys::environment::Blocking;
@@ -108,6 +109,7 @@ impl Gate {
             return Err(not_granted());
         }
 
+        probe!(LeaseGranted);
         count("granted");
         task::spawn(entry.expire_after(self.term(consensus, Duration::from_millis(attempt_ms))));
         let state = consensus.state();

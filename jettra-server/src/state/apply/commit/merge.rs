@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::conflict::ChangedDocument;
 use crate::document::{IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error};
+use crate::probes::probe;
 use crate::state::apply::charge_read;
 use crate::state::apply::documents::{self, MAX_TOUCHED_BYTES};
 use crate::state::command::{Action, DeferredUpdate, Write};
@@ -61,6 +62,7 @@ fn evaluate<'a>(
         };
         // A newer version is not a conflict in itself: any values that the transaction used were validated before.
         if rev > since {
+            probe!(UpdateMerged);
             merged.insert(position, ChangedDocument::of(write, rev));
         }
 

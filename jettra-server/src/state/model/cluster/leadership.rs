@@ -2,9 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The number of leaderships that the state retains. Older ones are compared only by their terms.
-pub const MAX_LEADERSHIPS: usize = 128;
-
 /// One process's time as the leader. Two histories that start from one disk snapshot elect the same terms, but draw
 /// different ids.
 ///

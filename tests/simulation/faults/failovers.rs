@@ -1,0 +1,93 @@
+//! Failovers in which the old leader keeps running.
+
+use std::slice::from_ref;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::injection::{Injection, names};
+use super::links::{LinkGuard, impair};
+use crate::network::LinkFault;
+use crate::world::Machine;
+
+/// How long a fault waits for the next leader. Other faults may prevent the election.
+const MAX_ELECTION: Duration = Duration::from_secs(4);
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The leader is cut off while clients write to it, and returns soon after another one has committed. Up to two
+/// successors in between are cut off at their first entries, as in figure 8 of the Raft paper.
+pub async fn divergent_tail(cx: &Injection) -> Option<()> {
+    let leader = replaceable_leader(cx)?;
+    let commit_ms = cx.world.settings().commit_ms();
+
+    // Some of the writes reach the followers before the cut.
+    cx.world.trace().record(Some(leader.id()), "leader-cut", "");
+    cx.pause(cx.rng.millis(0..=2 * commit_ms)).await;
+    let mut cut = cut_off(cx, &leader);
+    cx.announce(leader.name());
+
+    for _ in 0..*cx.rng.pick(&[0, 0, 1, 2]) {
+        let Some(successor) = wait_for(cx, "term-begun").await else { break };
+        cx.world.trace().record(Some(successor.id()), "leader-cut", "");
+        if cx.rng.percent(50) {
+            cx.pause(cx.rng.millis(1..=commit_ms)).await;
+        }
+
+        // The previous leader returns, and competes with its own tail.
+        cut = cut_off(cx, &successor);
+    }
+
+    wait_for(cx, "term-committed").await;
+    cx.pause(cx.rng.millis(0..=4 * commit_ms)).await;
+    drop(cut);
+    Some(())
+}
+
+/// The leader renews its lease, and then a firewall makes it look as if it had exited. The followers elect a successor
+/// as early as their promises allow.
+pub async fn false_exit(cx: &Injection) -> Option<()> {
+    let leader = replaceable_leader(cx)?;
+    let others = members_except(cx, &leader);
+    let url = format!("{}/api/query?db=_system&col=_clusternodes&limit=1", leader.url());
+    cx.world.http().request("GET", url).timeout(READ_TIMEOUT).send().await.ok()?;
+
+    let _inbound = impair(cx, &others, from_ref(&leader), LinkFault::RejectOpened);
+    let _outbound = impair(cx, from_ref(&leader), &others, LinkFault::RejectOpened);
+    for other in &others {
+        cx.world.network().reset(leader.name(), other.name());
+    }
+    cx.announce(format!("{} from {}", leader.name(), names(&others)));
+
+    wait_for(cx, "term-committed").await;
+    cx.pause(cx.rng.millis(10..=200)).await;
+    Some(())
+}
+
+/// The latest leader, if it runs and the other members can be a majority.
+fn replaceable_leader(cx: &Injection) -> Option<Machine> {
+    let leader = cx.world.machine(cx.world.trace().last("election")?);
+    (leader.is_running() && !leader.is_retired() && cx.world.members().len() >= 3).then_some(leader)
+}
+
+fn members_except(cx: &Injection, machine: &Machine) -> Vec<Machine> {
+    cx.world.members().into_iter().filter(|member| member.id() != machine.id()).collect()
+}
+
+/// Separates a leader from the majority. Among five members, it may keep a follower that shares its tail.
+fn cut_off(cx: &Injection, leader: &Machine) -> LinkGuard {
+    let mut majority = members_except(cx, leader);
+    cx.rng.shuffle(&mut majority);
+    let mut minority = vec![leader.clone()];
+    if majority.len() >= 4 && cx.rng.percent(50) {
+        minority.extend(majority.pop());
+    }
+
+    // If only the responses are lost, the next leader commits entries whose proposer never learns it.
+    impair(cx, &majority, &minority, *cx.rng.pick(&[LinkFault::Partition, LinkFault::Partition, LinkFault::OneWay]))
+}
+
+/// The machine of the next `event`, unless it takes too long or the phase ends.
+async fn wait_for(cx: &Injection, event: &'static str) -> Option<Machine> {
+    let next = timeout(MAX_ELECTION, cx.world.trace().next(event));
+    Some(cx.world.machine(cx.phase_end.run_until_cancelled(next).await?.ok()??))
+}
