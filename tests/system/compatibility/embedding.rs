@@ -60,6 +60,6 @@ async fn items_of_0_6(
     let _: usize = config.memory_bytes;
 
     let _: Option<Duration> = Hearing::default().silence(1);
-    let _: Result<Option<StateStore>, _> = StateStore::look(dir, options);
-    let _: Result<(), String> = offline::begin_anew(state, dir, beginning).await;
+    let _store: Result<Option<StateStore>, _> = StateStore::look(dir, options);
+    let _result: Result<(), String> = offline::begin_anew(state, dir, beginning).await;
 }
