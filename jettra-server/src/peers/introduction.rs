@@ -240,4 +240,9 @@ pub trait Gatekeeper: Send + Sync {
 
     /// Reports that the log of the current `leader`, whose term has no id, contradicts an entry that this node has committed.
     fn note_diverged_leader(&self, leader: u64);
+
+    /// A number that changes when another process takes over the Raft id, as after a restart.
+    fn tenure(&self, _raft_id: u64) -> u64 {
+        0
+    }
 }

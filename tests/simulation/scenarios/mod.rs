@@ -20,6 +20,7 @@ mod membership;
 mod minority;
 mod partial_failures;
 mod quarantine;
+mod reservations;
 mod skipping_reads;
 mod slow_setup;
 mod snapshots;

@@ -9,6 +9,13 @@ use crate::raft::Consensus;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// One run of a member, until it restarts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Process {
+    raft_id: u64,
+    tenure: u64,
+}
+
 impl LocalNode {
     /// Whether a call to the member `raft_id` is known to be futile: the leader has lost it, or this node's link to it is
     /// blocked.
@@ -38,16 +45,36 @@ impl LocalNode {
         raft_id: u64,
         work: impl Future<Output = T>,
     ) -> Option<T> {
-        let is_down = async {
-            while !self.is_down(consensus, raft_id) {
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
-        };
+        unless(|| self.is_down(consensus, raft_id), work).await
+    }
 
-        tokio::select! {
-            biased;
-            () = is_down => None,
-            output = work => Some(output),
+    /// Identifies the process that now runs as the member `raft_id`.
+    pub fn process_of(&self, raft_id: u64) -> Process {
+        let tenure = self.peers.gatekeeper().map_or(0, |gatekeeper| gatekeeper.tenure(raft_id));
+        Process { raft_id, tenure }
+    }
+
+    /// Like [`Self::unless_down`], for one process. A member that restarts quickly is never known to be down.
+    pub async fn unless_gone<T>(
+        &self,
+        consensus: &Consensus,
+        process: Process,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        unless(|| self.process_of(process.raft_id) != process || self.is_down(consensus, process.raft_id), work).await
+    }
+}
+
+async fn unless<T>(is_futile: impl Fn() -> bool, work: impl Future<Output = T>) -> Option<T> {
+    let futile = async {
+        while !is_futile() {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
+    };
+
+    tokio::select! {
+        biased;
+        () = futile => None,
+        output = work => Some(output),
     }
 }

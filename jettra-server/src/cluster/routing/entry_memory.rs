@@ -271,6 +271,7 @@ impl EntryMemory {
     pub async fn serve(&self, consensus: Arc<Consensus>, proposer: u64, request: MemoryRequest) -> Result<Offer> {
         match request {
             MemoryRequest::Reserve { id, exceeded, wait_ms, left_ms } => {
+                let proposer = self.local.process_of(proposer);
                 let expiry = Instant::now() + Duration::from_millis(left_ms).min(MAX_HOLD) + ROUND_TRIP;
                 let deadline = Instant::now() + Duration::from_millis(wait_ms).min(MAX_HOLD);
                 let turn =
@@ -281,9 +282,9 @@ impl EntryMemory {
                 *self.current.lock() = Some((id, release));
                 let local = self.local.clone();
                 task::spawn(async move {
-                    // A proposer that is down loses its turn, but not the memory: its command may be in the log.
+                    // A proposer that is gone loses its turn, but not the memory: its command may be in the log.
                     let released = tokio::time::timeout_at(expiry, released);
-                    let released = local.unless_down(&consensus, proposer, released).await;
+                    let released = local.unless_gone(&consensus, proposer, released).await;
                     drop(turn);
 
                     let index = released.and_then(|in_time| in_time.ok()?.ok()?);

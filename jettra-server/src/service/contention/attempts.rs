@@ -163,7 +163,9 @@ fn announce(service: &Service, notice: &ConflictNotice) {
     let notice = Arc::new(notice.clone());
     let from = consensus.id();
 
-    for member in consensus.state().members().into_iter().filter(|member| member.raft_id != from) {
+    let mut members = consensus.state().members();
+    members.retain(|member| member.raft_id != from && !service.cluster.local.is_down(&consensus, member.raft_id));
+    for member in members {
         let peer = service.cluster.peers.member(member.raft_id, &member.url);
         let cluster = consensus.cluster().to_owned();
         let envelope = Envelope { cluster, from, to: member.raft_id, body: notice.clone() };

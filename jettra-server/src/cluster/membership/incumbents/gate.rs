@@ -261,6 +261,10 @@ impl Gatekeeper for Incumbents {
             self.fence(&consensus, diverged_from("the leader"));
         }
     }
+
+    fn tenure(&self, raft_id: u64) -> u64 {
+        self.holders.lock().tenure(raft_id)
+    }
 }
 
 /// The reason for the fence of a node whose original responds at `url`.
