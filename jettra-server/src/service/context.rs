@@ -51,6 +51,12 @@ impl Context {
         self.has_timeout = true;
     }
 
+    /// The context for reading the source of a write. Whichever consistency the client uses for its reads, a write must
+    /// copy neither stale documents nor quarantined ones.
+    pub(super) fn for_copying(&self) -> Context {
+        Context { read_options: Ok(ReadOptions::default()), ..self.clone() }
+    }
+
     /// The idempotency key, for an operation that uses it.
     pub fn key(&self) -> Result<Option<RequestKey>> {
         self.idempotency_key.clone()

@@ -10,7 +10,7 @@ use crate::document::{Collate, CollectionName, DatabaseName, Document, DocumentI
 use crate::error::{Error, Result};
 use crate::query::exec;
 use crate::service::activity::subject::Subject;
-use crate::service::context::{Context, ReadOptions};
+use crate::service::context::Context;
 use crate::service::documents::{self, Written};
 use crate::service::query::view::{self, Scope, View};
 use crate::service::shared::Service;
@@ -76,8 +76,7 @@ pub(super) fn rows_not_stored(count: u64) -> Error {
 }
 
 async fn read(service: &Service, context: &Context, insertion: Insertion) -> Result<Batch> {
-    // A write must not copy stale documents, whichever consistency the client uses for its reads.
-    let context = Context { read_options: Ok(ReadOptions::default()), ..context.clone() };
+    let context = context.for_copying();
     // A query may read any collection, and this is the only one with an overlay.
     let scope = Scope::parsed_in(insertion.model, (insertion.db.clone(), CollectionName::parse(CLUSTERNODES)?));
     let subject = Subject::Select(insertion.statement.select.clone());

@@ -42,7 +42,11 @@ pub(super) async fn run(
     let subject = Subject::Aggregate(scan.clone(), pipeline.clone());
     let source = CollectionName::parse(&scan.collection)?;
     let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db.clone(), source.clone())) };
-    let written = view::compute(service, context, scope, subject, move |_, executor| {
+
+    // The options have no effect, but invalid ones are still an error.
+    context.read_options.clone()?;
+    let reader = context.for_copying();
+    let written = view::compute(service, &reader, scope, subject, move |_, executor| {
         let (state, _) = writer.snapshot()?;
         if writer.is_complete(&state)? {
             return Ok(writer.index);
