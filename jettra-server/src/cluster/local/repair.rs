@@ -48,6 +48,8 @@ pub(super) async fn blocking<T: Send + 'static>(
 /// Records corruption or an oversized entry, and requests a restart if the next start can repair it. The caller stops the node.
 pub async fn record_fault(local: &LocalNode, log: &LogStore, store: &StateStore, fault: &FatalError) {
     if let Some(index) = store.oversized_entry() {
+        // A halt during the start is reported nowhere else, because the node restarts instead of exiting.
+        tracing::warn!(%fault, "this node must fetch its state from another member");
         return oversized::record(local, index).await;
     }
 
@@ -187,11 +189,13 @@ pub async fn fetch_state_within(
                 }
             }
             if failures != logged {
-                let steps = salvage_steps(&local.options().data_dir);
+                // A caller with a limit has an intact state, which must not be salvaged.
+                let steps =
+                    if limit == Duration::MAX { salvage_steps(&local.options().data_dir) } else { String::new() };
                 tracing::warn!(why = failures.join("; "), "failed to fetch the state; retrying. {steps}");
                 logged = failures;
             }
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(pause.min(limit.saturating_sub(started.elapsed()))).await;
             pause = (2 * pause).min(MAX_PAUSE);
         }
         None
