@@ -90,6 +90,11 @@ impl Cluster {
         self.nodes.last_mut().unwrap()
     }
 
+    /// The number of members if all nodes are registered, including those that a degraded cluster adds.
+    pub fn members(&self) -> usize {
+        self.nodes.len() + self.degradation.as_ref().map_or(0, Degradation::members)
+    }
+
     /// Registers the node at index `place` through the first node.
     pub async fn register(&self, place: usize) {
         let body = json!({ "url": self.nodes[place].peer_url() });

@@ -66,6 +66,11 @@ impl Degradation {
         })
     }
 
+    /// The number of members that it has added.
+    pub(super) fn members(&self) -> usize {
+        usize::from(self.partner.is_some()) + self.failed.len()
+    }
+
     /// Prepares a member before its first start.
     pub(super) fn admit(&self, node: &mut Node) {
         for (name, value) in &self.bucket_access {

@@ -154,8 +154,15 @@ async fn a_transaction_and_files_in_the_shell() {
         "{out}"
     );
     assert_eq!(node.get("/api/count?db=copy&col=users").await.ok()["count"], 3);
-    let out = printed(node, "undo copy users at=0s as=again; schedule backups 6h 2 continuous").await;
+    let out = printed(node, "undo copy users at=0s as=again").await;
     assert!(out.starts_with("Restored 3 documents as again\n"), "{out}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_are_scheduled_in_the_shell() {
+    let cluster = Cluster::start(3).await;
+    let node = &cluster.nodes[1];
+    printed(node, "schedule backups 6h 2 continuous").await;
     assert_eq!(node.get("/api/backup/schedule").await.ok()["continuous"], true);
 }
 

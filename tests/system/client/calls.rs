@@ -328,7 +328,7 @@ async fn kill_9_of_the_leader_under_clients_that_know_one_url() {
             let client = JettraClient::builder().url(cluster.nodes[number % 3].url()).build().unwrap();
             eventually(10 * SECOND, "the client knows the members", async || {
                 client.list_databases().await.map_err(|error| error.to_string())?;
-                if client.urls().len() == 3 { Ok(()) } else { Err(format!("{:?}", client.urls())) }
+                if client.urls().len() == cluster.members() { Ok(()) } else { Err(format!("{:?}", client.urls())) }
             })
             .await;
             tasks.push(tokio::spawn(write_until(stop.clone(), client, format!("{round}-{number}"))));
