@@ -6,12 +6,12 @@ reports the failed follower as inactive. The exit status is 1 if a write fails.
 
 from __future__ import annotations
 
-import argparse
+import contextlib
+import itertools
 import json
 import random
 import statistics
 import sys
-from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -23,6 +23,7 @@ from report import MISSING, figure, print_header, print_row, verdict
 
 HEALTHY = "healthy"
 FAILURES: dict[str, Callable[[Node], None]] = {"dead": Node.kill, "frozen": Node.freeze}
+STATES = [HEALTHY, *FAILURES]
 MAX_RATIO = 1.2
 WORDS_PER_DOCUMENT = 150
 VOCABULARY = [f"w{number:06}" for number in range(100_000)]
@@ -31,8 +32,9 @@ VOCABULARY = [f"w{number:06}" for number in range(100_000)]
 @dataclass(frozen=True)
 class Write:
     documents: int
-    # How often a round repeats it.
-    count: int
+    # The turns of each cluster, and the writes in a turn.
+    turns: int
+    per_turn: int
 
 
 def insert_request(documents: int, generator: random.Random) -> bytes:
@@ -55,52 +57,54 @@ def prepare(cluster: Cluster, state: str) -> Node:
     return leader
 
 
-def times_ms(cluster: Cluster, state: str, write: Write) -> list[float]:
-    """Every state receives the same documents."""
-    generator = random.Random(1)
-    requests = [insert_request(write.documents, generator) for _ in range(write.count)]
-
-    times = []
-    with raw_http.connect(prepare(cluster, state).port) as client:
-        for request in requests:
-            times.append(1000 * harness.timed(partial(client.exchange, request)))
-    return times
+def times_ms(leader: Node, requests: list[bytes]) -> list[float]:
+    """Uses a new connection, because the node closes one that is idle during the other clusters' turns."""
+    with raw_http.connect(leader.port) as client:
+        return [1000 * harness.timed(partial(client.exchange, request)) for request in requests]
 
 
-def medians_ms(server: str, write: Write, options: argparse.Namespace) -> dict[str, float]:
+def medians_ms(server: str, write: Write, parent: str) -> dict[str, float]:
     """Returns the median time in each state in which every write succeeded."""
-    times: dict[str, list[float]] = defaultdict(list)
-    failed = set()
+    generator = random.Random(1)
+    turns = [[insert_request(write.documents, generator) for _ in range(write.per_turn)] for _ in range(write.turns)]
 
-    # The states alternate, so that a change of the machine's speed affects them alike. Each has a new cluster, which
-    # has no background work left from another measurement.
-    for state in [HEALTHY, *FAILURES] * options.rounds:
-        with harness.scratch(options.dir) as folder:
-            with Cluster(server, folder, {"BackupDir": str(folder.absolute() / "backups")}) as cluster:
+    with contextlib.ExitStack() as stack:
+        leaders = {}
+        for state in STATES:
+            folder = stack.enter_context(harness.scratch(parent))
+            cluster = stack.enter_context(Cluster(server, folder, {"BackupDir": str(folder.absolute() / "backups")}))
+            leaders[state] = prepare(cluster, state)
+
+        # Each request goes to every cluster, so that a change of the machine's speed affects them alike. The order
+        # changes, because a write competes with the background work of the one before it.
+        times: dict[str, list[float]] = {state: [] for state in STATES}
+        for requests, order in zip(turns, itertools.cycle(itertools.permutations(STATES))):
+            for state in (state for state in order if state in times):
                 try:
-                    times[state] += times_ms(cluster, state, write)
+                    times[state] += times_ms(leaders[state], requests)
                 except Failed as error:
                     print(f"{write.documents} documents, {state}: {error}", file=sys.stderr)
-                    failed.add(state)
+                    del times[state]
 
-    return {state: statistics.median(samples) for state, samples in times.items() if state not in failed}
+    return {state: statistics.median(samples) for state, samples in times.items()}
 
 
 def main() -> int:
     parser = harness.parser(__doc__)
     add = parser.add_argument
     add("--large", type=harness.counts, default=[1500, 5000], help="documents per large write (default: 1500,5000)")
-    add("--rounds", type=harness.positive, default=3, help="clusters per row (default: 3)")
+    add("--rounds", type=harness.positive, default=6, help="large writes per row, or 200 small ones (default: 6)")
     options = parser.parse_args()
 
     server, _ = harness.server_and_shell(options.programs)
-    writes = [Write(documents=1, count=300), *(Write(documents, count=3) for documents in options.large)]
+    writes = [Write(documents=1, turns=10 * options.rounds, per_turn=20)]
+    writes += [Write(documents, turns=options.rounds, per_turn=1) for documents in options.large]
 
     has_failed = False
     print_header(["Documents per write", "Third voter"], ["Median, ms", "Ratio to healthy", "Target", "Met"])
     for write in writes:
-        medians = medians_ms(server, write, options)
-        for state in [HEALTHY, *FAILURES]:
+        medians = medians_ms(server, write, options.dir)
+        for state in STATES:
             median = medians.get(state)
             has_failed |= median is None
 
