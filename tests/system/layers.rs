@@ -8,6 +8,7 @@ const LAYERS: &[&str] = &[
     "error",
     "feature",
     "planted",
+    "probes",
     "sys",
     "storage",
     "config",
