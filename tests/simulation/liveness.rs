@@ -26,6 +26,11 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Only runs with a smaller entry memory can afford a write that exceeds it.
 const MAX_LARGE_WRITE_BYTES: u64 = 64 << 10;
+const LARGE_WRITE_ATTEMPTS: usize = 3;
+/// A large write may be proposed three times, with two reservations in between. Each step takes about one small write.
+const LARGE_WRITE_STEPS: u32 = 5;
+/// Less than any timeout of a call between members.
+const LARGE_WRITE_MARGIN: Duration = Duration::from_millis(400);
 
 /// The state of a machine under lasting faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,25 +128,57 @@ pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]
         }
     }
 
-    if let Some((sound, _)) = machines.iter().find(|(_, condition)| *condition == Condition::Sound) {
-        check_large_write(world, sound).await;
-    }
+    // The cluster has had the whole observation to notice a broken member. An impaired one may respond, but slowly.
+    let is_impaired = machines.iter().any(|(_, condition)| *condition == Condition::Impaired);
+    let sound = machines.iter().filter(|(_, condition)| *condition == Condition::Sound);
+    let sound: Vec<Machine> = sound.map(|(machine, _)| machine.clone()).collect();
+    check_large_write(world, &sound, if is_impaired { Promptness::Eventually } else { Promptness::AtOnce }).await;
 }
 
-/// A write that needs a reservation of memory succeeds although a minority is faulty.
-async fn check_large_write(world: &World, machine: &Machine) {
+/// How soon a write must succeed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Promptness {
+    /// Within [`MAX_OUTAGE`].
+    Eventually,
+    /// Without waiting for any member that is down.
+    AtOnce,
+}
+
+/// Checks that a write that needs a reservation of memory succeeds on one of `machines`.
+pub async fn check_large_write(world: &World, machines: &[Machine], promptness: Promptness) {
     let bytes = world.settings().limits.entry_memory;
-    if bytes > MAX_LARGE_WRITE_BYTES {
+    if bytes > MAX_LARGE_WRITE_BYTES || machines.is_empty() {
         return;
     }
 
+    let machine = world.rng("large write").pick(machines);
     let url = format!("{}/api/doc?db=probe&col=large", machine.url());
-    let document = json!({ "_id": "large", "text": "x".repeat(bytes as usize) });
-    let write = async || {
-        let response = world.http().request("POST", &url).json(&document).timeout(MAX_OUTAGE).send().await;
-        response.ok().filter(|response| response.status < 300)
+    let time_write = async |bytes: u64| {
+        let document = json!({ "_id": format!("of-{bytes}"), "text": "x".repeat(bytes as usize) });
+        let write = async || {
+            let started = world.now();
+            let response = world.http().request("POST", &url).json(&document).timeout(MAX_OUTAGE).send().await;
+            response.is_ok_and(|response| response.status < 300).then(|| world.now() - started)
+        };
+        world.until(&format!("a write of {bytes} bytes succeeds on {}", machine.name()), MAX_OUTAGE, write).await
     };
-    world.until("a large write succeeds under lasting faults", MAX_OUTAGE, write).await;
+
+    // An election may delay one attempt, but a wait for a member delays each.
+    let mut times = Vec::new();
+    for _ in 0..LARGE_WRITE_ATTEMPTS {
+        let large = time_write(bytes).await;
+        if promptness == Promptness::Eventually {
+            return;
+        }
+
+        let small = time_write(1).await;
+        if large <= LARGE_WRITE_STEPS * small + LARGE_WRITE_MARGIN {
+            return world.trace().count("large-write-timed");
+        }
+        times.push((large, small));
+    }
+    let message = format!("large and small writes on {} took {times:?}", machine.name());
+    world.fail("no write waits for a member that is down", message);
 }
 
 /// Probes a node until it serves after the end of the observation. Describes an outage that is too long.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::faults::{Fault, Injector, Phase, Selection, plan};
+use crate::liveness::Promptness;
 use crate::runner::{self, Outcome};
 use crate::world::{Rng, Settings, World};
 use crate::{clients, knobs, liveness, operator, safety};
@@ -112,6 +113,7 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     enter("recovery");
     recover(world).await;
     let history = liveness::with_stable_leader(world, 0, clients.stop()).await;
+    liveness::check_large_write(world, &world.members(), Promptness::Eventually).await;
 
     // Healing would rescue a cluster that waits for its faulty minority, so these faults remain during the check.
     let (lasting, conditions) = injector.start_lasting().await;
@@ -128,7 +130,7 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
 
     enter("finale");
     world.ledger().stop();
-    injector.start(Phase::Finale).finish().await;
+    injector.run_finales().await;
 }
 
 async fn form(world: &World, injector: &Injector) {

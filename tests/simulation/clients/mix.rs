@@ -10,8 +10,8 @@ use tokio::time::timeout;
 
 use super::bursts::{Burst, Bursts};
 use super::expiry::Expiry;
-use super::tallies::Tallies;
-use super::{indexes, stale_reads};
+use super::tallies::{self, Tallies};
+use super::{indexes, stale_reads, tickets};
 use crate::workload::Work;
 use crate::workload::clients::counter::Counter;
 use crate::workload::clients::keyed::Keyed;
@@ -73,11 +73,18 @@ pub fn start(
         team.add(&updates, queue::Worker::new(way));
     }
 
-    let several = bursts.add("tallies", &[1, 2, 4]);
-    for way in [SendMode::Keyed, SendMode::Session, SendMode::Session] {
-        let tallies = tallies.clone();
-        let mut commands = Commands::new(way);
-        team.spawn(&several, async move |desk| tallies.step(desk, &mut commands).await);
+    let several = bursts.add("tallies", &[2, 3, 5]);
+    for (way, unacknowledged) in
+        [(SendMode::Plain, 0), (SendMode::Keyed, 0), (SendMode::Session, 0), (SendMode::Session, 4)]
+    {
+        let mut client = tallies::Client::new(world, tallies, way, unacknowledged);
+        team.spawn(&several, async move |desk| client.step(desk).await);
+    }
+
+    let queries = bursts.add("tickets", &[0, 1, 2]);
+    for _ in 0..3 {
+        let world = world.clone();
+        team.spawn(&queries, async move |desk| tickets::step(&world, desk).await.unwrap_or(()));
     }
 
     let builds = bursts.add("indexes", &[0, 1, 3]);

@@ -4,7 +4,7 @@
 //!
 //! - `bursts`: when each workload is active
 //! - `mix`: the clients of each workload
-//! - `expiry`, `indexes`, `stale_reads`, `tallies`: the workloads that only the simulator has
+//! - `expiry`, `indexes`, `stale_reads`, `tallies`, `tickets`: the workloads that only the simulator has
 
 mod bursts;
 pub mod expiry;
@@ -12,6 +12,7 @@ pub mod indexes;
 mod mix;
 mod stale_reads;
 mod tallies;
+pub mod tickets;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -31,6 +32,9 @@ use crate::world::{Machine, Rng, World};
 
 /// How long clients take to learn of a new or moved node.
 const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The name of the clients' machine.
+pub const HOST: &str = "clients";
 
 /// The running clients.
 pub struct Clients {
@@ -94,7 +98,7 @@ impl Clients {
 
 /// A directory that follows the members for the rest of the run.
 fn discover(world: &World) -> Directory {
-    let connector = Connector::new(world.network().attach("clients"));
+    let connector = Connector::new(world.network().attach(HOST));
     let directory = Directory::new(connector, Some(world.authorization()));
     directory.set(targets(world));
 
@@ -135,6 +139,7 @@ async fn create_schema(directory: &Directory, options: &Options, rng: &Rng) {
         indexed::make(directory),
         queue::create_index(directory),
         tallies::create(directory),
+        tickets::create(directory, rng),
         wire::set_up(directory, "/api/index", &by_group)
     );
 }

@@ -5,17 +5,25 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use crate::workload::clients::{ClientContext, plain, wire};
+use crate::workload::directory::Target;
 use crate::workload::history::Op;
 use crate::world::{World, machine_name};
 
+/// A node that may be behind. The victim of the latest fault is the most likely one.
+pub fn lagging_node(world: &World, desk: &mut ClientContext) -> Option<Target> {
+    if desk.seed.chance(60) { node_of_last(world, desk, "fault") } else { desk.node() }
+}
+
+fn node_of_last(world: &World, desk: &ClientContext, event: &str) -> Option<Target> {
+    desk.work.directory.find(&machine_name(world.trace().last(event)?))
+}
+
 pub async fn step(world: &World, desk: &mut ClientContext) {
     let directory = desk.work.directory.clone();
-    let node_of_last = |event: &str| directory.find(&machine_name(world.trace().last(event)?));
+    let Some(reader) = lagging_node(world, desk) else { return };
 
-    // The victim of the latest fault is the most likely to be behind, and the leader acknowledges a write first.
-    let reader = if desk.seed.chance(60) { node_of_last("fault") } else { desk.node() };
-    let Some(reader) = reader else { return };
-    let leader = node_of_last("election").filter(|leader| *leader != reader);
+    // The leader acknowledges a write first.
+    let leader = node_of_last(world, desk, "election").filter(|leader| *leader != reader);
     let Some(writer) = leader.or_else(|| desk.node_after(&reader.name)) else { return };
 
     // A read that starts before the write commits makes the node ask for an index, which the later read must not use.

@@ -90,10 +90,14 @@ fn report(member: &Hardware, verdict: Result<(), Failure>) {
 /// Makes the first `end` records of `file` durable.
 fn sync_file(handle: &Handle, file: &mut LogFile, end: usize) {
     file.sync(end);
+
+    // A rolled-back node may catch up, and then counts for a majority.
+    let hardware = handle.hardware();
     if let Some(last) = file.durable.state.last {
-        // A rolled-back node may catch up, and then counts for a majority.
-        let hardware = handle.hardware();
         hardware.ledger.note_sync(&hardware.name, last);
+    }
+    if let Some(vote) = file.durable.state.vote {
+        hardware.ledger.note_vote(&hardware.name, vote.leader_id().term);
     }
 }
 

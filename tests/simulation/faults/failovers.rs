@@ -43,8 +43,27 @@ pub async fn divergent_tail(cx: &Injection) -> Option<()> {
     Some(())
 }
 
+/// The messages of the leader are held while clients write to it, and arrive at a step of the next election.
+pub async fn late_leader(cx: &Injection) -> Option<()> {
+    let leader = replaceable_leader(cx)?;
+    let others = members_except(cx, &leader);
+    let commit_ms = cx.world.settings().commit_ms();
+
+    cx.world.trace().record(Some(leader.id()), "leader-cut", "");
+    cx.pause(cx.rng.millis(0..=commit_ms)).await;
+    let outbound = impair(cx, from_ref(&leader), &others, LinkFault::Held);
+    let _inbound = impair(cx, &others, from_ref(&leader), LinkFault::Held);
+    let moment = *cx.rng.pick(&["vote", "term-begun", "term-committed", "term-committed"]);
+    cx.announce(format!("{} until {moment}", leader.name()));
+
+    wait_for(cx, moment).await;
+    drop(outbound);
+    cx.pause(cx.rng.millis(0..=2 * commit_ms)).await;
+    Some(())
+}
+
 /// The leader renews its lease, and then a firewall makes it look as if it had exited. The followers elect a successor
-/// as early as their promises allow.
+/// as early as their promises allow. Sometimes the leader reaches the voters again before the candidate does.
 pub async fn false_exit(cx: &Injection) -> Option<()> {
     let leader = replaceable_leader(cx)?;
     let others = members_except(cx, &leader);
@@ -52,14 +71,23 @@ pub async fn false_exit(cx: &Injection) -> Option<()> {
     cx.world.http().request("GET", url).timeout(READ_TIMEOUT).send().await.ok()?;
 
     let _inbound = impair(cx, &others, from_ref(&leader), LinkFault::RejectOpened);
-    let _outbound = impair(cx, from_ref(&leader), &others, LinkFault::RejectOpened);
+    let mut outbound = impair(cx, from_ref(&leader), &others, LinkFault::RejectOpened);
     for other in &others {
         cx.world.network().reset(leader.name(), other.name());
     }
     cx.announce(format!("{} from {}", leader.name(), names(&others)));
 
+    if cx.rng.percent(40)
+        && let Some(candidate) = wait_for(cx, "vote").await.filter(|candidate| candidate.id() != leader.id())
+    {
+        let _vote_requests = impair(cx, from_ref(&candidate), &members_except(cx, &candidate), LinkFault::Held);
+        outbound = impair(cx, from_ref(&leader), from_ref(&candidate), LinkFault::RejectOpened);
+        cx.pause(leader.config().election_min * cx.rng.range(10..=90) as u32 / 100).await;
+    }
+
     wait_for(cx, "term-committed").await;
     cx.pause(cx.rng.millis(10..=200)).await;
+    drop(outbound);
     Some(())
 }
 

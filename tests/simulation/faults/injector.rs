@@ -13,6 +13,7 @@ use super::kinds::{Effect, Phase};
 use super::plan::{Fault, Target};
 use super::{amnesia, clocks, disks, failovers, finale, links, loads, names, processes};
 use crate::liveness::{Condition, MAX_RECOVERY};
+use crate::network::LinkFault;
 use crate::operator;
 use crate::world::{Machine, MachineId, Rng, World};
 
@@ -65,7 +66,7 @@ impl Injector {
         injector
     }
 
-    /// Schedules the faults of any phase but the lasting one.
+    /// Schedules the faults of a phase in which they may overlap, other than the lasting one.
     pub fn start(&self, phase: Phase) -> ActiveFaults {
         let mut active = ActiveFaults::default();
         for fault in self.plan.iter().copied().filter(|fault| fault.kind.phase == phase) {
@@ -79,6 +80,15 @@ impl Injector {
             }));
         }
         active
+    }
+
+    /// Runs the finales one after the other.
+    pub async fn run_finales(&self) {
+        for fault in self.plan.iter().copied().filter(|fault| fault.kind.phase == Phase::Finale) {
+            let rng = self.rng(fault);
+            let victim = self.choose(fault.target, &rng);
+            inject(self.injection(fault, rng, victim, CancellationToken::new())).await;
+        }
     }
 
     /// Injects the lasting faults that leave a sound majority of the voters. Returns the condition of each member.
@@ -187,13 +197,15 @@ async fn inject(injection: Injection) {
         Effect::Isolation => links::isolation(cx).await,
         Effect::Split => links::split(cx).await,
         Effect::BrokenLink => links::broken_link(cx).await,
-        Effect::OneWayLoss => links::one_way_loss(cx).await,
+        Effect::OneWayLoss => links::one_direction(cx, LinkFault::OneWay).await,
+        Effect::HeldMessages => links::one_direction(cx, LinkFault::Held).await,
         Effect::InboundFirewall => links::inbound_firewall(cx).await,
         Effect::OutboundFirewall => links::outbound_firewall(cx).await,
         Effect::SlowConnect => links::slow_connect(cx).await,
         Effect::SlowLink => links::slow_link(cx).await,
         Effect::DistantNode => links::distant_node(cx).await,
         Effect::Reset => links::reset(cx),
+        Effect::RepeatedResets => links::repeated_resets(cx).await,
         Effect::Emptied => amnesia::emptied(cx).await,
         Effect::CorruptState => amnesia::corrupt_state(cx).await,
         Effect::RolledBack => amnesia::rolled_back(cx).await,
@@ -215,6 +227,7 @@ async fn inject(injection: Injection) {
         Effect::InterruptedChange => processes::interrupted_change(cx).await,
         Effect::InterruptedSwap => processes::interrupted_swap(cx).await,
         Effect::DivergentTail => failovers::divergent_tail(cx).await,
+        Effect::LateLeader => failovers::late_leader(cx).await,
         Effect::FalseExit => failovers::false_exit(cx).await,
         Effect::Operator(action) => operate(cx, action).await,
     };

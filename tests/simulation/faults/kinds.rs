@@ -16,6 +16,7 @@ pub enum Effect {
     InterruptedChange,
     InterruptedSwap,
     DivergentTail,
+    LateLeader,
     FalseExit,
     Freeze,
     Starvation,
@@ -33,12 +34,14 @@ pub enum Effect {
     BrokenLink,
     BlockedLink,
     OneWayLoss,
+    HeldMessages,
     InboundFirewall,
     OutboundFirewall,
     SlowConnect,
     SlowLink,
     DistantNode,
     Reset,
+    RepeatedResets,
     SwappedAddresses,
     NeighbourCluster,
     LargeWrites,
@@ -74,6 +77,16 @@ impl Effect {
                 | Effect::Operator(_)
         )
     }
+
+    /// Whether this finale leaves a healthy cluster, so that another one can follow it.
+    pub fn leaves_cluster_healthy(self) -> bool {
+        matches!(self, Effect::RivalLeaders | Effect::DifferingData)
+    }
+
+    /// Whether this finale tests the autopilot, which the others turn off.
+    pub fn needs_autopilot(self) -> bool {
+        matches!(self, Effect::LostZone | Effect::UnreachedVoter)
+    }
 }
 
 /// The part of a run in which a kind occurs.
@@ -87,7 +100,7 @@ pub enum Phase {
     Transient,
     /// On a minority, while liveness is checked. The victim is then in this condition.
     Lasting(Condition),
-    /// Alone, after the history was checked.
+    /// One at a time, after the history was checked.
     Finale,
 }
 
@@ -127,14 +140,15 @@ const FAULTS: &[Kind] = &[
     transient("zone-outage", Effect::ZoneOutage, 2),
     transient("restarted-voters", Effect::RestartedVoters, 2),
     transient("interrupted-change", Effect::InterruptedChange, 4),
-    transient("interrupted-swap", Effect::InterruptedSwap, 4),
+    transient("interrupted-swap", Effect::InterruptedSwap, 8),
     transient("divergent-tail", Effect::DivergentTail, 12),
+    transient("late-leader", Effect::LateLeader, 8),
     transient("false-exit", Effect::FalseExit, 6),
     transient("freeze", Effect::Freeze, 5),
     transient("starvation", Effect::Starvation, 4),
     transient("clock-skew", Effect::ClockSkew, 3),
     transient("clock-jump", Effect::ClockJump, 2),
-    transient("slow-apply", Effect::SlowApply, 5),
+    transient("slow-apply", Effect::SlowApply, 8),
     transient("slow-disk", Effect::SlowDisk, 5),
     transient("hung-disk", Effect::HungDisk, 4),
     transient("full-disk", Effect::FullDisk, 3),
@@ -144,11 +158,13 @@ const FAULTS: &[Kind] = &[
     transient("broken-link", Effect::BrokenLink, 4),
     transient("blocked-link", Effect::BlockedLink, 2),
     transient("one-way-loss", Effect::OneWayLoss, 4),
+    transient("held-messages", Effect::HeldMessages, 5),
     transient("inbound-firewall", Effect::InboundFirewall, 3),
     transient("outbound-firewall", Effect::OutboundFirewall, 3),
     transient("slow-connect", Effect::SlowConnect, 3),
     transient("slow-link", Effect::SlowLink, 4),
     transient("reset", Effect::Reset, 5),
+    transient("repeated-resets", Effect::RepeatedResets, 8),
     transient("swapped-addresses", Effect::SwappedAddresses, 3),
     transient("neighbour-cluster", Effect::NeighbourCluster, 1),
     transient("large-writes", Effect::LargeWrites, 4),

@@ -3,6 +3,7 @@
 use std::slice::from_ref;
 
 use super::injection::{Injection, names};
+use crate::clients;
 use crate::network::{FaultId, LinkFault, SimNetwork};
 use crate::world::Machine;
 
@@ -60,11 +61,12 @@ pub async fn broken_link(cx: &Injection) -> Option<()> {
     hold(cx, from_ref(&cx.victim), from_ref(cx.peer.as_ref()?), LinkFault::Partition).await
 }
 
-/// All packets from the victim are lost, or all packets to it.
-pub async fn one_way_loss(cx: &Injection) -> Option<()> {
+/// All packets from the victim are lost or held, or all packets to it. Held requests and responses arrive together, often
+/// after their senders have given up.
+pub async fn one_direction(cx: &Injection, fault: LinkFault) -> Option<()> {
     let mut ends = [vec![cx.victim.clone()], cx.others()?];
     cx.rng.shuffle(&mut ends);
-    hold(cx, &ends[0], &ends[1], LinkFault::OneWay).await
+    hold(cx, &ends[0], &ends[1], fault).await
 }
 
 /// Only the connections that the victim opens work.
@@ -114,5 +116,24 @@ pub fn reset(cx: &Injection) -> Option<()> {
         cx.world.network().reset(cx.victim.name(), other.name());
     }
     cx.announce("");
+    Some(())
+}
+
+/// The victim's connections break several times during a burst of requests. A client or a forwarding node then retries while
+/// its first attempt may still be running.
+pub async fn repeated_resets(cx: &Injection) -> Option<()> {
+    let others = cx.others().unwrap_or_default();
+    let mut hosts = vec![clients::HOST];
+    hosts.extend(others.iter().map(Machine::name));
+    let hosts = *cx.rng.pick(&[&hosts[..1], &hosts[1..], &hosts[..]]);
+    if hosts.is_empty() {
+        return None;
+    }
+
+    cx.announce(hosts.join(","));
+    for _ in 0..cx.rng.range(3..=10) {
+        cx.pause(cx.rng.millis(1..=3 * cx.world.settings().commit_ms())).await;
+        hosts.iter().for_each(|host| cx.world.network().reset(cx.victim.name(), host));
+    }
     Some(())
 }

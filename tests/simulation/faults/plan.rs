@@ -99,11 +99,21 @@ pub fn draw(rng: &Rng, kinds: &[Kind], length: Duration) -> Vec<Fault> {
         }
     }
 
-    let finales: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.phase == Phase::Finale).collect();
-    if !finales.is_empty() {
-        add(*rng.pick(&finales), Target::Any, Duration::ZERO, None);
+    for kind in draw_finales(rng, kinds) {
+        add(kind, Target::Any, Duration::ZERO, None);
     }
     plan
+}
+
+/// Any one finale, which those that leave a healthy cluster may precede.
+fn draw_finales(rng: &Rng, kinds: &[Kind]) -> Vec<Kind> {
+    let mut finales: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.phase == Phase::Finale).collect();
+    rng.shuffle(&mut finales);
+    let Some(last) = finales.pop() else { return finales };
+
+    finales.retain(|kind| kind.effect.leaves_cluster_healthy() && !last.effect.needs_autopilot() && rng.percent(40));
+    finales.push(last);
+    finales
 }
 
 /// A random subset of the transient kinds, each repeated by its weight. If every run had all kinds, crashes would keep

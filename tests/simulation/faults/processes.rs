@@ -91,24 +91,32 @@ pub async fn interrupted_change(cx: &Injection) -> Option<()> {
 
     let interruption = async {
         let leader = next_to_append(cx, "configuration").await?;
+        sleep(cx.rng.millis(1..=cx.world.settings().commit_ms())).await;
         interrupt(cx, &leader, action.name()).await
     };
     join(interruption, operator::perform(&cx.world, action, cx.rng.clone())).await.0
 }
 
-/// A member is down until the autopilot replaces it. The leader then loses power in the joint configuration.
+/// A voter is down until the autopilot replaces it. The leader then loses power in the joint configuration, which only a
+/// swap of voters has.
 pub async fn interrupted_swap(cx: &Injection) -> Option<()> {
-    if !cx.world.settings().autopilot || cx.world.members().len() < 4 {
+    let members = cx.world.members().len();
+    if !cx.world.settings().autopilot || members < 4 {
         return None;
     }
-    let process = cx.claim_process(&cx.victim)?;
-    cx.victim.power_off().await;
-    cx.announce("");
+    let voters = operator::voters(&cx.world).await.filter(|voters| (3..members).contains(&voters.len()))?;
+    let voter = cx.rng.pick(&voters);
+    let process = cx.claim_process(voter)?;
+    voter.power_off().await;
+    cx.announce(voter.name());
 
     let leader = next_to_append(cx, "joint-configuration").await;
-    restart(&cx.victim).await;
+    restart(voter).await;
     drop(process);
     if let Some(leader) = leader {
+        // If the leader fails as it appends the final configuration, its successor has only the joint one.
+        let max_delay_ms = *cx.rng.pick(&[1, 10]) * cx.world.settings().commit_ms();
+        timeout(cx.rng.millis(1..=max_delay_ms), cx.world.trace().next("configuration")).await.ok();
         interrupt(cx, &leader, "a swap").await;
     }
     Some(())
@@ -119,10 +127,7 @@ async fn next_to_append(cx: &Injection, configuration: &'static str) -> Option<M
     Some(cx.world.machine(cx.phase_end.run_until_cancelled(appended).await?.ok()??))
 }
 
-/// Cuts the power of `leader` at about the time that its latest entry commits.
 async fn interrupt(cx: &Injection, leader: &Machine, change: &str) -> Option<()> {
-    sleep(cx.rng.millis(1..=cx.world.settings().commit_ms())).await;
-
     let _process = cx.claim_process(leader)?;
     leader.power_off().await;
     cx.hold(format!("{} during {change}", leader.name())).await;

@@ -25,6 +25,8 @@ pub const WINDOW_BYTES: usize = 256 << 10;
 const CONGESTION_WINDOW: usize = 10;
 const FIRST_RETRANSMISSION: Duration = Duration::from_millis(200);
 const FIRST_SYN_RETRANSMISSION: Duration = Duration::from_secs(1);
+/// The interval at which a held segment checks its link.
+const HOLD_INTERVAL: Duration = Duration::from_millis(1);
 const DEFAULT_USER_TIMEOUT: Duration = Duration::from_secs(127);
 const DEFAULT_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(75);
 
@@ -232,6 +234,11 @@ impl Connection {
         }
 
         let end = &mut self.ends[side];
+        if link.holds[side] {
+            end.outbox[0].0 = conditions.now + HOLD_INTERVAL;
+            return Transmitted::Nothing;
+        }
+
         let is_acknowledged = !link.loses[1 - side];
         let needs_acknowledgement = !self.is_established || end.unacknowledged_segments >= CONGESTION_WINDOW;
         if link.loses[side] || needs_acknowledgement && !is_acknowledged {

@@ -172,3 +172,17 @@ async fn a_slow_lookup_and_a_proxy_delay_only_the_setup() {
         assert_eq!(started.elapsed().as_secs(), 3);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn held_data_arrives_as_soon_as_the_fault_heals() {
+    let (net, a, b) = start();
+    let (mut client, mut server) = a.connect(&b).await.unwrap();
+    let fault = net.inject("a", "b", LinkFault::Held);
+    client.write_u8(1).await.unwrap();
+    server.write_u8(2).await.unwrap();
+    assert_eq!(client.read_u8().await.unwrap(), 2);
+    assert!(stalls(server.read_u8()).await);
+
+    net.heal(fault);
+    assert_eq!(timeout(SECOND / 20, server.read_u8()).await.unwrap().unwrap(), 1);
+}

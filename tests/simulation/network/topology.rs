@@ -14,6 +14,8 @@ pub enum LinkFault {
     Partition,
     /// The first host's packets are lost, including its acknowledgements.
     OneWay,
+    /// A proxy holds the first host's packets, and delivers them as soon as the fault heals.
+    Held,
     /// A firewall drops all packets of the connections that the first host has opened or opens.
     DropOpened,
     /// A firewall refuses or resets those connections.
@@ -43,6 +45,8 @@ pub struct Endpoint {
 pub struct Link {
     /// Whether the packets of the client, and of the server, are lost.
     pub loses: [bool; 2],
+    /// Whether the packets of the client, and of the server, are held.
+    pub holds: [bool; 2],
     pub rejects: bool,
     pub extra_latency: Duration,
     pub setup_delay: Duration,
@@ -175,6 +179,7 @@ impl Topology {
             match fault.kind {
                 LinkFault::Partition => link.loses = [true; 2],
                 LinkFault::OneWay => link.loses[usize::from(is_backward)] = true,
+                LinkFault::Held => link.holds[usize::from(is_backward)] = true,
                 LinkFault::Latency(delay) => link.extra_latency += delay,
                 _ if !is_forward => {}
                 LinkFault::StaleName(address) => link.stale_address = Some(address),

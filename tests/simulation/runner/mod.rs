@@ -8,6 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+#[cfg(feature = "planted-bugs")]
 pub use self::capture::NODE_PANIC;
 pub use self::outcome::Outcome;
 use crate::knobs;

@@ -1,4 +1,4 @@
-//! No read lease overlaps the term of a later leader.
+//! No read lease overlaps the term of a later leader, and no deposed leader confirms a linearizable read.
 //!
 //! A client notices an overlap only if it writes through the new leader and reads from the old one within a few
 //! milliseconds. This check instead reads from the recent leaders whenever a term begins, and again at its first commit.
@@ -24,14 +24,17 @@ pub async fn forbid_overlapping_leases(world: World) {
         let Some(term) = term else { return };
 
         for leader in world.trace().leaders().into_iter().take(RECENT_LEADERS) {
-            spawn_local(check_read(world.clone(), world.machine(leader), term));
+            for consistency in ["lease", "linearizable"] {
+                spawn_local(check_read(world.clone(), world.machine(leader), consistency, term));
+            }
         }
     }
 }
 
 /// A read that begins after the election of `term` must reflect an entry of that term, or of a later one.
-async fn check_read(world: World, machine: Machine, term: u64) -> Option<()> {
-    let url = format!("{}/api/query?db=_system&col=_clusternodes&limit=1&consistency=lease&timeout=1", machine.url());
+async fn check_read(world: World, machine: Machine, consistency: &str, term: u64) -> Option<()> {
+    let query = format!("db=_system&col=_clusternodes&limit=1&consistency={consistency}&timeout=1");
+    let url = format!("{}/api/query?{query}", machine.url());
     let response = world.http().request("GET", url).timeout(TIMEOUT).send().await.ok()?;
     if response.status != 200 || world.trace().is_diverged(machine.id()) {
         return None;
@@ -40,7 +43,10 @@ async fn check_read(world: World, machine: Machine, term: u64) -> Option<()> {
     let index = response.headers["x-jettra-index"].to_str().unwrap().parse().unwrap();
     let read_term = world.ledger().term_at(index)?;
     if read_term < term {
-        let message = format!("{} read at index {index} of term {read_term} after term {term} began", machine.name());
+        let message = format!(
+            "a {consistency} read on {} had index {index} of term {read_term} after term {term} began",
+            machine.name()
+        );
         world.fail("no lease overlaps a later leader", message);
     }
     world.trace().count("lease-checked");

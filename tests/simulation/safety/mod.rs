@@ -8,7 +8,7 @@ use std::time::Duration;
 
 pub use self::leases::forbid_overlapping_leases;
 use crate::clients::expiry::Expiry;
-use crate::clients::{History, indexes};
+use crate::clients::{History, indexes, tickets};
 use crate::workload::checks::{self, Verdict};
 use crate::workload::clients::ClientContext;
 use crate::workload::ending::Final;
@@ -37,6 +37,7 @@ pub async fn check(world: &World, history: History) {
 
     let mut verdicts = report.checks;
     verdicts.push(("a write of several documents has the effect that it reports", tallies.check(&desk).await));
+    verdicts.push(("a transaction's query has no phantom", tickets::check(&desk).await));
     if may_have_repeated_a_request(world) {
         world.trace().count("history-unchecked");
         verdicts.clear();

@@ -27,6 +27,8 @@ struct Records {
     proposed: Vec<(u64, Configuration)>,
     /// The highest index that each machine has ever synced in each term. A disk that is erased later still counts.
     synced: BTreeMap<String, BTreeMap<u64, u64>>,
+    /// The highest term of a vote that each machine has ever synced.
+    voted: BTreeMap<String, u64>,
     /// The highest term of an entry in any log.
     newest_term: u64,
     /// The request keys of the committed commands, each with the number of different keys before it.
@@ -62,6 +64,11 @@ impl Ledger {
                 let message = format!("{} follows {previous:?}, but {committed} is committed", entry.log_id);
                 Err(Failure { check: "a new leader has all committed entries", message })
             }
+            Some(_) if !records.is_elected(records.newest_term) => {
+                let message =
+                    format!("{} is appended, but the disks have votes only for {:?}", entry.log_id, records.voted);
+                Err(Failure { check: "a leader's votes are on a majority's disks", message })
+            }
             _ => Ok(()),
         }
     }
@@ -93,6 +100,13 @@ impl Ledger {
         *index = last.index.max(*index);
     }
 
+    /// Records that `machine` has a vote of `term` on its disk.
+    pub fn note_vote(&self, machine: &str, term: u64) {
+        let Some(records) = &mut *self.0.lock() else { return };
+        let highest = records.voted.entry(machine.to_owned()).or_default();
+        *highest = term.max(*highest);
+    }
+
     /// Checks the `entries` that a node has just learned to be committed.
     pub fn check_commit<'a>(&self, entries: impl Iterator<Item = &'a Entry> + Clone) -> Result<(), Failure> {
         let Some(records) = &mut *self.0.lock() else { return Ok(()) };
@@ -111,13 +125,20 @@ impl Records {
         self.committed.last_key_value().map(|(_, entry)| entry.log_id)
     }
 
-    /// A leader uses the last configuration in its log, which may be any of the proposed ones.
     fn is_on_majority(&self, id: LogId) -> bool {
-        let has_entry = |name: &&String| {
-            let terms = self.synced.get(*name);
+        self.has_quorum(|name| {
+            let terms = self.synced.get(name);
             terms.is_some_and(|terms| terms.range(term(id)..).any(|(_, index)| *index >= id.index))
-        };
-        let has_majority = |voters: &Vec<String>| 2 * voters.iter().filter(has_entry).count() > voters.len();
+        })
+    }
+
+    fn is_elected(&self, term: u64) -> bool {
+        self.has_quorum(|name| self.voted.get(name).is_some_and(|voted| *voted >= term))
+    }
+
+    /// A leader uses the last configuration in its log, which may be any of the proposed ones.
+    fn has_quorum(&self, agrees: impl Fn(&str) -> bool) -> bool {
+        let has_majority = |voters: &Vec<String>| 2 * voters.iter().filter(|name| agrees(name)).count() > voters.len();
 
         let proposed = self.proposed.iter().map(|(_, configuration)| configuration);
         proposed.chain(&self.configuration).any(|configuration| configuration.iter().all(has_majority))
@@ -147,7 +168,11 @@ impl Records {
             let key = rest.split('"').next().unwrap();
             let count = self.keys.len() as u64;
             let position = *self.keys.entry(key.to_owned()).or_insert(count);
-            self.max_retry_distance = self.max_retry_distance.max(count - position);
+
+            // The fence of a transaction has the key of its commit, but writes nothing.
+            if !rest[key.len()..].starts_with(r#"","hash":"end""#) {
+                self.max_retry_distance = self.max_retry_distance.max(count - position);
+            }
         }
     }
 }

@@ -78,51 +78,80 @@ async fn settle(desk: &mut ClientContext, write: &mut impl Retryable) -> Reply<V
     outcome
 }
 
-/// Gives the commands of one HTTP client their `Idempotency-Key` or `Jettra-Session` header.
+/// Gives the commands of one HTTP client their `Idempotency-Key` or `Jettra-Session` header. Plain commands have neither.
 pub struct Commands {
     way: SendMode,
     sequence: u64,
+    /// The latest results that a session does not acknowledge yet.
+    unacknowledged: u64,
 }
 
 impl Commands {
     pub fn new(way: SendMode) -> Self {
-        Commands { way, sequence: 0 }
+        Commands { way, sequence: 0, unacknowledged: 0 }
+    }
+
+    #[must_use]
+    #[allow(dead_code, reason = "only the simulator uses it")]
+    pub fn leaving_unacknowledged(self, unacknowledged: u64) -> Self {
+        Commands { unacknowledged, ..self }
     }
 
     /// The client's next command, in mongosh syntax.
     pub fn command(&mut self, desk: &ClientContext, text: &str) -> Command {
         self.sequence += 1;
         let (client, sequence) = (format!("{}-client-{}", desk.work.run, desk.number), self.sequence);
-        let header = if self.way == SendMode::Session {
-            ("Jettra-Session", format!("{client};{sequence};{}", sequence - 1))
-        } else {
-            ("Idempotency-Key", format!("{client}-{sequence}"))
+        let acknowledged = sequence.saturating_sub(1 + self.unacknowledged);
+        let header = match self.way {
+            SendMode::Plain => None,
+            SendMode::Session => Some(("Jettra-Session", format!("{client};{sequence};{acknowledged}"))),
+            _ => Some(("Idempotency-Key", format!("{client}-{sequence}"))),
         };
-        Command { header, body: json!({ "command": text }).to_string(), may_conflict: false }
+        Command { header, body: body_of(text), may_conflict: false, failing_operation: None }
     }
 }
 
 /// A request to `POST /api/command`.
 pub struct Command {
-    header: (&'static str, String),
+    header: Option<(&'static str, String)>,
     body: String,
     may_conflict: bool,
+    failing_operation: Option<usize>,
 }
 
+fn body_of(text: &str) -> String {
+    json!({ "command": text }).to_string()
+}
+
+#[allow(dead_code, reason = "only the simulator uses them")]
 impl Command {
     /// Marks a command that runs like a transaction, and so may fail under contention.
     #[must_use]
-    #[allow(dead_code, reason = "only the simulator uses it")]
     pub fn that_may_conflict(self) -> Self {
         Command { may_conflict: true, ..self }
+    }
+
+    /// Marks a bulk write that is complete if exactly this operation has failed.
+    #[must_use]
+    pub fn that_fails_at(self, failing_operation: Option<usize>) -> Self {
+        Command { failing_operation, ..self }
+    }
+
+    /// Another statement with the identity of this one.
+    #[must_use]
+    pub fn with_text(&self, text: &str) -> Self {
+        Command { header: self.header.clone(), body: body_of(text), failing_operation: None, ..*self }
     }
 }
 
 impl Retryable for Command {
     async fn attempt(&mut self, desk: &ClientContext, target: &Target) -> Reply<Value> {
         let url = format!("{}/api/command?db={DATABASE}&{LIMIT}", target.url);
-        let request = desk.http.request(&desk.work.directory, Method::POST, &url);
-        let answer = match wire::send(request.header(self.header.0, &self.header.1).body(self.body.clone())).await {
+        let mut request = desk.http.request(&desk.work.directory, Method::POST, &url);
+        if let Some((name, value)) = &self.header {
+            request = request.header(*name, value);
+        }
+        let answer = match wire::send(request.body(self.body.clone())).await {
             Sent::Answer(answer) => answer,
             Sent::Never(why) => return Reply::Rejected(why),
             Sent::Lost(why) => return Reply::Unknown(why),
@@ -132,10 +161,14 @@ impl Retryable for Command {
         }
 
         // A bulk write counts the operations that it has applied before the error.
-        let is_partial =
-            serde_json::from_str::<Value>(&answer.body).is_ok_and(|body| body["error"]["result"].is_object());
+        let error = serde_json::from_str::<Value>(&answer.body).unwrap_or_default()["error"].take();
+        let is_expected =
+            |operation: usize| error["errors"][0]["operation"] == operation && error["errors"][1].is_null();
         match answer.error_code().as_str() {
-            _ if is_partial => Reply::Unknown(answer.summary()),
+            "conflict" if self.failing_operation.is_some_and(is_expected) => {
+                Reply::Done(json!({ "result": error["result"] }))
+            }
+            _ if error["result"].is_object() => Reply::Unknown(answer.summary()),
             "conflict" if self.may_conflict => Reply::Rejected(answer.summary()),
             "timeout" | "internal" => Reply::Unknown(answer.summary()),
             // The state machine evaluates the other commands, so they never conflict.

@@ -17,11 +17,15 @@ use super::injection::Injection;
 use crate::world::Machine;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-const COLLECTION: &str = "db=finale&col=documents";
+
+/// The parameters that name the collection of this finale.
+fn collection(cx: &Injection) -> String {
+    format!("db=finale&col=documents-{}", cx.fault.number)
+}
 
 /// Attempts one write, and returns whether it was acknowledged.
 async fn try_write(cx: &Injection, machine: &Machine, id: &str) -> bool {
-    let url = format!("{}/api/doc?{COLLECTION}", machine.url());
+    let url = format!("{}/api/doc?{}", machine.url(), collection(cx));
     let response = cx.world.http().request("POST", url).json(&json!({ "_id": id })).timeout(REQUEST_TIMEOUT).send();
     response.await.is_ok_and(|response| response.status < 300)
 }
@@ -33,7 +37,7 @@ async fn write(cx: &Injection, machine: &Machine, id: &str) {
 
 /// The ids of all documents, if `machine` answers a linearizable read.
 async fn read_ids(cx: &Injection, machine: &Machine) -> Option<BTreeSet<String>> {
-    let url = format!("{}/api/query?{COLLECTION}&limit=1000", machine.url());
+    let url = format!("{}/api/query?{}&limit=1000", machine.url(), collection(cx));
     let response = cx.world.http().request("GET", url).timeout(REQUEST_TIMEOUT).send().await.ok()?;
     let documents = (response.status == 200).then(|| response.json())?;
     Some(documents.as_array()?.iter().map(|document| document["_id"].as_str().unwrap().to_owned()).collect())

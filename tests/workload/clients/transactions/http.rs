@@ -57,6 +57,7 @@ impl Client for Transactions {
 }
 
 /// An open transaction.
+#[derive(Clone)]
 pub struct Transaction {
     url: String,
     id: String,
@@ -68,15 +69,13 @@ pub struct Transaction {
 
 impl Transaction {
     pub async fn begin(desk: &ClientContext, url: String, database: &'static str) -> Option<Self> {
-        let begun = ask(desk, &url, Method::POST, "/api/tx/begin?", String::new()).await.ok()?;
-        let id = begun["txID"].as_str().unwrap().to_owned();
-        Some(Transaction { url, id, database, since: begun["rev"].as_u64().unwrap(), is_slow: false })
+        Self::begin_with(desk, url, database, "").await
     }
 
-    /// Runs a statement in mongosh syntax.
-    #[allow(dead_code, reason = "only the simulator uses it")]
-    pub async fn command(&self, desk: &mut ClientContext, text: &str) -> Option<Value> {
-        self.ask(desk, Method::POST, "command?", json!({ "command": text }).to_string()).await.ok()
+    async fn begin_with(desk: &ClientContext, url: String, database: &'static str, parameters: &str) -> Option<Self> {
+        let begun = ask(desk, &url, Method::POST, &format!("/api/tx/begin?{parameters}"), String::new()).await.ok()?;
+        let id = begun["txID"].as_str().unwrap().to_owned();
+        Some(Transaction { url, id, database, since: begun["rev"].as_u64().unwrap(), is_slow: false })
     }
 
     async fn ask(&self, desk: &mut ClientContext, method: Method, path: &str, body: String) -> Result<Value, Value> {
@@ -91,6 +90,36 @@ impl Transaction {
             tokio::time::sleep(desk.seed.between(Duration::ZERO, THINKING)).await;
         }
         self.ask(desk, Method::GET, path, String::new()).await
+    }
+}
+
+#[allow(dead_code, reason = "only the simulator uses them")]
+impl Transaction {
+    /// Begins the next attempt after a conflict, which waits for a lease.
+    pub async fn begin_retry(&self, desk: &ClientContext, url: String) -> Option<Self> {
+        Self::begin_with(desk, url, self.database, &format!("retry={}", self.id)).await
+    }
+
+    /// Runs a statement in mongosh syntax.
+    pub async fn command(&self, desk: &mut ClientContext, text: &str) -> Option<Value> {
+        self.ask(desk, Method::POST, "command?", json!({ "command": text }).to_string()).await.ok()
+    }
+
+    /// Sends one commit to `url`. The outcome is that of the transaction, whatever other requests are in flight.
+    pub async fn try_commit(&self, desk: &ClientContext, url: &str) -> End {
+        match ask(desk, url, Method::POST, &format!("/api/tx/commit?txID={}", self.id), String::new()).await {
+            Ok(answer) => End::Committed(answer["rev"].as_u64().unwrap()),
+            Err(error) if is_final(&error) => End::Not,
+            Err(_) => End::Unknown,
+        }
+    }
+
+    /// Sends one rollback to `url`. It reports the revision if the transaction has committed.
+    pub async fn roll_back(&self, desk: &ClientContext, url: &str) -> End {
+        match ask(desk, url, Method::POST, &format!("/api/tx/rollback?txID={}", self.id), String::new()).await {
+            Ok(_) => End::Not,
+            Err(error) => error["rev"].as_u64().map_or(End::Unknown, End::Committed),
+        }
     }
 }
 
@@ -119,8 +148,7 @@ impl Transport for Transaction {
         for attempt in 0..attempts {
             match ask(desk, &self.url, Method::POST, &path, String::new()).await {
                 Ok(answer) => return End::Committed(answer["rev"].as_u64().unwrap()),
-                // Both mean that nothing was written.
-                Err(error) if error["code"] == "conflict" || error["code"] == "not_found" => return End::Not,
+                Err(error) if is_final(&error) => return End::Not,
                 Err(error) if attempt == 0 && is_definite(&error) && desk.trusts_rejection() => return End::Not,
                 Err(_) => tokio::time::sleep(Duration::from_millis(300)).await,
             }
@@ -130,6 +158,11 @@ impl Transport for Transaction {
         }
         End::Unknown
     }
+}
+
+/// Whether this error of a commit promises that the transaction has written nothing, and never will.
+fn is_final(error: &Value) -> bool {
+    error["code"] == "conflict" || error["code"] == "not_found"
 }
 
 /// Whether this error of a commit promises that its attempt was not applied.
