@@ -87,6 +87,35 @@ fn a_quarantined_node_votes_and_passes_leadership_on() {
 }
 
 #[test]
+fn a_quarantined_leader_passes_over_a_voter_that_needs_a_snapshot() {
+    simulate(async |world| {
+        let cluster = with_damaged_voter(&world).await;
+        let [current, outdated, damaged] = &cluster.nodes[..] else { unreachable!() };
+        damaged.configure("LogRetainEntries", 2);
+        damaged.restart().await;
+        current.post("/api/cluster/placement", json!({ "node": outdated.id, "priority": 2 })).await.ok();
+
+        // The member returns before it counts as inactive.
+        sleep(SECOND / 10).await;
+        outdated.kill().await;
+        for n in 0..20 {
+            current.write(&n.to_string()).await;
+        }
+        sleep(2 * SECOND).await;
+
+        // Only the damaged node can win this election.
+        current.kill().await;
+        outdated.launch().await;
+        assert_eq!(world.trace().next("election").await, Some(damaged.machine.id()));
+        sleep(2 * SECOND).await;
+        current.start().await;
+
+        has_status(outdated, DAMAGED, 200).await;
+        assert_eq!(outdated.get(DAMAGED).await.ok()["value"], "right");
+    });
+}
+
+#[test]
 fn a_repair_waits_for_a_sound_member() {
     simulate(async |world| {
         let cluster = with_damaged_voter(&world).await;

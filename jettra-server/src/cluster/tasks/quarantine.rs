@@ -84,9 +84,14 @@ pub(super) async fn yield_leadership(cx: &TaskContext, consensus: &Consensus, me
         return;
     }
 
+    // This node sends no snapshot, so a member that needs one never catches up.
+    let matched = consensus.raft_status().matched;
+    let (first_index, _) = consensus.log().bounds();
+    let follows_log = |id: u64| matched.get(&id).copied().flatten().is_some_and(|index| index + 1 >= first_index);
+
     let verdicts = cx.local.health.verdicts();
     let sound = members.iter().filter(|doc| doc.quarantine.is_empty() && verdicts.may_lead(doc.raft_id));
-    if let Some(successor) = sound.max_by_key(|doc| doc.placement.priority) {
+    if let Some(successor) = sound.filter(|doc| follows_log(doc.raft_id)).max_by_key(|doc| doc.placement.priority) {
         hand_over(&cx.local, consensus, successor.raft_id, Reason::Quarantine).await;
     }
 }
