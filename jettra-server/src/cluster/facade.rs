@@ -104,6 +104,14 @@ impl Cluster {
         self.status.audit.write(call, command).await
     }
 
+    /// Waits up to `limit` until this node has applied its write at `index`. A node that has stopped serving does not wait,
+    /// and does not fail either, because the write has succeeded.
+    pub(crate) async fn wait_for_write(&self, index: u64, limit: Duration) {
+        if let Ok(consensus) = self.consensus() {
+            consensus.wait_applied(index, limit).await;
+        }
+    }
+
     /// Waits until this node satisfies `consistency` and has applied `min_index`. Returns the index that a read reflects.
     ///
     /// # Errors

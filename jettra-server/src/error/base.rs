@@ -130,6 +130,11 @@ impl Error {
         let (begin, end) = IN_DOUBT;
         Self::timeout(format!("{begin}{}{end}", reason(why)))
     }
+
+    /// The error for a request that fails after its write has succeeded. Most codes would promise that nothing was written.
+    pub(crate) fn after_write(self) -> Self {
+        Self::in_doubt(self.message())
+    }
 }
 
 macro_rules! constructors {

@@ -16,6 +16,7 @@ mod harness;
 mod health;
 mod histories;
 mod interrupted_writes;
+mod late_responses;
 mod membership;
 mod minority;
 mod partial_failures;

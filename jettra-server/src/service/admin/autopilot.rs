@@ -98,6 +98,6 @@ async fn commit(service: &Service, context: &Context, op: Op) -> Result<Autopilo
     committed.outcome.into_result()?;
 
     // The status falls back on this node's state if the leader fails now.
-    service.cluster.consensus()?.wait_applied(committed.index, context.call.left()).await;
-    service.cluster.autopilot.status().await
+    service.cluster.wait_for_write(committed.index, context.call.left()).await;
+    service.cluster.autopilot.status().await.map_err(Error::after_write)
 }

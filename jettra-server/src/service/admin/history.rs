@@ -71,7 +71,7 @@ pub async fn purge(
     let mut purged = Purged::default();
     purged.rev = committed.outcome.rev;
     committed.outcome.into_result()?;
-    purged.copies = remaining_copies(&service.cluster.state()?, purged.rev);
+    purged.copies = remaining_copies(&service.cluster.state().map_err(Error::after_write)?, purged.rev);
     Ok((purged, committed.index))
 }
 

@@ -129,8 +129,8 @@ pub async fn change_settings(
     }
     let committed = service.propose(context, Op::SetSettings(changes)).await?;
     committed.outcome.into_result()?;
-    service.cluster.consensus()?.wait_applied(committed.index, context.call.left()).await;
-    Ok((effective_settings(service)?, committed.index))
+    service.cluster.wait_for_write(committed.index, context.call.left()).await;
+    Ok((effective_settings(service).map_err(Error::after_write)?, committed.index))
 }
 
 /// The effective configuration with its secrets masked, and the fixed limits under `limits`.

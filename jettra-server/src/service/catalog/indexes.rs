@@ -236,10 +236,10 @@ pub(in crate::service) async fn build(
     done.outcome.into_result()?;
     let until = Instant::now() + wait;
     // On a follower, the index appears only once this node has applied the entry.
-    service.cluster.consensus()?.wait_applied(done.index, limits::INDEX_BUILD).await;
+    service.cluster.wait_for_write(done.index, limits::INDEX_BUILD).await;
     let status = loop {
         let index = {
-            let state = service.cluster.state()?;
+            let state = service.cluster.state().map_err(Error::after_write)?;
             let found = state.indexes(&db, &col).into_iter().find(|(index, _)| index.definition.name == name);
             found.map(|(index, _)| visible_index(&state, call, &db, &index))
         };

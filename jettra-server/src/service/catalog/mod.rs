@@ -245,6 +245,6 @@ pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Resu
     let committed = service.propose(context, op).await?;
     committed.outcome.into_result()?;
     // Permissions follow a renamed or dropped database, and this node checks the next request against its own state.
-    service.cluster.consensus()?.wait_applied(committed.index, context.call.left()).await;
+    service.cluster.wait_for_write(committed.index, context.call.left()).await;
     Ok(committed.index)
 }

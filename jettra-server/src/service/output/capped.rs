@@ -52,7 +52,7 @@ pub async fn convert(
         copy(&mut writer, &cap, limits, &executor.budget).map(|()| writer.index)
     });
     let index = converted.await?.value;
-    service.cluster.consensus()?.wait_applied(index, context.renewed(service).call.left()).await;
+    service.cluster.wait_for_write(index, context.renewed(service).call.left()).await;
     Ok(index)
 }
 

@@ -62,7 +62,7 @@ pub async fn run(
         copy(&mut writer, &source, &purpose, &executor.budget).map(|()| writer.index)
     });
     let index = copied.await?.value;
-    service.cluster.consensus()?.wait_applied(index, context.renewed(service).call.left()).await;
+    service.cluster.wait_for_write(index, context.renewed(service).call.left()).await;
     Ok(index)
 }
 

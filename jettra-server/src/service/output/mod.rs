@@ -68,6 +68,6 @@ pub(super) async fn run(
     };
 
     // The time in a reply is that of this node.
-    service.cluster.consensus()?.wait_applied(index, context.renewed(service).call.left()).await;
+    service.cluster.wait_for_write(index, context.renewed(service).call.left()).await;
     Ok(index)
 }

@@ -58,6 +58,9 @@ pub async fn find_and_modify(
     // A projection that selects no element must fail before the write, and `apply` does not evaluate it.
     let spec = UpdateSpec { is_declined: spec.is_declined || fields.has_positional(), ..spec };
     let own_collation = spec.modification.condition.collation.clone();
+    let default_collation = || service.cluster.state().map(|state| state.collation(&namespace.0, namespace.1.as_str()));
+    let earlier_default = default_collation()?;
+
     let mut result =
         run(service, context, namespace.clone(), UpdateSpec { image: Some(image), fields: fields.clone(), ..spec })
             .await?;
@@ -65,8 +68,10 @@ pub async fn find_and_modify(
         let message = "an earlier attempt of this request was applied in the transaction, and its result was not stored: read the document";
         return Err(Error::conflict(message).with("applied", true));
     }
-    let (mut fields, state) = (fields.clone(), service.cluster.state()?);
-    let collation = own_collation.unwrap_or_else(|| state.collation(&namespace.0, namespace.1.as_str()));
+
+    // A node that has stopped serving meanwhile must still report the write.
+    let collation = own_collation.unwrap_or_else(|| default_collation().unwrap_or(earlier_default));
+    let mut fields = fields.clone();
     fields.collate(&collation);
     filter.collate(&collation);
     if let Some(document) = result.document.take() {
