@@ -39,7 +39,7 @@ fn fixed_seeds_pass() {
 }
 
 #[test]
-#[ignore = "takes about half an hour"]
+#[ignore = "takes about a quarter of an hour"]
 fn soak_explore() {
     let first: u64 = knobs::get("SEED").unwrap_or(1);
     let count: Option<u64> = knobs::get("SEEDS");
