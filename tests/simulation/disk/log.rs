@@ -62,7 +62,7 @@ impl OpenLog {
     fn check_append(&self, previous: Option<LogId>, entry: &Entry) {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.newest_term();
-        report(member, member.ledger.check_append(previous, entry));
+        report(member, member.ledger.check_append(&member.name, previous, entry));
 
         if member.ledger.newest_term() > term_before {
             self.writer.handle.record("term-begun", entry.log_id);
@@ -73,7 +73,7 @@ impl OpenLog {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.committed_term();
         let entries = self.content.entries.range(indexes.start..indexes.end.max(indexes.start)).map(|(_, entry)| entry);
-        report(member, member.ledger.check_commit(entries));
+        report(member, member.ledger.check_commit(&member.name, entries));
 
         if member.ledger.committed_term() > term_before {
             self.writer.handle.record("term-committed", indexes.end - 1);

@@ -31,6 +31,10 @@ struct Records {
     voted: BTreeMap<String, u64>,
     /// The highest term of an entry in any log.
     newest_term: u64,
+    /// The machine that first appended an entry of each term.
+    leaders: BTreeMap<u64, String>,
+    /// A commit that only a configuration can justify which its leader has not written yet.
+    doubted: Option<LogId>,
     /// The request keys of the committed commands, each with the number of different keys before it.
     keys: BTreeMap<String, u64>,
     /// See [`Ledger::max_retry_distance`].
@@ -48,8 +52,8 @@ impl Ledger {
         *self.0.lock() = None;
     }
 
-    /// Checks an entry that a node appends after `previous`.
-    pub fn check_append(&self, previous: Option<LogId>, entry: &Entry) -> Result<(), Failure> {
+    /// Checks an entry that `machine` appends after `previous`.
+    pub fn check_append(&self, machine: &str, previous: Option<LogId>, entry: &Entry) -> Result<(), Failure> {
         let Some(records) = &mut *self.0.lock() else { return Ok(()) };
         if let Some(configuration) = configuration_of(entry) {
             records.proposed.push((entry.log_id.index, configuration));
@@ -59,6 +63,7 @@ impl Ledger {
         }
 
         records.newest_term = term(entry.log_id);
+        records.leaders.insert(records.newest_term, machine.to_owned());
         match records.last_committed() {
             Some(committed) if previous < Some(committed) || entry.log_id.index <= committed.index => {
                 let message = format!("{} follows {previous:?}, but {committed} is committed", entry.log_id);
@@ -107,14 +112,26 @@ impl Ledger {
         *highest = term.max(*highest);
     }
 
-    /// Checks the `entries` that a node has just learned to be committed.
-    pub fn check_commit<'a>(&self, entries: impl Iterator<Item = &'a Entry> + Clone) -> Result<(), Failure> {
+    /// Checks the `entries` that `machine` has just learned to be committed.
+    pub fn check_commit<'a>(
+        &self,
+        machine: &str,
+        entries: impl Iterator<Item = &'a Entry> + Clone,
+    ) -> Result<(), Failure> {
         let Some(records) = &mut *self.0.lock() else { return Ok(()) };
         let Some(last) = entries.clone().last().map(|entry| entry.log_id) else { return Ok(()) };
 
-        if !records.committed.contains_key(&last.index) && !records.is_on_majority(last) {
-            let message = format!("{last} is committed, but the disks have synced only {:?}", records.synced);
-            return Err(Failure { check: "a committed entry is on a majority's disks", message });
+        let is_leader = records.leaders.get(&term(last)).is_some_and(|leader| leader == machine);
+        let is_unchecked = !records.committed.contains_key(&last.index) || (is_leader && records.doubted == Some(last));
+
+        if is_unchecked && !records.is_on_majority(last, 0) {
+            // A leader uses the removal of a voter while that entry is still queued for its log, so a follower may record
+            // the commit first. The leader's own record follows the entry, and must pass.
+            if is_leader || !records.is_on_majority(last, 1) {
+                let message = format!("{last} is committed, but the disks have synced only {:?}", records.synced);
+                return Err(Failure { check: "a committed entry is on a majority's disks", message });
+            }
+            records.doubted = Some(last);
         }
         entries.into_iter().try_for_each(|entry| records.commit(entry))
     }
@@ -125,20 +142,22 @@ impl Records {
         self.committed.last_key_value().map(|(_, entry)| entry.log_id)
     }
 
-    fn is_on_majority(&self, id: LogId) -> bool {
-        self.has_quorum(|name| {
+    fn is_on_majority(&self, id: LogId, removed_voters: usize) -> bool {
+        self.has_quorum(removed_voters, |name| {
             let terms = self.synced.get(name);
             terms.is_some_and(|terms| terms.range(term(id)..).any(|(_, index)| *index >= id.index))
         })
     }
 
     fn is_elected(&self, term: u64) -> bool {
-        self.has_quorum(|name| self.voted.get(name).is_some_and(|voted| *voted >= term))
+        self.has_quorum(0, |name| self.voted.get(name).is_some_and(|voted| *voted >= term))
     }
 
     /// A leader uses the last configuration in its log, which may be any of the proposed ones.
-    fn has_quorum(&self, agrees: impl Fn(&str) -> bool) -> bool {
-        let has_majority = |voters: &Vec<String>| 2 * voters.iter().filter(|name| agrees(name)).count() > voters.len();
+    fn has_quorum(&self, removed_voters: usize, agrees: impl Fn(&str) -> bool) -> bool {
+        let has_majority = |voters: &Vec<String>| {
+            2 * voters.iter().filter(|name| agrees(name)).count() + removed_voters > voters.len()
+        };
 
         let proposed = self.proposed.iter().map(|(_, configuration)| configuration);
         proposed.chain(&self.configuration).any(|configuration| configuration.iter().all(has_majority))
