@@ -100,8 +100,11 @@ impl Commands {
     /// The client's next command, in mongosh syntax.
     pub fn command(&mut self, desk: &ClientContext, text: &str) -> Command {
         self.sequence += 1;
-        let (client, sequence) = (format!("{}-client-{}", desk.work.run, desk.number), self.sequence);
-        let acknowledged = sequence.saturating_sub(1 + self.unacknowledged);
+        let client = format!("{}-client-{}", desk.work.run, desk.number);
+        let acknowledged = self.sequence.saturating_sub(1 + self.unacknowledged);
+
+        // Concurrent requests of a session reach the log in any order, so this swaps each pair of numbers.
+        let sequence = if self.unacknowledged > 0 { ((self.sequence - 1) ^ 1) + 1 } else { self.sequence };
         let header = match self.way {
             SendMode::Plain => None,
             SendMode::Session => Some(("Jettra-Session", format!("{client};{sequence};{acknowledged}"))),

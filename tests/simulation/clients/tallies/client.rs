@@ -92,6 +92,7 @@ impl Client {
             self.keep(&write, Completed::Transaction(ended.clone()));
 
             if ended.is_committed() {
+                self.tallies.record_commit(&write, ended.transaction);
                 return Some(write);
             }
             if !ended.has_failed() || desk.work.is_over() || desk.seed.chance(25) {

@@ -15,22 +15,32 @@ mod write;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 pub(super) use self::client::Client;
 use self::write::{FIELDS, TAKEN_ID, TALLIES, Write, id};
 use crate::workload::checks::Verdict;
 use crate::workload::clients::retry::DATABASE;
+use crate::workload::clients::transactions::http::Transaction;
 use crate::workload::clients::{ClientContext, wire};
 use crate::workload::directory::Directory;
+use crate::workload::history::End;
 use crate::workload::updates::Reply;
 
 /// A larger result would need a thread.
 const PAGE_DOCUMENTS: usize = 200;
 
-/// The writes of all clients, with their outcomes. A write appears once for each outcome that a node has reported.
+/// The transactions that are rolled back at the end of a run.
+const MAX_OLDEST_COMMITS: usize = 12;
+
+/// The writes of all clients.
 #[derive(Default)]
-pub struct Tallies(RefCell<Vec<(Write, Reply<()>)>>);
+pub struct Tallies {
+    /// A write appears once for each outcome that a node has reported.
+    outcomes: RefCell<Vec<(Write, Reply<()>)>>,
+    oldest_commits: RefCell<Vec<(Write, Transaction)>>,
+}
 
 pub(super) async fn create(directory: &Directory) {
     let run = async |command: String| {
@@ -47,11 +57,32 @@ pub(super) async fn create(directory: &Directory) {
 
 impl Tallies {
     fn record(&self, write: &Write, reply: Reply<()>) {
-        self.0.borrow_mut().push((write.clone(), reply));
+        self.outcomes.borrow_mut().push((write.clone(), reply));
+    }
+
+    fn record_commit(&self, write: &Write, transaction: Transaction) {
+        let mut oldest = self.oldest_commits.borrow_mut();
+        if oldest.len() < MAX_OLDEST_COMMITS {
+            oldest.push((write.clone(), transaction));
+        }
+    }
+
+    /// No rollback of a commit may succeed, even if its node has restarted and its result was evicted.
+    async fn roll_back_oldest_commits(&self, desk: &ClientContext) {
+        let commits = self.oldest_commits.take();
+        let targets = desk.work.directory.targets();
+        let rollbacks = commits.iter().zip(targets.iter().cycle()).map(async |((write, transaction), target)| {
+            if transaction.roll_back(desk, &target.url).await == End::Not {
+                self.record(write, Reply::Rejected("rolled back at the end".to_owned()));
+            }
+        });
+        join_all(rollbacks).await;
     }
 
     /// Compares the final documents with the outcomes. The clients must have stopped.
     pub async fn check(&self, desk: &ClientContext) -> Verdict {
+        self.roll_back_oldest_commits(desk).await;
+
         let (Some(tallies), Some(inserts)) = tokio::join!(read_all(desk, "tallies"), read_all(desk, "inserts")) else {
             return Verdict::Unknown("no node returned the documents at the end".to_owned());
         };
@@ -71,7 +102,7 @@ impl Tallies {
         }
         applied.values_mut().for_each(|slots| slots.sort_unstable());
 
-        let outcomes = self.0.borrow();
+        let outcomes = self.outcomes.borrow();
         for (write, reply) in outcomes.iter() {
             let slots = applied.get(&write.tag).map_or(&[][..], Vec::as_slice);
             if !write.allows(reply, slots) {

@@ -56,6 +56,8 @@ pub struct Write {
     pub slots: Vec<usize>,
     pub fields: (&'static str, &'static str),
     is_ordered: bool,
+    /// Whether the filter excludes the tallies that have the tag, so that a retry matches nothing.
+    excludes_own_effect: bool,
     /// The operation of a bulk insert that must fail, because its id is taken.
     pub duplicate: Option<usize>,
 }
@@ -82,6 +84,7 @@ impl Write {
             slots: slots.collect(),
             fields: *desk.seed.pick(&FIELDS),
             is_ordered: desk.seed.chance(50),
+            excludes_own_effect: desk.seed.chance(50),
         }
     }
 
@@ -91,6 +94,10 @@ impl Write {
         let options = json!({ "ordered": self.is_ordered });
         let update = self.increment();
         let first = self.slots[0];
+        let guard = match self.excludes_own_effect {
+            true => format!(", {}: {{$ne: {}}}", self.fields.1, self.tag),
+            false => String::new(),
+        };
 
         Some(match self.form {
             Form::BulkInsert => {
@@ -104,9 +111,9 @@ impl Write {
             Form::InsertMany => format!("db.inserts.insertMany({})", each(&|slot| self.document(slot))),
             Form::UpdateById => format!("db.tallies.updateOne({}, {update})", json!({ "_id": id(first) })),
             Form::UpdateMany => {
-                format!("db.tallies.updateMany({}, {update})", json!({ "name": { "$gte": id(first) } }))
+                format!("db.tallies.updateMany({{name: {{$gte: '{}'}}{guard}}}, {update})", id(first))
             }
-            Form::UpdateByPattern => format!("db.tallies.updateOne({{name: /{first}$/}}, {update})"),
+            Form::UpdateByPattern => format!("db.tallies.updateOne({{name: /{first}$/{guard}}}, {update})"),
             Form::Transaction => return None,
         })
     }
