@@ -223,6 +223,7 @@ async fn inject(injection: Injection) {
         Effect::ColdCopies => finale::directories::cold_copies(cx).await,
         Effect::ReturnedMachines => finale::directories::returned_machines(cx).await,
         Effect::LostZone => finale::autopilot::lost_zone(cx).await,
+        Effect::UnfinishedSwap => finale::autopilot::unfinished_swap(cx).await,
         Effect::UnreachedVoter => finale::autopilot::unreached_voter(cx).await,
         Effect::InterruptedChange => processes::interrupted_change(cx).await,
         Effect::InterruptedSwap => processes::interrupted_swap(cx).await,

@@ -57,6 +57,7 @@ pub enum Effect {
     ColdCopies,
     ReturnedMachines,
     LostZone,
+    UnfinishedSwap,
     UnreachedVoter,
     Operator(Action),
 }
@@ -80,10 +81,10 @@ impl Effect {
 
     /// Whether this finale leaves a healthy cluster, so that another one can follow it.
     pub fn leaves_cluster_healthy(self) -> bool {
-        matches!(self, Effect::RivalLeaders | Effect::DifferingData)
+        matches!(self, Effect::RivalLeaders | Effect::DifferingData | Effect::UnfinishedSwap)
     }
 
-    /// Whether this finale tests the autopilot, which the others turn off.
+    /// Whether this finale relies on the drawn policy of the autopilot, which the others change.
     pub fn needs_autopilot(self) -> bool {
         matches!(self, Effect::LostZone | Effect::UnreachedVoter)
     }
@@ -193,6 +194,7 @@ const FAULTS: &[Kind] = &[
     finale("cold-copies", Effect::ColdCopies),
     finale("returned-machines", Effect::ReturnedMachines),
     finale("lost-zone", Effect::LostZone),
+    finale("unfinished-swap", Effect::UnfinishedSwap),
     finale("unreached-voter", Effect::UnreachedVoter),
 ];
 

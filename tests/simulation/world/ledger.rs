@@ -188,8 +188,8 @@ impl Records {
             let count = self.keys.len() as u64;
             let position = *self.keys.entry(key.to_owned()).or_insert(count);
 
-            // The fence of a transaction has the key of its commit, but writes nothing.
-            if !rest[key.len()..].starts_with(r#"","hash":"end""#) {
+            // No request has an empty key. The fence of a transaction has the key of its commit, but writes nothing.
+            if !key.is_empty() && !rest[key.len()..].starts_with(r#"","hash":"end""#) {
                 self.max_retry_distance = self.max_retry_distance.max(count - position);
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use jettra_server::feature::REBALANCING;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::write;
 use crate::faults::injection::{Injection, names};
@@ -44,6 +44,38 @@ pub async fn lost_zone(cx: &Injection) -> Option<()> {
     let survivor = world.members().into_iter().find(|machine| machine.zone().as_ref() != Some(next))?;
     join_all(members_in(cx, next).iter().map(Machine::power_off)).await;
     write(cx, &survivor, "after the second outage").await;
+    Some(())
+}
+
+/// The autopilot replaces a dead voter, and the leader loses power once a follower has the joint configuration. Its
+/// successor must finish the swap.
+pub async fn unfinished_swap(cx: &Injection) -> Option<()> {
+    let world = &cx.world;
+    let mut voters = operator::voters(world).await.filter(|voters| voters.len() >= 3 && world.settings().autopilot)?;
+    let spare = world.members().into_iter().find(|member| voters.iter().all(|voter| voter.id() != member.id()))?;
+    let policy =
+        json!({ "voters": voters.len(), "stableMs": 1_000, "replaceAfterMs": 1_000, "removeAfterMs": 3_600_000 });
+    operator::set(world, "placement", json!({ "node": spare.node_id(), "spare": true })).await;
+    operator::set(world, "autopilot", policy).await;
+
+    let leader = operator::leader(world).await?;
+    voters.retain(|voter| voter.id() != leader.id());
+    let voter = cx.rng.pick(&voters);
+    voter.power_off().await;
+    cx.announce(voter.name());
+
+    let is_replicated = async {
+        world.trace().next("joint-configuration").await;
+        world.trace().next("joint-configuration").await;
+    };
+    if timeout(OUTAGE, is_replicated).await.is_ok() {
+        world.machine(world.trace().last("election")?).power_off().await;
+    }
+    voter.start().await;
+    write(cx, voter, "during the swap").await;
+
+    operator::settle(world).await;
+    liveness::check_recovery(world, world.now()).await;
     Some(())
 }
 
