@@ -52,6 +52,11 @@ pub async fn lost_zone(cx: &Injection) -> Option<()> {
 pub async fn unfinished_swap(cx: &Injection) -> Option<()> {
     let world = &cx.world;
     let mut voters = operator::voters(world).await.filter(|voters| voters.len() >= 3 && world.settings().autopilot)?;
+
+    // Among an even number of voters, a swap needs no joint configuration.
+    if voters.len() % 2 == 0 {
+        return None;
+    }
     let spare = world.members().into_iter().find(|member| voters.iter().all(|voter| voter.id() != member.id()))?;
     let policy =
         json!({ "voters": voters.len(), "stableMs": 1_000, "replaceAfterMs": 1_000, "removeAfterMs": 3_600_000 });
