@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jettra_server::probes::Probe;
 
-use super::kinds::{Kind, Phase};
+use super::kinds::{Effect, Kind, Phase};
 use crate::world::Rng;
 
 /// Events of the trace after which a node is most vulnerable.
@@ -111,7 +111,10 @@ fn draw_finales(rng: &Rng, kinds: &[Kind]) -> Vec<Kind> {
     rng.shuffle(&mut finales);
     let Some(last) = finales.pop() else { return finales };
 
-    finales.retain(|kind| kind.effect.leaves_cluster_healthy() && !last.effect.needs_autopilot() && rng.percent(40));
+    // Few clusters have a spare, and the others skip the swap at no cost.
+    let is_drawn = |effect| effect == Effect::UnfinishedSwap || rng.percent(40);
+    finales
+        .retain(|kind| kind.effect.leaves_cluster_healthy() && !last.effect.needs_autopilot() && is_drawn(kind.effect));
     finales.push(last);
     finales
 }
