@@ -62,7 +62,7 @@ impl OpenLog {
     fn check_append(&self, previous: Option<LogId>, entry: &Entry) {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.newest_term();
-        report(member, member.ledger.check_append(previous, entry));
+        report(member, member.ledger.check_append(&member.name, previous, entry));
 
         if member.ledger.newest_term() > term_before {
             self.writer.handle.record("term-begun", entry.log_id);
@@ -73,7 +73,7 @@ impl OpenLog {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.committed_term();
         let entries = self.content.entries.range(indexes.start..indexes.end.max(indexes.start)).map(|(_, entry)| entry);
-        report(member, member.ledger.check_commit(entries));
+        report(member, member.ledger.check_commit(&member.name, entries));
 
         if member.ledger.committed_term() > term_before {
             self.writer.handle.record("term-committed", indexes.end - 1);
@@ -90,10 +90,14 @@ fn report(member: &Hardware, verdict: Result<(), Failure>) {
 /// Makes the first `end` records of `file` durable.
 fn sync_file(handle: &Handle, file: &mut LogFile, end: usize) {
     file.sync(end);
+
+    // A rolled-back node may catch up, and then counts for a majority.
+    let hardware = handle.hardware();
     if let Some(last) = file.durable.state.last {
-        // A rolled-back node may catch up, and then counts for a majority.
-        let hardware = handle.hardware();
         hardware.ledger.note_sync(&hardware.name, last);
+    }
+    if let Some(vote) = file.durable.state.vote {
+        hardware.ledger.note_vote(&hardware.name, vote.leader_id().term);
     }
 }
 

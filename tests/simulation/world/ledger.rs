@@ -27,8 +27,14 @@ struct Records {
     proposed: Vec<(u64, Configuration)>,
     /// The highest index that each machine has ever synced in each term. A disk that is erased later still counts.
     synced: BTreeMap<String, BTreeMap<u64, u64>>,
+    /// The highest term of a vote that each machine has ever synced.
+    voted: BTreeMap<String, u64>,
     /// The highest term of an entry in any log.
     newest_term: u64,
+    /// The machine that first appended an entry of each term.
+    leaders: BTreeMap<u64, String>,
+    /// A commit that only a configuration can justify which its leader has not written yet.
+    doubted: Option<LogId>,
     /// The request keys of the committed commands, each with the number of different keys before it.
     keys: BTreeMap<String, u64>,
     /// See [`Ledger::max_retry_distance`].
@@ -46,8 +52,8 @@ impl Ledger {
         *self.0.lock() = None;
     }
 
-    /// Checks an entry that a node appends after `previous`.
-    pub fn check_append(&self, previous: Option<LogId>, entry: &Entry) -> Result<(), Failure> {
+    /// Checks an entry that `machine` appends after `previous`.
+    pub fn check_append(&self, machine: &str, previous: Option<LogId>, entry: &Entry) -> Result<(), Failure> {
         let Some(records) = &mut *self.0.lock() else { return Ok(()) };
         if let Some(configuration) = configuration_of(entry) {
             records.proposed.push((entry.log_id.index, configuration));
@@ -57,10 +63,16 @@ impl Ledger {
         }
 
         records.newest_term = term(entry.log_id);
+        records.leaders.insert(records.newest_term, machine.to_owned());
         match records.last_committed() {
             Some(committed) if previous < Some(committed) || entry.log_id.index <= committed.index => {
                 let message = format!("{} follows {previous:?}, but {committed} is committed", entry.log_id);
                 Err(Failure { check: "a new leader has all committed entries", message })
+            }
+            Some(_) if !records.is_elected(records.newest_term) => {
+                let message =
+                    format!("{} is appended, but the disks have votes only for {:?}", entry.log_id, records.voted);
+                Err(Failure { check: "a leader's votes are on a majority's disks", message })
             }
             _ => Ok(()),
         }
@@ -93,14 +105,33 @@ impl Ledger {
         *index = last.index.max(*index);
     }
 
-    /// Checks the `entries` that a node has just learned to be committed.
-    pub fn check_commit<'a>(&self, entries: impl Iterator<Item = &'a Entry> + Clone) -> Result<(), Failure> {
+    /// Records that `machine` has a vote of `term` on its disk.
+    pub fn note_vote(&self, machine: &str, term: u64) {
+        let Some(records) = &mut *self.0.lock() else { return };
+        let highest = records.voted.entry(machine.to_owned()).or_default();
+        *highest = term.max(*highest);
+    }
+
+    /// Checks the `entries` that `machine` has just learned to be committed.
+    pub fn check_commit<'a>(
+        &self,
+        machine: &str,
+        entries: impl Iterator<Item = &'a Entry> + Clone,
+    ) -> Result<(), Failure> {
         let Some(records) = &mut *self.0.lock() else { return Ok(()) };
         let Some(last) = entries.clone().last().map(|entry| entry.log_id) else { return Ok(()) };
 
-        if !records.committed.contains_key(&last.index) && !records.is_on_majority(last) {
-            let message = format!("{last} is committed, but the disks have synced only {:?}", records.synced);
-            return Err(Failure { check: "a committed entry is on a majority's disks", message });
+        let is_leader = records.leaders.get(&term(last)).is_some_and(|leader| leader == machine);
+        let is_unchecked = !records.committed.contains_key(&last.index) || (is_leader && records.doubted == Some(last));
+
+        if is_unchecked && !records.is_on_majority(last, 0) {
+            // A leader uses the removal of a voter while that entry is still queued for its log, so a follower may record
+            // the commit first. The leader's own record follows the entry, and must pass.
+            if is_leader || !records.is_on_majority(last, 1) {
+                let message = format!("{last} is committed, but the disks have synced only {:?}", records.synced);
+                return Err(Failure { check: "a committed entry is on a majority's disks", message });
+            }
+            records.doubted = Some(last);
         }
         entries.into_iter().try_for_each(|entry| records.commit(entry))
     }
@@ -111,13 +142,22 @@ impl Records {
         self.committed.last_key_value().map(|(_, entry)| entry.log_id)
     }
 
-    /// A leader uses the last configuration in its log, which may be any of the proposed ones.
-    fn is_on_majority(&self, id: LogId) -> bool {
-        let has_entry = |name: &&String| {
-            let terms = self.synced.get(*name);
+    fn is_on_majority(&self, id: LogId, removed_voters: usize) -> bool {
+        self.has_quorum(removed_voters, |name| {
+            let terms = self.synced.get(name);
             terms.is_some_and(|terms| terms.range(term(id)..).any(|(_, index)| *index >= id.index))
+        })
+    }
+
+    fn is_elected(&self, term: u64) -> bool {
+        self.has_quorum(0, |name| self.voted.get(name).is_some_and(|voted| *voted >= term))
+    }
+
+    /// A leader uses the last configuration in its log, which may be any of the proposed ones.
+    fn has_quorum(&self, removed_voters: usize, agrees: impl Fn(&str) -> bool) -> bool {
+        let has_majority = |voters: &Vec<String>| {
+            2 * voters.iter().filter(|name| agrees(name)).count() + removed_voters > voters.len()
         };
-        let has_majority = |voters: &Vec<String>| 2 * voters.iter().filter(has_entry).count() > voters.len();
 
         let proposed = self.proposed.iter().map(|(_, configuration)| configuration);
         proposed.chain(&self.configuration).any(|configuration| configuration.iter().all(has_majority))
@@ -147,7 +187,11 @@ impl Records {
             let key = rest.split('"').next().unwrap();
             let count = self.keys.len() as u64;
             let position = *self.keys.entry(key.to_owned()).or_insert(count);
-            self.max_retry_distance = self.max_retry_distance.max(count - position);
+
+            // No request has an empty key. The fence of a transaction has the key of its commit, but writes nothing.
+            if !key.is_empty() && !rest[key.len()..].starts_with(r#"","hash":"end""#) {
+                self.max_retry_distance = self.max_retry_distance.max(count - position);
+            }
         }
     }
 }
