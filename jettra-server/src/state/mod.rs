@@ -98,7 +98,7 @@ pub use read::{
 pub use read::{AuditScan, CachedVectors, ChangeAccess, VectorReader};
 pub use salvage::{Loss, SalvagedLog, members_in, salvage};
 pub use upkeep::{
-    Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, VectorWarmer, compare,
+    Backlog, Difference, Erasure, HistorySweep, Quarantines, Replay, SCRUB_STEP, Scrub, Scrubbed, VectorWarmer, compare,
 };
 pub use vectors::{Candidate, Extent, FilterRanges, QuantizedQuery, RowSet, VectorTable};
 

@@ -114,3 +114,27 @@ fn a_repair_waits_for_a_sound_member() {
         has_status(damaged, DAMAGED, 503).await;
     });
 }
+
+#[test]
+fn a_quarantined_leader_keeps_its_alarm_and_does_not_accuse_the_sound_member() {
+    simulate(async |world| {
+        let cluster = with_damaged_voter(&world).await;
+        let [sound, second, damaged] = &cluster.nodes[..] else { unreachable!() };
+        send(sound.request("PUT", "/api/cluster/settings").json(&json!({ "digestCheckMs": 1_000 })))
+            .await
+            .unwrap()
+            .ok();
+        sound.post("/api/cluster/transfer", json!({ "node": second.id })).await.ok();
+        second.change_membership("pause", sound).await;
+        sleep(SECOND).await;
+        second.kill().await;
+
+        sleep(30 * SECOND).await;
+        assert_eq!(damaged.get("/api/cluster").await.ok()["leaderId"], damaged.id);
+        for node in [sound, damaged] {
+            let diagnosis = node.get("/api/cluster/doctor").await.body;
+            assert!(diagnosis.contains("the data of node3"), "{diagnosis}");
+            assert!(!diagnosis.contains("the data of node1") && !diagnosis.contains("evenly split"), "{diagnosis}");
+        }
+    });
+}

@@ -23,7 +23,7 @@ use crate::feature;
 use crate::probes::probe;
 use crate::raft::{Consensus, Envelope, ServerState};
 use crate::state::{
-    CheckedCollection, CollectionId, Command, Difference, DigestCheck, MemberDoc, NewEvent, Op, compare,
+    CheckedCollection, CollectionId, Command, Difference, DigestCheck, MemberDoc, NewEvent, Op, Quarantines, compare,
 };
 
 /// The interval between runs of the task.
@@ -246,7 +246,7 @@ async fn judge(
     if replicas.len() < 2 {
         return;
     }
-    let found = compare(&replicas);
+    let found = compare(&replicas, &quarantines(consensus));
     let result = if found.is_empty() { "same" } else { "different" };
     metrics::counter!("jettra_digest_checks_total", "result" => result).increment(1);
     metrics::gauge!("jettra_digest_compared_nodes").set(replicas.len() as f64);
@@ -264,7 +264,7 @@ async fn judge(
     show(shown, differs);
     update_quarantine(cx, consensus, suspects, &replicas).await;
 
-    let compared: BTreeSet<String> = replicas.into_iter().map(|(name, _)| name).collect();
+    let compared = verified(replicas.into_iter().map(|(name, _)| name).collect(), &quarantines(consensus));
     let members = state.members().into_iter().filter(|doc| doc.voter.is_some());
     let present: BTreeSet<String> = members.map(|doc| doc.id).collect();
     let mut open = open_alarms(&recent_events(consensus).await);
@@ -273,6 +273,16 @@ async fn judge(
     for event in gone.into_iter().chain(events(&open, &compared, &found, &names, round.check.index)) {
         cx.events.record(event).await;
     }
+}
+
+fn quarantines(consensus: &Consensus) -> Quarantines {
+    let quarantined = consensus.state().members().into_iter().filter(|doc| !doc.quarantine.is_empty());
+    quarantined.map(|doc| (doc.id, doc.quarantine)).collect()
+}
+
+/// The members whose alarms a comparison of the `compared` ones can clear. Quarantined members do not vouch for each other.
+fn verified(compared: BTreeSet<String>, quarantines: &Quarantines) -> BTreeSet<String> {
+    if compared.iter().all(|name| quarantines.contains_key(name)) { BTreeSet::new() } else { compared }
 }
 
 async fn update_quarantine(
@@ -433,5 +443,13 @@ mod tests {
         let journal = &mut Vec::new();
         assert_eq!(told(journal, &[], &found).len(), MAX_ALARMS);
         assert_eq!(told(journal, &[], &found).len(), 0);
+    }
+
+    #[test]
+    fn only_a_comparison_with_a_sound_member_clears_alarms() {
+        let quarantines = ["a", "b"].map(|name| (name.to_owned(), BTreeSet::from([CollectionId(7)]))).into();
+        let names = |names: [&str; 2]| BTreeSet::from(names.map(str::to_owned));
+        assert!(verified(names(["a", "b"]), &quarantines).is_empty());
+        assert_eq!(verified(names(["a", "c"]), &quarantines), names(["a", "c"]));
     }
 }

@@ -70,7 +70,7 @@ fn a_replica_that_applied_something_else_is_named_with_the_collection() {
     }
     let held = |n: usize| (format!("node{n}"), replicas[n].state.digest_checks()[0].collections());
     assert_ne!(replicas[0].state.digest_checks()[0].total(), replicas[1].state.digest_checks()[0].total());
-    let found = compare(&[held(0), held(1), held(2)]);
+    let found = compare(&[held(0), held(1), held(2)], &Default::default());
     assert_eq!(found.len(), 1);
     assert_eq!((found[0].nodes.as_slice(), found[0].certain), (&["node1".to_owned()][..], true));
     assert_eq!(replicas[0].state.collection_name(found[0].collection), "db/c");

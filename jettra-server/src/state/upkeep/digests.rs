@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::state::CATALOG;
 use crate::state::machine::State;
 use crate::state::model::{CheckedCollection, DigestCheck, system};
 use crate::storage::keys::CollectionId;
@@ -12,23 +13,40 @@ pub struct Difference {
     pub collection: CollectionId,
     /// The nodes that differ from the most common digest.
     pub nodes: Vec<String>,
-    /// Whether a majority agrees. Otherwise the correct copy is unknown.
+    /// Whether a majority of the copies outside quarantine agrees. Otherwise the correct copy is unknown.
     pub certain: bool,
 }
 
-/// Finds the differences between named replicas at the same log index. In a tie, the first replica counts as correct.
-pub fn compare(replicas: &[(String, Vec<CheckedCollection>)]) -> Vec<Difference> {
+/// The quarantined collections, by the name of their member. Sound members have no entry.
+pub type Quarantines = BTreeMap<String, BTreeSet<CollectionId>>;
+
+/// Finds the differences between named replicas at the same log index.
+///
+/// A copy in quarantine is known to be wrong, so it has no vote. In a tie, the members without any quarantine decide, then all
+/// members, and then the first replica.
+pub fn compare(replicas: &[(String, Vec<CheckedCollection>)], quarantines: &Quarantines) -> Vec<Difference> {
     let held: Vec<BTreeMap<CollectionId, &CheckedCollection>> =
         replicas.iter().map(|(_, held)| held.iter().map(|one| (one.collection, one)).collect()).collect();
     let collections: BTreeSet<CollectionId> = held.iter().flat_map(|held| held.keys().copied()).collect();
+
     let difference = |collection: CollectionId| {
-        let all: Vec<Option<&CheckedCollection>> = held.iter().map(|held| held.get(&collection).copied()).collect();
-        let votes = |what| all.iter().filter(|other| **other == what).count();
+        let has_vote =
+            |name: &str| quarantines.get(name).is_none_or(|ids| !ids.contains(&collection) && !ids.contains(&CATALOG));
+        let names = replicas.iter().map(|(name, _)| name.as_str());
+        let all: Vec<_> = names.zip(held.iter().map(|held| held.get(&collection).copied())).collect();
+        let support = |digest: Option<&CheckedCollection>| {
+            let holders = all.iter().filter(|(_, other)| *other == digest).map(|(name, _)| *name);
+            let votes = holders.clone().filter(|name| has_vote(name)).count();
+            let sound = holders.clone().filter(|name| !quarantines.contains_key(*name)).count();
+            (votes, sound, holders.count())
+        };
+
         // Reversed, because `max_by_key` returns the last maximum.
-        let right = all.iter().rev().copied().max_by_key(|what| votes(*what))?;
+        let right = all.iter().rev().map(|(_, digest)| *digest).max_by_key(|digest| support(*digest))?;
         let odd: Vec<String> =
-            replicas.iter().zip(&all).filter(|(_, what)| **what != right).map(|((name, _), _)| name.clone()).collect();
-        let certain = votes(right) * 2 > all.len();
+            all.iter().filter(|(_, digest)| *digest != right).map(|(name, _)| (*name).to_owned()).collect();
+        let (votes, ..) = support(right);
+        let certain = 2 * votes > all.iter().filter(|(name, _)| has_vote(name)).count();
         (!odd.is_empty()).then_some(Difference { collection, nodes: odd, certain })
     };
     collections.into_iter().filter_map(difference).collect()
@@ -71,7 +89,15 @@ mod tests {
     }
 
     fn odd(replicas: &[(String, Vec<CheckedCollection>)]) -> Vec<(u64, Vec<String>, bool)> {
-        compare(replicas).into_iter().map(|found| (found.collection.0, found.nodes, found.certain)).collect()
+        odd_with(replicas, &Quarantines::new())
+    }
+
+    fn odd_with(
+        replicas: &[(String, Vec<CheckedCollection>)],
+        quarantines: &Quarantines,
+    ) -> Vec<(u64, Vec<String>, bool)> {
+        let found = compare(replicas, quarantines);
+        found.into_iter().map(|found| (found.collection.0, found.nodes, found.certain)).collect()
     }
 
     #[test]
@@ -91,5 +117,18 @@ mod tests {
     fn of_two_nobody_knows_who_is_right() {
         let replicas = [holds("a", &[(1, "x")]), holds("b", &[(1, "y")])];
         assert_eq!(odd(&replicas), [(1, vec!["b".to_owned()], false)]);
+    }
+
+    #[test]
+    fn a_quarantined_member_never_prevails_over_a_sound_one() {
+        let replicas = [holds("a", &[(900, "WRONG")]), holds("b", &[(900, "x")]), holds("c", &[(900, "WRONG")])];
+        for (id, certain) in [(CollectionId(900), true), (CATALOG, true), (CollectionId(901), false)] {
+            let quarantines = Quarantines::from([("a".to_owned(), BTreeSet::from([id]))]);
+            assert_eq!(odd_with(&replicas[..2], &quarantines), [(900, vec!["a".to_owned()], certain)], "{id}");
+        }
+
+        let both = ["a", "c"].map(str::to_owned);
+        let quarantines = both.iter().map(|name| (name.clone(), BTreeSet::from([CollectionId(900)]))).collect();
+        assert_eq!(odd_with(&replicas, &quarantines), [(900, both.to_vec(), true)]);
     }
 }

@@ -22,7 +22,7 @@ mod vectors;
 mod verify;
 
 pub use backlog::Backlog;
-pub use digests::{Difference, compare};
+pub use digests::{Difference, Quarantines, compare};
 pub use history::{Erasure, HistorySweep};
 pub use replay::Replay;
 pub use scrub::{SCRUB_STEP, Scrub, Scrubbed};
