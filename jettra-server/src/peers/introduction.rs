@@ -37,10 +37,11 @@ pub struct Introduction {
     pub is_fenced: bool,
     /// Absent until its Raft has started.
     pub lineage: Option<Lineage>,
-    /// Whether its data directory has run at a URL that the cluster may have registered without its knowledge. Versions before
-    /// 0.7 do not send this.
+    /// The URLs at which the cluster can have registered the member, as far as its data directory knows: the one in its state,
+    /// and those at which it has run since it last found itself registered. Versions before 0.7 do not send this, nor does a
+    /// joiner that does not know its registration yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub is_moving: Option<bool>,
+    pub known_urls: Option<Vec<String>>,
 }
 
 /// A summary of a node's history, and of the cluster as that node knows it.
@@ -123,7 +124,7 @@ impl Rejection {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "for", rename_all = "camelCase")]
 pub enum Wait {
-    /// The member has moved away from that URL, and the data directory is from before the move.
+    /// The data directory is from before a move of the member.
     Outdated,
     /// The setting `manualMoves` requires an operator's confirmation.
     Confirmation,

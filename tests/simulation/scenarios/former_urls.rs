@@ -89,6 +89,67 @@ fn an_old_machine_does_not_displace_its_stopped_successor() {
 }
 
 #[test]
+fn an_old_directory_is_not_accepted_at_a_third_url() {
+    for manual_moves in [0, 1] {
+        simulate(async move |world| {
+            let mut cluster = founders(&world, manual_moves).await;
+            let old = move_to_new_machine(&mut cluster, 2, None).await;
+            old.move_port();
+            is_not_accepted(&cluster, &old).await;
+
+            cluster.nodes[2].start().await;
+            is_fenced(&old).await;
+            is_unharmed(&cluster, Writers::start(&cluster)).await;
+        });
+    }
+}
+
+#[test]
+fn a_directory_from_between_two_moves_is_not_accepted_at_a_url_in_peers() {
+    simulate(async |world| {
+        let mut cluster = founders(&world, 1).await;
+        let first = move_to_new_machine(&mut cluster, 2, None).await;
+        let second = move_to_new_machine(&mut cluster, 2, None).await;
+        first.machine.disk().restore(&second.machine.disk().image());
+        is_not_accepted(&cluster, &first).await;
+    });
+}
+
+#[test]
+fn a_directory_that_stopped_right_after_its_move_is_outdated_by_the_next_one() {
+    simulate(async |world| {
+        let mut cluster = founders(&world, 1).await;
+        let successor = Node::new(&world, "node3", &json!({ "Peers": cluster.urls() }));
+        move_to(&mut cluster, 2, successor).await;
+        cluster.nodes[0].change_membership("register", &cluster.nodes[2]).await;
+        is_registered(&cluster.nodes[0], &cluster.nodes[2]).await;
+
+        let second = move_to_new_machine(&mut cluster, 2, None).await;
+        is_not_accepted(&cluster, &second).await;
+    });
+}
+
+#[test]
+fn a_current_directory_that_has_missed_its_own_move_moves_on() {
+    simulate(async |world| {
+        let cluster = founders(&world, 0).await;
+        let mover = &cluster.nodes[2];
+        mover.machine.stop().await;
+        mover.move_port();
+        mover.start().await;
+        sleep(2 * SECOND).await;
+        let before_the_registration = mover.machine.disk().image();
+        is_registered(&cluster.nodes[0], mover).await;
+
+        mover.kill().await;
+        mover.machine.disk().restore(&before_the_registration);
+        mover.move_port();
+        mover.start().await;
+        wait_for_move(&cluster, 2).await;
+    });
+}
+
+#[test]
 fn a_current_directory_moves_back_and_outdates_the_one_that_it_leaves() {
     simulate(async |world| {
         let mut cluster = founders(&world, 1).await;

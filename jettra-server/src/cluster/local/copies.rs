@@ -17,6 +17,7 @@ const SIGHTING_LIFETIME: Duration = Duration::from_secs(10);
 /// A delayed handshake of a process that has exited looks like a copy, but is not repeated for this long.
 const CONFIRMATION: Duration = Duration::from_secs(3);
 const MAX_SIGHTINGS: usize = 32;
+const MAX_URLS: usize = 32;
 const MOVE_FILE: &str = "moved.json";
 
 /// A process that runs on a copied or rolled-back data directory of this cluster.
@@ -83,18 +84,47 @@ impl Sightings {
 #[serde(rename_all = "camelCase")]
 pub struct LastMove {
     pub former_url: String,
-    /// The URL at which the node has since caught up and found itself registered. Until then, the cluster may have committed a
-    /// move that the directory lacks.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub completed_at: Option<String>,
+    /// The URL at which the node last found itself registered, and those at which it has run since. The cluster may have
+    /// registered any of them without the node's knowledge. Versions before 0.7 do not write this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub urls: Vec<String>,
 }
 
 impl LastMove {
+    /// Records that the node runs at `url`. If it has caught up and `is_registered` there, its earlier moves are over. That URL
+    /// stays, because a crash can take the state back to before its registration.
+    pub fn note_url(&mut self, url: &str, is_registered: bool) {
+        self.urls.retain(|earlier| !is_registered && earlier != url);
+        if self.urls.len() >= MAX_URLS {
+            self.urls.remove(0);
+        }
+        self.urls.push(url.to_owned());
+    }
+
     pub async fn load(data_dir: &DataDir) -> io::Result<Option<Self>> {
         data_dir.read(|dir, environment| json_file::read(&dir.join(MOVE_FILE), &*environment.disk)).await
     }
 
     pub async fn store(self, data_dir: &DataDir) -> io::Result<()> {
         data_dir.write(move |dir, environment| json_file::write(&dir.join(MOVE_FILE), &self, &*environment.disk)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_move_keeps_its_urls_until_one_is_registered() {
+        let mut last: LastMove = serde_json::from_str(r#"{"formerUrl":"a"}"#).unwrap();
+        for url in ["b", "c", "c"] {
+            last.note_url(url, false);
+        }
+        assert_eq!(last.urls, ["b", "c"]);
+
+        (0..100).for_each(|port| last.note_url(&port.to_string(), false));
+        assert_eq!(last.urls.len(), MAX_URLS);
+        last.note_url("d", true);
+        assert_eq!(last.urls, ["d"]);
     }
 }

@@ -124,7 +124,10 @@ impl Investigation {
     async fn wait_for_move(&self, is_at_alias: bool) -> Option<Wait> {
         let Introduction { raft_id: id, url, uptime_ms, .. } = &self.claimant;
         let local = &self.incumbents.local;
-        let is_outdated = !is_at_alias && predates_move(&self.claimant, &self.lineage, &self.consensus.lineage());
+        let member = self.consensus.state().members().into_iter().find(|member| member.raft_id == *id)?;
+        let registered: Vec<String> = std::iter::once(member.url).chain(member.alias).collect();
+        let is_outdated =
+            !is_at_alias && predates_move(&self.claimant, &self.lineage, &registered, &self.consensus.lineage());
 
         // A confirmation from before an outdated directory was started concerned the move that first led to this URL.
         let uptime = Duration::from_millis(*uptime_ms);

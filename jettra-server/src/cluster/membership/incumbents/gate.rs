@@ -217,7 +217,7 @@ impl Gatekeeper for Incumbents {
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
             is_fenced: self.is_fenced(),
             lineage: consensus.as_ref().map(|consensus| consensus.lineage()),
-            is_moving: consensus.map(|consensus| self.is_moving(&consensus)),
+            known_urls: consensus.and_then(|consensus| self.known_urls(&consensus)),
         })
     }
 

@@ -50,12 +50,11 @@ impl Incumbents {
         self.last_move.lock().as_ref().map(|last| last.former_url.clone())
     }
 
-    /// See [`Introduction::is_moving`](crate::peers::Introduction::is_moving). A joiner may not know its registration yet.
-    pub(super) fn is_moving(&self, consensus: &Consensus) -> bool {
-        let is_incomplete = |last: &LastMove| last.completed_at.as_deref() != Some(self.local.url());
-        self.abandoned_url(consensus).is_some()
-            || !consensus.state().has_member(consensus.id())
-            || self.last_move.lock().as_ref().is_some_and(is_incomplete)
+    /// See [`Introduction::known_urls`](crate::peers::Introduction::known_urls).
+    pub(super) fn known_urls(&self, consensus: &Consensus) -> Option<Vec<String>> {
+        let mut urls = vec![registered_url(consensus, consensus.id())?];
+        urls.extend(self.last_move.lock().iter().flat_map(|last| last.urls.clone()));
+        Some(urls)
     }
 
     async fn watch_self(&self, consensus: &Consensus) {
@@ -76,12 +75,10 @@ impl Incumbents {
                         let reason = format!("it has a new URL, and {peer} in its Peers is a copy of a running member");
                         self.fence(consensus, reason);
                     }
-                    (None, None) => self.record_move(LastMove { former_url: url, completed_at: None }).await,
+                    (None, None) => self.record_move(url, false).await,
                 }
-            } else if self.local.moves.is_registered()
-                && let Some(former_url) = self.former_url()
-            {
-                self.record_move(LastMove { former_url, completed_at: Some(self.local.url().to_owned()) }).await;
+            } else if let Some(former_url) = self.former_url() {
+                self.record_move(former_url, self.local.moves.is_registered()).await;
             }
             self.may_call.send_replace(true);
             sleep(INTERVAL).await;
@@ -129,8 +126,13 @@ impl Incumbents {
         }
     }
 
-    async fn record_move(&self, last_move: LastMove) {
-        let previous = self.last_move.lock().replace(last_move.clone());
+    /// Stores that this node, which has left `former_url`, runs at its own URL. Only this node's monitor calls this.
+    async fn record_move(&self, former_url: String, is_registered: bool) {
+        let previous = self.last_move.lock().clone();
+        let mut last_move = LastMove { former_url, urls: previous.iter().flat_map(|last| last.urls.clone()).collect() };
+        last_move.note_url(self.local.url(), is_registered);
+
+        *self.last_move.lock() = Some(last_move.clone());
         if previous.as_ref() == Some(&last_move) {
             return;
         }

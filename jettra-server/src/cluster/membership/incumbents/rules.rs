@@ -29,12 +29,18 @@ pub fn compare_memberships(history: &History, own: &Lineage, other: &Lineage) ->
     (!have_diverged(history, own, other)).then(|| other.membership.cmp(&own.membership))
 }
 
-/// Whether `claimant`, which has `lineage` and is not at its registered URL, runs on a directory from before the member left the
-/// claimant's URL. Such a directory believes that it has not moved. So does a current one if this node is behind.
-pub fn predates_move(claimant: &Introduction, lineage: &Lineage, own: &Lineage) -> bool {
-    let is_listed_here = || lineage.voters.get(&claimant.raft_id) == Some(&claimant.url);
-    let is_unmoved = claimant.is_moving.map_or_else(is_listed_here, |is_moving| !is_moving);
-    is_unmoved && lineage.applied < own.applied
+/// Whether `claimant`, which has `lineage`, runs on a directory from before a move of its member. `registered` has the member's
+/// URL and its alias, if any. A member moves only to a URL at which its directory runs, so a current directory knows that URL.
+pub fn predates_move(claimant: &Introduction, lineage: &Lineage, registered: &[String], own: &Lineage) -> bool {
+    let is_registered = |url: &String| registered.iter().any(|other| authority(other) == authority(url));
+    let has_missed_move = match &claimant.known_urls {
+        Some(known) => !known.iter().any(is_registered),
+        // An older version shows this only by believing that its own URL is the registered one.
+        None => lineage.voters.get(&claimant.raft_id) == Some(&claimant.url),
+    };
+
+    // If this node is behind, it may be the one that has missed a move.
+    has_missed_move && lineage.applied < own.applied
 }
 
 /// The weaker comparison for terms below feature level 12, whose numbers can coincide.
@@ -143,6 +149,37 @@ mod tests {
             let other = lineage(term, index, membership, &[]);
             assert_eq!(differ_without_ids(&own, &other), expected, "{other:?}");
             assert_eq!(differ_without_ids(&other, &own), expected, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn a_directory_predates_a_move_unless_it_knows_the_registered_url() {
+        let own = lineage(2, 50, 40, &[]);
+        let behind = Lineage { voters: [(3, "a".to_owned())].into(), ..lineage(2, 30, 20, &[]) };
+        let registered = ["https://b", "https://alias"].map(str::to_owned);
+        for (url, known_urls, expected) in [
+            ("a", Some(&["a"][..]), true),
+            ("c", Some(&["a", "c"]), true),
+            ("c", Some(&["https://b", "c"]), false),
+            ("c", Some(&["http://b", "c"]), false),
+            ("c", Some(&["https://alias", "c"]), false),
+            ("a", Some(&["a", "https://b"]), false),
+            ("a", None, true),
+            ("c", None, false),
+        ] {
+            let claimant = Introduction {
+                cluster: String::new(),
+                raft_id: 3,
+                name: String::new(),
+                instance: String::new(),
+                url: url.to_owned(),
+                uptime_ms: 0,
+                is_fenced: false,
+                lineage: None,
+                known_urls: known_urls.map(|urls| urls.iter().map(|url| (*url).to_owned()).collect()),
+            };
+            assert_eq!(predates_move(&claimant, &behind, &registered, &own), expected, "{claimant:?}");
+            assert!(!predates_move(&claimant, &own, &registered, &behind), "{claimant:?}");
         }
     }
 
