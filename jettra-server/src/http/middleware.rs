@@ -231,7 +231,8 @@ impl Exchange<'_> {
     /// Audits the result, and adds the common headers.
     fn respond(self, result: Result<HttpResponse>) -> HttpResponse {
         let service = &self.app.service;
-        let result = result.map_err(|e| service.cluster.local.retryable_if_corrupt(e));
+        let local = &service.cluster.local;
+        let result = result.map_err(|e| local.explain_own_wait(local.retryable_if_corrupt(e)));
         self.audit.finish(result.as_ref().err());
 
         let mut response = result.unwrap_or_else(|e| {

@@ -76,7 +76,8 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
         }
         Err(error) => {
             server.counters.failures.add(1);
-            let mut error = server.service.cluster.local.retryable_if_corrupt(error);
+            let local = &server.service.cluster.local;
+            let mut error = local.explain_own_wait(local.retryable_if_corrupt(error));
             if is_user_changed(&error) {
                 let (service, limit) = (&server.service, server.service.config.request_timeout);
                 let explained =

@@ -130,6 +130,24 @@ fn a_directory_that_stopped_right_after_its_move_is_outdated_by_the_next_one() {
 }
 
 #[test]
+fn an_old_machine_is_stopped_by_its_url() {
+    simulate(async |world| {
+        let mut cluster = founders(&world, 0).await;
+        let old = move_to_new_machine(&mut cluster, 2, None).await;
+        is_not_accepted(&cluster, &old).await;
+
+        let observer = &cluster.nodes[0];
+        let target = json!({ "url": old.url() });
+        assert_eq!(observer.post("/api/cluster/stop?dry_run=true", &target).await.ok()["allowed"], true);
+        assert_eq!(observer.post("/api/cluster/stop", &target).await.ok()["status"], "stop_sent");
+        old.ends_well().await;
+
+        let member = observer.get("/api/doc?db=_system&col=_clusternodes&id=node3").await.ok();
+        assert_ne!(member["placement"]["stopped"], true, "{member}");
+    });
+}
+
+#[test]
 fn a_current_directory_that_has_missed_its_own_move_moves_on() {
     simulate(async |world| {
         let cluster = founders(&world, 0).await;

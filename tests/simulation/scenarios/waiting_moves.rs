@@ -22,6 +22,7 @@ async fn explains_wait(node: &Node, mover: &Node) {
     let view = node.get("/api/cluster").await.ok();
     let faults = view["faults"].as_array().unwrap();
     assert!(faults.iter().any(|fault| fault["kind"] == "move" && fault["node"] == mover.id), "{view}");
+    assert!(faults.iter().all(|fault| fault["kind"] != "move" || fault["forMs"].as_u64() > Some(0)), "{view}");
 
     if view["leaderId"].is_null() {
         let readiness = node.get("/readyz").await;
@@ -91,8 +92,12 @@ fn a_waiting_member_is_stopped_and_removed_by_its_new_url() {
         for target in [json!({ "url": mover.url() }), json!({ "node": mover.id })] {
             mover.start().await;
             sleep(3 * SECOND).await;
-            assert_eq!(follower.post("/api/cluster/stop", target).await.ok()["status"], "stop_sent");
+            assert_eq!(follower.post("/api/cluster/stop", &target).await.ok()["status"], "stop_sent");
             mover.ends_well().await;
+
+            // Only a stop by name concerns the member, which the autopilot then does not replace.
+            let member = leader.get("/api/doc?db=_system&col=_clusternodes&id=node3").await.ok();
+            assert_eq!(member["placement"]["stopped"] == true, target["node"] == mover.id, "{member}");
         }
 
         // The node may be a copy, so a stop does not confirm its move.
@@ -103,6 +108,31 @@ fn a_waiting_member_is_stopped_and_removed_by_its_new_url() {
         sleep(3 * SECOND).await;
         follower.post("/api/cluster/deregister", json!({ "url": mover.url() })).await.ok();
         mover.advice("was removed").await;
+    });
+}
+
+#[test]
+fn without_a_leader_the_advice_includes_peers_which_ends_the_wait() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        let [lost, survivor, mover] = &cluster.nodes[..] else { unreachable!() };
+        send(lost.request("PUT", "/api/cluster/settings").json(&json!({ "manualMoves": 1 }))).await.unwrap().ok();
+        sleep(5 * SECOND).await;
+        cluster.kill_all().await;
+        mover.move_port();
+        survivor.start().await;
+        mover.start().await;
+
+        for node in [survivor, mover] {
+            let next = node.advice("manualMoves").await;
+            assert!(next.contains(&format!("add {} to Peers", mover.url())), "{next}");
+        }
+        let rejected = mover.post("/api/doc?db=shop&col=orders&timeout=2", "{}").await;
+        assert!(rejected.status == 503 && rejected.body.contains("waits to be accepted"), "{}", rejected.body);
+
+        survivor.configure("Peers", json!([mover.url()]));
+        survivor.restart().await;
+        mover.write("served").await;
     });
 }
 

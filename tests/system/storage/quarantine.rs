@@ -80,6 +80,8 @@ async fn a_quarantined_directory_becomes_a_new_cluster_only_on_request() {
     }
     assert!(run(&root, "recover node3/data node1/data", 0).await.contains("the best candidate is node1/data"));
 
+    assert!(run(&root, "salvage node3/data --into wrong --accept-quarantined", 0).await.contains("known to be wrong"));
+
     run(&root, "salvage node2/data node3/data --into combined", 0).await;
     std::fs::remove_dir_all(root.join("node2/data")).unwrap();
     std::fs::rename(root.join("combined"), root.join("node2/data")).unwrap();

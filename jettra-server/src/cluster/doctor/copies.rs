@@ -44,7 +44,7 @@ pub(super) fn moves(input: &HealthInput, found: &mut Vec<Found>) {
 
 pub(super) fn waiting_move(input: &HealthInput, waiting: &WaitingMove) -> Found {
     let works = if waiting.name == input.asked {
-        "health probes and reads with consistency=local; the other members respond, but do not count this node yet"
+        "health probes and reads with consistency=local; at least one member responds, but does not count this node yet"
     } else if is_headless(input) {
         "reads with consistency=local, from each node's own state"
     } else {
@@ -67,5 +67,5 @@ pub(super) fn waiting_move(input: &HealthInput, waiting: &WaitingMove) -> Found 
 pub(super) fn move_advice(input: &HealthInput, waiting: &WaitingMove) -> String {
     let others = input.members.iter().filter(|member| member.heard && member.id != waiting.name);
     let via = others.min_by_key(|member| member.id != input.asked);
-    waiting.advice(via.map_or("<another member>", |member| &member.url))
+    waiting.advice(via.map_or("<another member>", |member| &member.url), !is_headless(input))
 }

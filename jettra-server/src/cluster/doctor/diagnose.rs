@@ -55,6 +55,7 @@ pub fn diagnose(input: &HealthInput) -> Vec<Found> {
         NodePhase::Founds { reason } => return vec![non_member::founds(input, reason)],
         NodePhase::Fenced { reason } => return vec![copies::fenced(input, reason)],
         NodePhase::Repairs => return vec![non_member::repairs(input)],
+        NodePhase::SkipsEntry => return vec![non_member::skips_entry(input)],
         NodePhase::Starts => return vec![non_member::starts(input)],
         NodePhase::Member | NodePhase::Alone => {}
     }

@@ -48,6 +48,8 @@ pub enum NodePhase {
     Starts,
     /// It is replacing its corrupt or lost state.
     Repairs,
+    /// It fetches a state that includes an entry for which it lacks the memory.
+    SkipsEntry,
     /// The node is waiting to be registered.
     Waits { url: String },
     /// It waits for the other founders.

@@ -38,6 +38,7 @@ use self::finding::FirstSeen;
 use self::input::{HealthInput, MemberHealth, NodePhase};
 use self::notices::DefinitionNotices;
 use super::local::clock::ClusterClock;
+use super::local::lifecycle::Repair;
 use super::local::node::LocalNode;
 use super::status::alarms::{concerns, open_alarms};
 use super::status::events::recent_events;
@@ -184,7 +185,11 @@ impl Doctor {
             };
         }
         if local.identity.is_member() {
-            return if local.lifecycle.is_repairing() { NodePhase::Repairs } else { NodePhase::Starts };
+            return match local.lifecycle.repair() {
+                Some(Repair::Corruption) => NodePhase::Repairs,
+                Some(Repair::OversizedEntry) => NodePhase::SkipsEntry,
+                None => NodePhase::Starts,
+            };
         }
 
         // A founder that an existing cluster claims will join that cluster instead.

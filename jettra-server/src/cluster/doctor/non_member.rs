@@ -66,3 +66,14 @@ pub(super) fn repairs(input: &HealthInput) -> Found {
         next: format!("start any stopped members and wait. {}", salvage_steps(input.data_dir.as_ref())),
     }
 }
+
+pub(super) fn skips_entry(input: &HealthInput) -> Found {
+    Found {
+        key: "skips entry".to_owned(),
+        since: None,
+        what: format!("{} lacks the memory for a log entry, and is fetching a state that includes it", input.asked),
+        works: "probes".to_owned(),
+        at_risk: "the cluster has one member fewer until this node has that state".to_owned(),
+        next: "wait; to avoid this, do not lower MemoryBytes while a member is down".to_owned(),
+    }
+}

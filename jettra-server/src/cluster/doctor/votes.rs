@@ -187,7 +187,7 @@ pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
             quorum.active, quorum.voters, quorum.majority
         ),
         works: "writes and reads".to_owned(),
-        at_risk: "writes stop if one more voter fails; do not stop or restart any voter now".to_owned(),
+        at_risk: "writes stop if one more voter fails; do not stop or restart any reachable voter now".to_owned(),
         next,
     });
 }

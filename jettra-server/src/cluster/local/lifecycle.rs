@@ -24,6 +24,15 @@ pub enum Stop {
     Failed(String),
 }
 
+/// Why a node replaces its state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Repair {
+    /// The state is corrupt or lost.
+    Corruption,
+    /// The state is intact, but the node lacks the memory to apply the next entry.
+    OversizedEntry,
+}
+
 /// Coordinates the last upload of the continuous backup with a graceful stop.
 #[derive(Default)]
 pub struct LastUpload {
@@ -46,7 +55,7 @@ pub struct Lifecycle {
     consensus: watch::Sender<Option<Arc<Consensus>>>,
     started: watch::Sender<bool>,
     opened: OnceLock<Instant>,
-    is_repairing: AtomicBool,
+    repair: Mutex<Option<Repair>>,
     needs_restart: AtomicBool,
     drain: CancellationToken,
     founding_status: Mutex<Option<String>>,
@@ -61,7 +70,7 @@ impl Lifecycle {
             consensus: watch::Sender::new(None),
             started: watch::Sender::new(false),
             opened: OnceLock::new(),
-            is_repairing: AtomicBool::new(false),
+            repair: Mutex::default(),
             needs_restart: AtomicBool::new(false),
             drain: CancellationToken::new(),
             founding_status: Mutex::default(),
@@ -88,14 +97,14 @@ impl Lifecycle {
         }
     }
 
-    /// Whether this start had to replace the state.
-    pub fn is_repairing(&self) -> bool {
-        self.is_repairing.load(Ordering::Relaxed)
+    /// Why this start had to replace the state, if it did.
+    pub fn repair(&self) -> Option<Repair> {
+        *self.repair.lock()
     }
 
     /// Notes that the state is being replaced. That can take long, so requests fail instead of waiting for the start.
-    pub fn set_repairing(&self) {
-        self.is_repairing.store(true, Ordering::Relaxed);
+    pub fn set_repairing(&self, repair: Repair) {
+        *self.repair.lock() = Some(repair);
         self.set_started();
     }
 

@@ -23,22 +23,38 @@ pub struct WaitingMove {
     /// The node's `AdvertiseUrl`.
     pub url: String,
     pub wait: Wait,
+    /// How long it has waited, as far as this node has seen.
+    pub waited: Duration,
 }
 
 impl WaitingMove {
     /// The operator's next step. `via` is the URL of a member that does not wait.
-    pub fn advice(&self, via: &str) -> String {
-        let WaitingMove { name, url, wait } = self;
+    pub fn advice(&self, via: &str, has_leader: bool) -> String {
+        let WaitingMove { name, url, wait, .. } = self;
         let register = format!("jettra-shell {via} -c \"cluster register {url}\"");
+        let stop = format!("stop the node at {url}");
+
+        // A member that has had no leader since it started cannot tell whether a password is set, so it accepts no command.
+        let fallback = match has_leader {
+            true => String::new(),
+            false => format!(
+                "; if that fails with no_leader and the wait goes on, add {url} to Peers on the other members, remove \
+                 their BootstrapExpect, and restart them"
+            ),
+        };
         match wait {
             Wait::Outdated => format!(
-                "stop that node, and start {name} on its current data directory; if that is lost, deregister {name} \
-                 and add it with an empty one; to accept the old directory although it lacks log entries, run {register}"
+                "{stop}, and start {name} on its current data directory; if that is lost, deregister {name} and add it \
+                 with an empty one; to accept the old directory although it lacks log entries, run {register}"
             ),
-            Wait::Confirmation => format!("stop that node if it is a copy; if {name} has moved there, run {register}"),
-            Wait::Original { .. } => format!("wait if {name} has moved there; if that node is a copy, stop it"),
+            Wait::Confirmation => {
+                format!("{stop} if it is a copy; if {name} has moved there, run {register}{fallback}")
+            }
+            Wait::Original { .. } => format!("{stop} if it is a copy; if {name} has moved there, wait"),
             Wait::Silence { .. } | Wait::Verdict => {
-                format!("stop that node if it is a copy; if {name} has moved there, wait, or end the wait: {register}")
+                format!(
+                    "{stop} if it is a copy; if {name} has moved there, wait, or end the wait: {register}{fallback}"
+                )
             }
         }
     }
@@ -79,6 +95,7 @@ struct Claimant {
     raft_id: u64,
     name: String,
     instance: String,
+    first_contact: Instant,
     /// The reason for its wait, and when that was determined; `None` once it is accepted.
     wait: Option<(Wait, Instant)>,
 }
@@ -94,8 +111,8 @@ pub struct Moves {
     approved: Mutex<Recent<String, ()>>,
     /// The claimants by their URL.
     claimants: Mutex<Recent<String, Claimant>>,
-    /// Why each member, by Raft id, makes this node wait.
-    own_waits: Mutex<Recent<u64, Wait>>,
+    /// Why each member, by Raft id, makes this node wait, and since when.
+    own_waits: Mutex<Recent<u64, (Wait, Instant)>>,
     /// Whether this process has caught up, and found itself registered at its own URL.
     is_registered: AtomicBool,
 }
@@ -123,13 +140,16 @@ impl Moves {
 
     /// Records that `peer` is not at its registered URL. Without a `wait`, it is accepted there.
     pub fn note_claimant(&self, peer: &Introduction, wait: Option<Wait>) {
+        let mut claimants = self.claimants.lock();
+        let earlier = claimants.current().get(&peer.url).filter(|(one, _)| one.instance == peer.instance);
         let claimant = Claimant {
+            first_contact: earlier.map_or_else(Instant::now, |(one, _)| one.first_contact),
             raft_id: peer.raft_id,
             name: peer.name.clone(),
             instance: peer.instance.clone(),
             wait: wait.map(|wait| (wait, Instant::now())),
         };
-        if self.claimants.lock().insert(peer.url.clone(), claimant)
+        if claimants.insert(peer.url.clone(), claimant)
             && let Some(wait) = wait
         {
             tracing::warn!(node = peer.name, url = peer.url, "a member has appeared at a new URL, and {wait}");
@@ -167,7 +187,8 @@ impl Moves {
         let mut waiting = Vec::new();
         for (url, (claimant, _)) in self.claimants.lock().current().iter() {
             if let Some(wait) = claimant.remaining_wait() {
-                waiting.push(WaitingMove { name: claimant.name.clone(), url: url.clone(), wait });
+                let waited = claimant.first_contact.elapsed();
+                waiting.push(WaitingMove { name: claimant.name.clone(), url: url.clone(), wait, waited });
             }
         }
         waiting
@@ -176,15 +197,18 @@ impl Moves {
     /// Records whether and why `member` makes this node wait.
     pub fn note_own_wait(&self, member: u64, wait: Option<Wait>) {
         let mut waits = self.own_waits.lock();
-        waits.entries.remove(&member);
+        let since = waits.current().remove(&member).map_or_else(Instant::now, |((_, since), _)| since);
         if let Some(wait) = wait {
-            waits.insert(member, wait);
+            waits.insert(member, (wait, since));
         }
     }
 
-    /// Why the members make this node wait.
-    pub fn own_wait(&self) -> Option<Wait> {
-        self.own_waits.lock().current().values().map(|(wait, at)| wait.after(at.elapsed())).min()
+    /// Why the members make this node wait, and how long it has waited.
+    pub fn own_wait(&self) -> Option<(Wait, Duration)> {
+        let mut waits = self.own_waits.lock();
+        let wait = waits.current().values().map(|((wait, _), at)| wait.after(at.elapsed())).min()?;
+        let waited = waits.entries.values().map(|((_, since), _)| since.elapsed()).max()?;
+        Some((wait, waited))
     }
 
     pub fn set_registered(&self, is_registered: bool) {

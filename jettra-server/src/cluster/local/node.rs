@@ -9,7 +9,7 @@ use super::copies::Sightings;
 use super::data_dir::DataDir;
 use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
-use super::lifecycle::Lifecycle;
+use super::lifecycle::{Lifecycle, Repair};
 use super::moves::{Moves, WaitingMove};
 use super::node_url::normalize_url;
 use super::options::Options;
@@ -161,11 +161,14 @@ impl LocalNode {
         }
         running.ok_or_else(|| {
             if self.identity.is_member() {
-                return Error::unavailable(match self.lifecycle.is_repairing() {
-                    true => {
+                return Error::unavailable(match self.lifecycle.repair() {
+                    Some(Repair::Corruption) => {
                         "this node is replacing its corrupt or lost state: use another node; its log shows the progress"
                     }
-                    false => "this node is starting: try again in a moment",
+                    Some(Repair::OversizedEntry) => {
+                        "this node lacks the memory for a log entry, and is fetching a state that includes it: use another node"
+                    }
+                    None => "this node is starting: try again in a moment",
                 });
             }
             if self.identity.retired_membership().is_some() {
@@ -195,6 +198,17 @@ impl LocalNode {
             }
         }
         error
+    }
+
+    /// Gives the cause of a `no_leader` error if this node waits at its URL. Unauthenticated clients see the message too.
+    pub fn explain_own_wait(&self, error: Error) -> Error {
+        if error.code() != ErrorCode::NoLeader || self.own_waiting_move().is_none() {
+            return error;
+        }
+        error.recast(&Error::no_leader(
+            "this node knows no leader while it waits to be accepted at a new URL: use another node, and see GET \
+             /api/cluster/doctor",
+        ))
     }
 
     /// The state in use.
@@ -246,9 +260,18 @@ impl LocalNode {
 
     /// This node's own wait. One member's objection does not matter to a node that has a leader.
     pub fn own_waiting_move(&self) -> Option<WaitingMove> {
-        let wait = self.moves.own_wait()?;
+        let (wait, waited) = self.moves.own_wait()?;
         let has_leader = self.lifecycle.running()?.raft_status().live_leader.is_some();
-        (!has_leader).then(|| WaitingMove { name: self.name(), url: self.url().to_owned(), wait })
+        (!has_leader).then(|| WaitingMove { name: self.name(), url: self.url().to_owned(), wait, waited })
+    }
+
+    /// The other node that an operator means by `node`, if it waits at a URL that is no member's.
+    pub fn waiting_at(&self, node: &str) -> Result<Option<WaitingMove>> {
+        if self.find_member(node)?.is_some() {
+            return Ok(None);
+        }
+        let urls = urls_meant_by(node);
+        Ok(self.moves.waiting().into_iter().find(|waiting| urls.contains(&waiting.url)))
     }
 
     /// The nodes that wait to be accepted at their URLs, beginning with this one.

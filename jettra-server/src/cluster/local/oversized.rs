@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::addresses::Address;
 use super::identity::Membership;
 use super::json_file;
+use super::lifecycle::Repair;
 use super::node::LocalNode;
 use super::repair::fetch_state_within;
 use crate::raft::StateStore;
@@ -63,9 +64,12 @@ pub async fn skip(
     let record = local.data_dir.read(|dir, environment| json_file::read::<Oversized>(&path(dir), &*environment.disk));
     if let Ok(Some(Oversized { index })) = record.await {
         let is_pending = store.state().applied().index.is_none_or(|applied| applied < index);
-        if is_pending && fetch_state_within(local, membership, store, others, index, SEARCH_TIME).await?.is_none() {
-            tracing::warn!(index, "no member supplies a state with this entry; applying it beyond MemoryBytes");
-            return Ok(());
+        if is_pending {
+            local.lifecycle.set_repairing(Repair::OversizedEntry);
+            if fetch_state_within(local, membership, store, others, index, SEARCH_TIME).await?.is_none() {
+                tracing::warn!(index, "no member supplies a state with this entry; applying it beyond MemoryBytes");
+                return Ok(());
+            }
         }
 
         // A record that remains is ignored, because its entry is applied.

@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::incident::Incident;
+use super::lifecycle::Repair;
 use super::node::LocalNode;
 use super::options::Options;
 use super::oversized;
@@ -105,7 +106,7 @@ pub async fn replace_state(
             format!("fetched its state from {source}")
         }
         None => {
-            local.lifecycle.set_repairing();
+            local.lifecycle.set_repairing(Repair::Corruption);
             fetch::rebuild(log, &store).await?;
             "rebuilt its state from its log".to_owned()
         }
@@ -159,6 +160,7 @@ pub async fn fetch_state(
     others: &[Address],
     min_index: u64,
 ) -> Result<String, FatalError> {
+    local.lifecycle.set_repairing(Repair::Corruption);
     let source = fetch_state_within(local, membership, store, others, min_index, Duration::MAX).await?;
     source.ok_or_else(|| FatalError::other("no member supplies a state"))
 }
@@ -173,7 +175,6 @@ pub async fn fetch_state_within(
     limit: Duration,
 ) -> Result<Option<String>, FatalError> {
     tracing::warn!(min_index, "this node has no usable state; fetching it from another member");
-    local.lifecycle.set_repairing();
     let started = Instant::now();
     let fetch = async {
         let (mut pause, mut logged) = (FIRST_PAUSE, Vec::new());
@@ -190,8 +191,12 @@ pub async fn fetch_state_within(
             }
             if failures != logged {
                 // A caller with a limit has an intact state, which must not be salvaged.
-                let steps =
-                    if limit == Duration::MAX { salvage_steps(&local.options().data_dir) } else { String::new() };
+                let steps = match limit == Duration::MAX {
+                    true => {
+                        format!("If a member is stopped, start it first. {}", salvage_steps(&local.options().data_dir))
+                    }
+                    false => String::new(),
+                };
                 tracing::warn!(why = failures.join("; "), "failed to fetch the state; retrying. {steps}");
                 logged = failures;
             }

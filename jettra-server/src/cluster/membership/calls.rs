@@ -205,7 +205,14 @@ impl Dispatcher {
     async fn plan(&self, consensus: &Arc<Consensus>, call: ClusterCall) -> Result<Verdict> {
         let (node, action): (String, fn(u64) -> Action) = match call {
             ClusterCall::Deregister { node, .. } => (node, Action::Remove),
-            ClusterCall::Stop { node, .. } => (node, Action::Stop),
+            ClusterCall::Stop { node, .. } => match self.local.waiting_at(&node)? {
+                Some(waiting) => {
+                    let reason = format!("the node at {} waits to be accepted, so no member stops", waiting.url);
+                    let unchanged = assess(&self.local, consensus, Action::Keep).await;
+                    return Ok(unchanged.with_reason(reason));
+                }
+                None => (node, Action::Stop),
+            },
             ClusterCall::Pause { node } => (node, Action::Pause),
             ClusterCall::Resume { node } => (node, Action::Resume),
             ClusterCall::Transfer { node } => (node, Action::Lead),

@@ -11,6 +11,7 @@ use super::assess::assess;
 use super::changes::Changes;
 use super::leadership::{transfer_if_target, transfer_leadership};
 use super::plan::Action;
+use crate::cluster::local::moves::WaitingMove;
 use crate::cluster::local::node::{LocalNode, urls_meant_by};
 use crate::cluster::routing::forward::Attempt;
 use crate::cluster::status::view::heard_within;
@@ -66,6 +67,10 @@ pub async fn stop_node(
     principal: &str,
     limit: Duration,
 ) -> Result<Value> {
+    if let Some(waiting) = changes.local.waiting_at(node)? {
+        return stop_waiting(changes, &consensus, waiting, principal).await;
+    }
+
     let queue = changes.lock(limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, &consensus, Action::Stop(doc.raft_id)).await.permit(force)?;
@@ -109,6 +114,27 @@ pub async fn stop_node(
                 return Ok(json!({"status": "stopped_already"}));
             }
         }
+    }
+}
+
+/// Stops a process that waits at another URL than its member's. It may be a copy, so this records nothing about the member,
+/// which may have crashed and need a replacement.
+async fn stop_waiting(
+    changes: &Changes,
+    consensus: &Consensus,
+    waiting: WaitingMove,
+    principal: &str,
+) -> Result<Value> {
+    let local = &changes.local;
+    let doc = local.known_member(&waiting.name)?;
+    changes.events.record_intent(principal, "stop", &waiting.url).await?;
+
+    let (_, call) = call_to(local, consensus, &doc, json!({}));
+    let peer = local.peers.get(&Target { url: waiting.url, raft_id: doc.raft_id });
+    match peer.call_claimant("/raft/rpc/stop", &call, STOP_RETRY_PERIOD).await {
+        Ok(()) => Ok(json!({"status": "stop_sent"})),
+        Err(PeerError::Unreachable { .. }) => Ok(json!({"status": "stopped_already"})),
+        Err(error) => Err(error.into()),
     }
 }
 

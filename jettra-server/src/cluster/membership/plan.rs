@@ -75,6 +75,11 @@ impl Verdict {
         Verdict { allowed: false, after: self.before, reason, next: None, code: error.code(), forceable: false, ..self }
     }
 
+    #[must_use]
+    pub fn with_reason(self, reason: String) -> Self {
+        Verdict { reason, ..self }
+    }
+
     /// Adds whether the cluster could still lose a zone after `action`. That never changes `allowed`.
     #[must_use]
     pub fn with_zones(mut self, view: &MembershipView, docs: &[MemberDoc], action: Action) -> Self {

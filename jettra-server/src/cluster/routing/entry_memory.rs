@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use super::call::Call;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::limits;
 use crate::peers::PeerError;
 use crate::raft::{Consensus, Envelope};
@@ -144,18 +145,26 @@ impl Reservation {
 
     /// The offer of a member that does not respond. It will be idle while it catches up.
     fn assumed_offer(&self, member: u64) -> Result<Offer> {
-        let doc = self.consensus.state().members().into_iter().find(|doc| doc.raft_id == member);
-        match doc.and_then(|doc| doc.entry_capacity) {
+        let state = self.consensus.state();
+        let doc = state.members().into_iter().find(|doc| doc.raft_id == member);
+        match doc.as_ref().and_then(|doc| doc.entry_capacity) {
             Some(capacity) => Ok(Offer { bytes: capacity, capacity }),
             None if self.exceeded < limits::MIN_ENTRY_CAPACITY => {
                 Ok(Offer { bytes: limits::MIN_ENTRY_CAPACITY, capacity: u64::MAX })
             }
-            None => Err(Error::busy(format!(
-                "this write needs more than {} MiB of memory on every member, and one of them does not answer and has not \
-                 reported its capacity; nothing was written: send fewer documents at once, or try again when all members \
-                 are up",
-                limits::MIN_ENTRY_CAPACITY >> 20
-            ))),
+            None => {
+                let name = doc.map_or_else(|| "one of them".to_owned(), |doc| doc.id);
+                let upgrade = match state.feature_level() < feature::MEMBER_CAPACITY {
+                    true => "; members report it only after you run cluster upgrade",
+                    false => "",
+                };
+                Err(Error::busy(format!(
+                    "this write needs more than {} MiB of memory on every member, and {name} does not answer and has not \
+                     reported its capacity; nothing was written: send fewer documents at once, or try again when all \
+                     members are up{upgrade}",
+                    limits::MIN_ENTRY_CAPACITY >> 20
+                )))
+            }
         }
     }
 }

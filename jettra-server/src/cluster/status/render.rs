@@ -106,7 +106,9 @@ impl Renderer {
 
         let mut faults: Vec<NodeFault> = self.local.health.verdicts().faults.iter().map(Fault::to_wire).collect();
         for waiting in self.local.waiting_moves() {
-            faults.push(node_fault("move", waiting.name.clone(), waiting.to_string()));
+            let mut fault = node_fault("move", waiting.name.clone(), waiting.to_string());
+            fault.for_ms = u64::try_from(waiting.waited.as_millis()).unwrap_or(u64::MAX);
+            faults.push(fault);
         }
         faults
     }

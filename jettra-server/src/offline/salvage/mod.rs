@@ -164,8 +164,13 @@ fn read_stores(replicas: &[Replica], scratch: &Path) -> Result<Vec<ReadStore>, S
     Ok(stores)
 }
 
-/// Leaves out the stores of quarantined members. Their logs are as good as any other.
-fn skip_quarantined(stores: &mut Vec<ReadStore>, log: &SalvagedLog) -> Result<(), String> {
+/// Leaves out the stores of quarantined members, unless `quarantine` accepts them. Their logs are as good as any other.
+fn skip_quarantined(
+    stores: &mut Vec<ReadStore>,
+    log: &SalvagedLog,
+    quarantine: Override,
+    report: &mut Report,
+) -> Result<(), String> {
     let Some(newest) = stores.iter().max_by_key(|store| (!store.members.is_empty(), store.index)) else {
         return Ok(());
     };
@@ -175,8 +180,14 @@ fn skip_quarantined(stores: &mut Vec<ReadStore>, log: &SalvagedLog) -> Result<()
     stores.retain(|store| {
         // `repair --refetch` ends a quarantine, but the store that it has set aside stays wrong.
         let before_repair = if store.is_set_aside { check_source(&store.members, store.raft_id) } else { Ok(()) };
-        let checked = before_repair.and(check_source(&members, store.raft_id));
-        checked.inspect_err(|why| stdio::say!("skipping {}: {}", store.path.display(), why.message())).is_ok()
+        let Err(why) = before_repair.and(check_source(&members, store.raft_id)) else { return true };
+        let problem = format!("{}: {}", store.path.display(), why.message());
+        if quarantine.accept_quarantined {
+            report.quarantined.push(problem);
+        } else {
+            stdio::say!("skipping {problem}");
+        }
+        quarantine.accept_quarantined
     });
     if stores.is_empty() {
         return Err(format!("all readable data is in quarantine: {}", quarantine::ADVICE));
@@ -194,9 +205,7 @@ fn salvage_state(
     let scratch = workshop.join("scratch");
     let mut stores = read_stores(replicas, &scratch)?;
     let log = read_logs(replicas)?;
-    if !quarantine.accept_quarantined {
-        skip_quarantined(&mut stores, &log)?;
-    }
+    skip_quarantined(&mut stores, &log, quarantine, report)?;
     let remains = stores.into_iter().map(|store| store.remains).collect();
 
     let mut options = Options::default();

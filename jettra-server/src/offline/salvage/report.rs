@@ -32,6 +32,9 @@ pub(super) struct Report {
     /// The file with the unconfirmed versions of each collection.
     unconfirmed: BTreeMap<String, String>,
     pub collections: Vec<Loss>,
+    /// The quarantined stores that were used on request, each with the reason.
+    #[serde(skip)]
+    pub quarantined: Vec<String>,
 }
 
 /// A document as one line. In JSON, a line break can only be white space.
@@ -99,6 +102,11 @@ impl Report {
         match self.has_losses() {
             true => say!("the losses are listed in {}", folder.join(FILE).display()),
             false => say!("no document is lost"),
+        }
+        for store in &self.quarantined {
+            say!(
+                "warning: the result may contain wrong documents, because it uses data that is known to be wrong: {store}"
+            );
         }
         let dir = shell_word(&data_dir.display().to_string());
         say!(

@@ -55,6 +55,8 @@ export function verdict(cluster, faults = []) {
   const { voters, active, majority } = votes(cluster);
   const move = faults.find((fault) => fault.kind === "move");
   const waits = move && `${move.node} waits to be accepted at another URL`;
+  // A node that waits cannot tell whether the others have a leader.
+  if (move && move.node === cluster.nodeId) return said("warn", "This node waits to be accepted at its URL, and knows no leader until then", move.message);
   if (move) return cluster.leaderId ? said("warn", waits, move.message) : said("bad", `No leader: ${waits}`, move.message);
   if (!cluster.leaderId) return said("bad", active < majority ? `No leader: ${activeVoters(cluster)}, ${majority} required` : "No leader: an election is in progress");
   const are = (kind, nodes, what) => said(kind, `${names(nodes)} ${nodes.length === 1 ? "is" : "are"} ${what}: ${quorumSummary(cluster)}`);

@@ -43,7 +43,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
 
     lines.extend(health.faults.iter().map(describe));
-    if lacks_leader {
+    let is_waiting =
+        health.faults.iter().any(|fault| fault.kind == "move" && view.node_id.as_ref() == Some(&fault.node));
+    if is_waiting {
+        lines.push("This node knows no leader while it waits".to_owned());
+    } else if lacks_leader {
         lines.push("There is no leader".to_owned());
     }
     lines.push("For the next steps, run: cluster doctor".to_owned());
