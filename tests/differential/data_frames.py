@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
 import re
-import tempfile
+import warnings
 from pathlib import Path
 from typing import Any
 
@@ -26,10 +25,9 @@ def check(node: servers.Node, model: str) -> None:
         node.post("/api/command?db=reports", {"command": command})
 
     names: dict[str, Any] = {}
-    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
-        for example in examples("data-frames.md", "python"):
-            exec(example.replace(":8080", f":{node.port}"), names)
-        assert names["table"].filter("shipped IS NULL").count("*").fetchall() == [(2,)]
+    for example in examples("data-frames.md", "python"):
+        exec(example.replace(":8080", f":{node.port}"), names)
+    assert names["table"].filter("shipped IS NULL").count("*").fetchall() == [(2,)]
 
     orders = names["orders"]
     assert list(orders["_id"]) == ["007", "o1", "o2", "o3"]
@@ -40,6 +38,36 @@ def check(node: servers.Node, model: str) -> None:
     assert list(names["read_frame"]("SELECT _id FROM orders WHERE total < 1")["_id"]) == ["007"]
     assert list(names["read_frame"]("SELECT _id, total FROM orders WHERE FALSE").columns) == ["_id", "total"]
     assert len(names["read_frame"]("SELECT * FROM customers")) == 3
+    assert names["read_frame"]("SELECT * FROM orders WHERE FALSE").empty
+    check_text(node, names)
+    check_problems(names)
+
+
+def check_text(node: servers.Node, names: dict[str, Any]) -> None:
+    """Text that looks like another type stays text."""
+    document = {"_id": "007", "zip": "01234", "phone": "+4912345", "sku": "1E5", "day": "2024-01-05", "note": ""}
+    node.post("/api/docs?db=reports&col=t", [document])
+
+    for query in ("SELECT * FROM t", f"SELECT {', '.join(document)} FROM t"):
+        assert names["read_frame"](query).to_dict("records") == [document]
+        assert names["read_table"](query).fetchall() == [tuple(document.values())]
+    assert names["read_table"]("SELECT zip FROM t WHERE FALSE").fetchall() == []
+
+
+def check_problems(names: dict[str, Any]) -> None:
+    """A warning and the text of an error reach the caller."""
+    for read in (names["read_frame"], names["read_table"]):
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            read("SELECT Zip FROM t")
+        assert any('did you mean "zip"' in str(warning.message) for warning in caught)
+
+        try:
+            read("SELECT NOPE(zip) FROM t")
+        except RuntimeError as error:
+            assert "NOPE" in str(error)
+        else:
+            raise AssertionError("the query did not fail")
 
 
 def main() -> None:
