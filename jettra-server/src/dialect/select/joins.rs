@@ -17,7 +17,7 @@ use crate::document::{CollectionName, Sort};
 use crate::error::Result;
 use crate::query::exec::with_stack;
 use crate::query::logical::{
-    Computed, Foreign, ForeignCollection, Join, JoinKey, JoinKind, JoinMode, Operator, Plan, Scan,
+    Computed, Foreign, ForeignCollection, Join, JoinKey, JoinKind, JoinMode, JoinSearch, Operator, Plan, Scan,
 };
 
 /// The keys of one join. Further equalities are only evaluated for each candidate.
@@ -227,7 +227,7 @@ impl<'s> Joiner<'_, '_, 's> {
         mut conditions: Vec<Scalar>,
         required: &Scalar,
     ) -> Result<()> {
-        let (foreign, slots) = self.foreign(&mut stream.layout, item, &mut conditions, required)?;
+        let (mut foreign, slots) = self.foreign(&mut stream.layout, item, &mut conditions, required)?;
         let mut keys = Vec::new();
         let mut searches = Vec::new();
         if matches!(foreign, Foreign::Collection(_) | Foreign::Plan(_)) {
@@ -236,6 +236,11 @@ impl<'s> Joiner<'_, '_, 's> {
             if keys.is_empty() {
                 searches = sides.searches(&conditions, item.member.places(), self.planner)?;
             }
+        }
+
+        if let Foreign::Collection(collection) = &mut foreign {
+            collection.order = self.search_order(collection, &searches)?;
+            self.is_ordered |= collection.order.is_some();
         }
 
         stream.flush();
@@ -271,6 +276,26 @@ impl<'s> Joiner<'_, '_, 's> {
         Ok(())
     }
 
+    /// The `ORDER BY` of a correlated query that needs the first rows of a range, if an index has them in that order.
+    fn search_order(&self, collection: &ForeignCollection, searches: &[JoinSearch]) -> Result<Option<Sort>> {
+        let block = self.block;
+        let executor = &self.planner.executor;
+        let name = collection.name.as_str();
+        let is_top = block.is_correlated && block.sources.len() == 1 && block.limit.is_some();
+
+        // A transaction would record each lookup.
+        let ([JoinSearch::Ranges(ranges)], true) = (searches, is_top && !executor.collections.is_observed(name)) else {
+            return Ok(None);
+        };
+        let parts = block.index_order().unwrap_or_default();
+        if !matches!((&ranges[..], &parts[..]), ([range], [part]) if range.field.as_ref() == Some(&part.path)) {
+            return Ok(None);
+        }
+
+        let sort = Sort::new(parts, block.model);
+        Ok(executor.access(name, &collection.filter, &sort)?.is_ordered.then_some(sort))
+    }
+
     /// The foreign side and its columns. Removes the conditions that it applies by itself.
     fn foreign(
         &mut self,
@@ -295,6 +320,7 @@ impl<'s> Joiner<'_, '_, 's> {
                         condition: Layout::new(slots.clone(), self.subqueries)
                             .lower(conjuncts::all(take_own()), self.planner)?,
                         fields: self.fields[place].clone(),
+                        order: None,
                     };
                     return Ok((Foreign::Collection(Box::new(collection)), slots));
                 }

@@ -11,7 +11,7 @@ use crate::document::filter::{Condition, Operand, Test, sorted};
 use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
 use crate::document::path::field_set::FieldSet;
-use crate::document::{CollectionName, Filter, Value};
+use crate::document::{CollectionName, Filter, Sort, Value};
 use crate::query::memory::{RangeTable, Table};
 
 /// The field of a row of [`Foreign::Elements`] that has the element.
@@ -65,6 +65,8 @@ pub struct ForeignCollection {
     pub condition: Expression,
     /// The fields that the statement reads.
     pub fields: FieldSet,
+    /// The order in which an index must return the documents, for a reader that needs only the first ones.
+    pub order: Option<Sort>,
 }
 
 /// How a join is read. This affects only its cost.

@@ -172,6 +172,10 @@ impl Candidates {
                 let name = collection.name.as_str();
                 let probe = probe.unwrap_or_else(|| Filter::all(collection.filter.model()));
                 let mut scan = Scan::new(name, probe.and(collection.filter.clone()));
+                if let Some(order) = &collection.order {
+                    scan.sort = order.clone();
+                    scan.goal = Some(1);
+                }
                 if self.executor.collections.is_observed(name) {
                     scan.reads = collection.fields.clone().into();
                 }

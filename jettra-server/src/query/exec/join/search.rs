@@ -61,6 +61,9 @@ pub(super) fn candidates_of(candidates: &mut Candidates, row: &[Bytes]) -> Resul
     if join.searches.is_empty() {
         return candidates.of(row);
     }
+    if matches!(&join.foreign, Foreign::Collection(collection) if collection.order.is_some()) {
+        return in_order(candidates, row);
+    }
     // Only the condition knows whether an operand that fails is reached.
     let Ok(probes) = probes(&join.searches, row) else { return candidates.of(row) };
     if probes.is_empty() {
@@ -86,6 +89,18 @@ pub(super) fn candidates_of(candidates: &mut Candidates, row: &[Bytes]) -> Resul
         (_, Some(filter)) => candidates.look_up(filter),
         (_, None) => candidates.of(row),
     }
+}
+
+/// A table never pays for an ordered search, because its reader stops after the first rows.
+fn in_order(candidates: &Candidates, row: &[Bytes]) -> Result<Items<Bytes>> {
+    let join = &candidates.join;
+    let model = join.condition.model();
+    let lookup = match probes(&join.searches, row) {
+        Ok(probes) if probes.is_empty() => return Ok(Box::new(std::iter::empty())),
+        Ok(probes) => filter(&join.searches, &probes, model),
+        Err(_) => None,
+    };
+    candidates.look_up(lookup.unwrap_or_else(|| Filter::all(model)))
 }
 
 fn has_index(candidates: &Candidates) -> Result<bool> {
