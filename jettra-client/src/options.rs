@@ -93,6 +93,7 @@ pub struct ReadOptions {
     pub(crate) max_lag: Option<u64>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) strict: bool,
+    pub(crate) strict_all: bool,
 }
 
 impl ReadOptions {
@@ -111,9 +112,12 @@ impl ReadOptions {
         max_lag = Some(u64);
         /// Sets the time limit of the call, including all retries. The default is the client's deadline.
         timeout = Some(Duration);
-        /// Makes each warning about an SQL statement an error, before anything is written. It applies to commands,
+        /// Makes the basic warnings about an SQL statement errors, before anything is written. It applies to commands,
         /// also to those that write; see [`Error::warnings`](crate::Error::warnings). A server before 0.6.0 rejects it.
         strict = true;
+        /// Like [`strict`](Self::strict), for every warning that the statement does not confirm, such as one about a
+        /// comparison of different types. Any release may add checks. A server before 0.7.0 rejects it.
+        strict_all = true;
     }
 }
 

@@ -36,6 +36,8 @@ pub struct Settings {
     pub is_script: bool,
     /// Whether `--no-strict` was given.
     pub allows_warnings: bool,
+    /// Whether `--strict-all` was given.
+    pub rejects_all_warnings: bool,
     /// Whether terminal output uses colours.
     pub has_colors: bool,
     /// Whether to print each command's elapsed time.

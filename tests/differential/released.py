@@ -52,13 +52,14 @@ from released_rounds import (
     Outcome,
     Round,
     Sql,
+    StrictSql,
 )
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 STATEMENTS_PER_ROUND = 40
 MODELS = ("json", "bson")
-ROUNDS = {"sql": Sql, "mongosh": Mongosh, "http": Http, "driver": Driver}
+ROUNDS = {"sql": Sql, "strict": StrictSql, "mongosh": Mongosh, "http": Http, "driver": Driver}
 
 
 @dataclass
@@ -70,6 +71,7 @@ class Release:
     settings: dict[str, Any] = field(default_factory=dict)
     # The release rejects valid statements with such text, so they are left out.
     omitted: tuple[str, ...] = ()
+    has_strict_mode: bool = False
 
 
 # The oldest comes first.
@@ -78,7 +80,7 @@ RELEASES = {
     "0.3.0": Release("2094c82a", SINCE_0_3, CommandsOf03, {STRICT: True}),
     "0.4.0": Release("ae1c8a1e", SINCE_0_4, CommandsOf04),
     "0.5.0": Release("b257d43f", SINCE_0_5, CommandsOf04),
-    "0.6.0": Release("c5d2bbce", SINCE_0_6, CommandsOf04),
+    "0.6.0": Release("c5d2bbce", SINCE_0_6, CommandsOf04, has_strict_mode=True),
 }
 
 
@@ -169,7 +171,8 @@ def compare(version: str, options: argparse.Namespace) -> bool:
     print(f"release {version}, seed {options.seed}", flush=True)
     release = RELEASES[version]
     seeds = random.Random(options.seed)
-    kinds = itertools.cycle(itertools.product(options.only or ROUNDS, MODELS))
+    names = [name for name in options.only or ROUNDS if name != "strict" or release.has_strict_mode]
+    kinds = itertools.cycle(itertools.product(names, MODELS))
     tally: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
 
     with nodes(release, options.server, options.settings) as clients:

@@ -52,8 +52,8 @@ class Client:
             return Outcome(code=error["code"], message=error["message"]), None
         return Outcome(text), response.getheader("X-Jettra-Next")
 
-    def command(self, text: str) -> Outcome:
-        outcome, _ = self.post("command", {"command": text})
+    def command(self, text: str, parameters: str = "") -> Outcome:
+        outcome, _ = self.post("command", {"command": text}, parameters)
         summary = json.loads(outcome.result)
         if isinstance(summary, dict) and "message" in summary:
             outcome.result = json.dumps({name: summary[name] for name in sorted(summary.keys() - {"message", "rev"})})
@@ -132,6 +132,13 @@ class Sql(Round):
 
     def text(self, statement: str) -> str:
         return statement
+
+
+class StrictSql(Sql):
+    """The checks of `strict=true` must reject the same statements in every release that has them."""
+
+    def execute(self, client: Client, statement: str) -> Outcome:
+        return client.command(statement, "&strict=true")
 
 
 class Mongosh(Round):

@@ -26,6 +26,7 @@ async fn each_warning_is_one_note_on_standard_error() {
 }
 
 const MISSPELT: &str = "UPDATE staff SET zip = 2 WHERE mail IS NULL";
+const MISTYPED: &str = "UPDATE staff SET zip = 2 WHERE zip <> TRUE";
 
 async fn zip(node: &Node) -> serde_json::Value {
     node.get("/api/doc?db=shop&col=staff&id=a").await.ok()["zip"].take()
@@ -41,6 +42,12 @@ async fn the_switch_for_scripts_makes_a_warning_an_error() {
         (&["--script"], "UPDATE staff SET zip = 2 WHERE Email IS NOT NULL", true),
         (&["--script", "--no-strict"], MISSPELT, true),
         (&[], MISSPELT, true),
+        (&["--script"], MISTYPED, true),
+        (&["--script", "--strict-all"], MISTYPED, false),
+        (&["--script", "--strict-all", "--atomic"], MISTYPED, false),
+        (&["--strict-all"], MISSPELT, false),
+        (&["--strict-all"], "UPDATE staff SET zip = 2 WHERE zip <> TRUE /* confirm zip with boolean */", true),
+        (&["--script", "--strict-all"], "UPDATE /* confirm mail */ staff SET zip = 2 WHERE mail IS NULL", true),
     ] {
         node.put("/api/doc?db=shop&col=staff&id=a", json!({ "Email": "a", "zip": 1 })).await.ok();
         let output =
@@ -61,6 +68,11 @@ async fn a_write_at_the_prompt_shows_its_warnings_before_it_runs() {
     let mut person = crate::person::Person::sits_down(&[&node.url()]);
     person.sees("> ");
     person.types("use shop\r");
+    person.sees(":shop> ");
+
+    person.types(&format!("{MISTYPED} --yes\r"));
+    assert!(person.sees("anyway? [y/N] ").contains("add /* confirm zip with boolean */"));
+    person.types("n\r");
     person.sees(":shop> ");
 
     for (reply, expected) in [("n", 1), ("y", 2)] {

@@ -129,7 +129,8 @@ impl JettraClient {
     }
 
     /// Like [`command`](JettraClient::command), with options and with `params` as the values of the placeholders `?` or
-    /// `$1`, `$2`, …. A command that writes ignores all options except the timeout and [`strict`](ReadOptions::strict).
+    /// `$1`, `$2`, …. A command that writes ignores all options except the timeout, [`strict`](ReadOptions::strict) and
+    /// [`strict_all`](ReadOptions::strict_all).
     ///
     /// Prefer [`Database::command`](crate::Database::command) with [`Database::reading`](crate::Database::reading).
     ///
@@ -210,7 +211,11 @@ pub(super) fn command_request<P: Serialize>(
         Request { deadline: options.timeout, ..Request::write(Method::POST, COMMAND) }
     };
 
-    let request = if options.strict { request.param("strict", "true") } else { request };
+    let request = match options {
+        ReadOptions { strict_all: true, .. } => request.param("strict", "all"),
+        ReadOptions { strict: true, .. } => request.param("strict", "true"),
+        _ => request,
+    };
 
     let body = DocumentBody::of(&Body { command, params })?.into_bytes();
     Ok(request.param("db", database).bytes(body).without_attempt_timeout())

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::command::Indexes;
-use super::diagnostics::{AliasCandidate, AliasDecisions, GuardLevel, References, WriteGuard};
+use super::comparisons::TypeCheck;
+use super::diagnostics::{AliasCandidate, AliasDecisions, GuardLevel, References, Strictness, WriteGuard};
 use super::operation::Statement;
 use super::scalar::ConstantBudget;
 use crate::document::{CollectionName, Notations, ValueModel};
@@ -17,20 +18,39 @@ pub struct Parsed {
 }
 
 impl Parsed {
-    /// Gives an SQL write that reads documents its [`WriteGuard`].
-    pub fn add_guard(&mut self, level: GuardLevel) {
-        let Action::Operation(statement, _) = &mut self.value else { return };
-        let write = match &mut **statement {
+    /// Gives an SQL write that reads documents its [`WriteGuard`]. Returns the check of the statement's comparisons.
+    ///
+    /// Its warnings describe stored values, so it checks nothing unless the user `may_read` them.
+    pub fn add_guard(&mut self, level: GuardLevel, may_read: bool) -> TypeCheck {
+        let Action::Operation(statement, _) = &mut self.value else { return TypeCheck::default() };
+        let statement = match &mut **statement {
             Statement::Returning(write, _) => &mut **write,
             other => other,
         };
-        match write {
+        let references = &self.references;
+        let confirmations = &references.confirmations;
+        let is_enforced = level == GuardLevel::Strict(Strictness::All);
+
+        let mut types = TypeCheck::default();
+        match statement {
             Statement::Modify { collection, modification } => {
-                modification.condition.guard = WriteGuard::new(&self.references, Some(collection), level);
+                let condition = &mut modification.condition;
+                if may_read {
+                    let assignments = &references.assignments;
+                    types = TypeCheck::of_write(collection, condition, assignments, confirmations, is_enforced);
+                }
+                condition.guard = WriteGuard::new(references, Some(collection), level, types.clone());
             }
-            Statement::InsertSelect(insert) => insert.guard = WriteGuard::new(&self.references, None, level),
+            Statement::InsertSelect(insert) => {
+                if may_read {
+                    types = TypeCheck::of_insert(&insert.select, confirmations, is_enforced);
+                }
+                insert.guard = WriteGuard::new(references, None, level, types.clone());
+            }
+            Statement::Select(select) if may_read => types = TypeCheck::of_query(select, references),
             _ => {}
         }
+        types
     }
 }
 

@@ -119,7 +119,7 @@ impl DataType {
     }
 
     /// Its name for clients.
-    fn name(&self) -> Option<&'static str> {
+    pub fn name(&self) -> Option<&'static str> {
         Some(match self {
             DataType::Boolean => "boolean",
             DataType::Number | DataType::Days => "number",

@@ -5,7 +5,7 @@
 //!   `parameters`: the values of `?` placeholders
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
 //! - `action`, `operation`, `change`, `insert`: what they all become; `ambiguity`: words whose meaning depends on the documents
-//! - `diagnostics`: SQL that probably misreads a name or an operand
+//! - `diagnostics`: SQL that probably misreads a name or an operand; `comparisons`: operands that cannot be compared
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions; `data_type`: their types
 //!
 //! The module has no side effects: a statement reads through the query engine, and the caller executes its writes.
@@ -15,6 +15,7 @@ mod action;
 mod ambiguity;
 mod change;
 pub mod command;
+mod comparisons;
 mod data_type;
 pub mod diagnostics;
 mod insert;
@@ -34,6 +35,7 @@ use serde_json::value::RawValue;
 
 pub use action::{Action, Catalog, DatabaseCommand, Environment, Parsed, Settings};
 pub use change::Change;
+pub use comparisons::TypeCheck;
 pub use data_type::ResultColumn;
 pub use insert::InsertSelect;
 pub use operation::{

@@ -381,6 +381,11 @@ impl Condition {
         !self.ambiguities.is_empty()
     }
 
+    /// The `WHERE` clause before it is lowered, if the condition is SQL.
+    pub(super) fn sql(&self) -> Option<&Scalar> {
+        self.exact.as_ref()
+    }
+
     /// The `WHERE` clause, if the condition is SQL.
     pub fn sql_expression(&self) -> Option<&Expression> {
         self.lowered.as_deref()

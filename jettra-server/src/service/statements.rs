@@ -21,10 +21,10 @@ use super::query::rows::{QueryResult, ReadPosition};
 use super::relay::{self, Operation, Owner, RelayedStatement};
 use super::shared::Service;
 use super::sql_names::aliases;
-use super::sql_names::warnings::NameCheck;
+use super::sql_names::warnings::{self, NameCheck};
 use super::stream::Output;
 use crate::dialect::ConstantBudget;
-use crate::dialect::diagnostics::{AliasDecisions, GuardLevel};
+use crate::dialect::diagnostics::{AliasDecisions, GuardLevel, Strictness};
 use crate::dialect::{
     self, Action, Catalog, Converted, DatabaseCommand, Environment, Parsed, ResultColumn, Settings, Statement,
 };
@@ -61,8 +61,7 @@ pub enum Execution {
 #[derive(Clone, Copy, Default)]
 pub struct Options {
     pub layout: Layout,
-    /// Whether a warning about SQL is an error.
-    pub is_strict: bool,
+    pub strictness: Strictness,
     pub wants_columns: bool,
 }
 
@@ -215,11 +214,13 @@ pub async fn run(
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(cost, context.call.left()).await?;
     let (mut parsed, _constants) = source.resolve(service, context, model).await?;
-    parsed.add_guard(match service.config.sql_case_guard {
-        _ if options.is_strict => GuardLevel::Strict,
-        true => GuardLevel::Case,
-        false => GuardLevel::Sources,
-    });
+    let level = match options.strictness {
+        Strictness::Off if service.config.sql_case_guard => GuardLevel::Case,
+        Strictness::Off => GuardLevel::Sources,
+        strictness => GuardLevel::Strict(strictness),
+    };
+    let may_sample = warnings::may_sample(context, &source.db, &parsed.references);
+    let types = parsed.add_guard(level, may_sample);
 
     let mut columns = None;
     let (value, warnings) = match parsed.value {
@@ -232,7 +233,9 @@ pub async fn run(
                 model,
                 references: &parsed.references,
                 writes: statement.writes(),
-                is_strict: options.is_strict,
+                types: &types,
+                may_sample,
+                strictness: options.strictness,
             };
             columns = options.wants_columns.then(|| statement.columns()).flatten();
             let delivery = options.layout.delivery(&statement)?;

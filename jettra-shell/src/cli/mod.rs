@@ -141,6 +141,7 @@ impl Cli {
             layout: self.format_name().and_then(FormatName::layout),
             is_script: self.scripts.script,
             allows_warnings: self.scripts.no_strict,
+            rejects_all_warnings: self.scripts.strict_all,
             has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
             ..settings(&self.connection, self.url())?
         })
@@ -172,6 +173,7 @@ pub fn settings(options: &ConnectionOptions, url: Option<&str>) -> Result<Settin
         layout: None,
         is_script: false,
         allows_warnings: false,
+        rejects_all_warnings: false,
         has_colors: false,
         timeout: timeout(5.0),
         query_timeout: timeout(30.0),

@@ -28,6 +28,10 @@ pub struct ScriptOptions {
     #[arg(short, long)]
     pub script: bool,
 
+    /// Reject SQL that has any unconfirmed warning, such as a comparison of different types; later releases add checks
+    #[arg(long, conflicts_with = "no_strict")]
+    pub strict_all: bool,
+
     /// Run SQL that has warnings, also with --script and for writes at the prompt
     #[arg(long)]
     pub no_strict: bool,

@@ -20,6 +20,7 @@ mod replay_mongodb;
 mod rolling;
 mod startup;
 mod strict_conversions;
+mod strict_levels;
 mod upgrade;
 mod validators;
 mod wire_values;

@@ -53,6 +53,22 @@ async fn a_write_with_a_warning_runs_only_on_request() {
     assert_eq!(stored().await, 200);
 }
 
+async fn run_mistyped_write(browser: &Browser) {
+    browser.fill("#query", "INSERT INTO copy SELECT Email FROM staff WHERE zip <> TRUE").await;
+    browser.press("main", "Run").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn a_write_with_a_wrong_type_is_not_run() {
+    let node = Node::standalone(json!({})).await;
+    let browser = run_misread_query(&node).await;
+    run_mistyped_write(&browser).await;
+
+    browser.shows("#query-strict", "add /* confirm zip with boolean */").await;
+    assert_eq!(node.get("/api/count?db=shop&col=copy").await.ok()["count"], 0);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "writes screenshots to target/screenshots"]
 async fn manual_pictures_of_sql_warnings() {
@@ -61,4 +77,7 @@ async fn manual_pictures_of_sql_warnings() {
     browser.save_screenshots("sql-warnings", true).await;
     run_misread_write(&browser).await;
     browser.save_screenshots("sql-strict", true).await;
+    run_mistyped_write(&browser).await;
+    browser.shows("#query-strict", "confirm zip").await;
+    browser.save_screenshots("sql-types", true).await;
 }

@@ -12,7 +12,8 @@ use std::sync::Arc;
 
 use super::references::{References, Role, SourceField};
 use super::spelling::{equals_ignoring_case, first_match, is_stored, stored_spelling};
-use super::warning::strict_error;
+use super::strictness::{Strictness, Warning, strict_error};
+use crate::dialect::comparisons::TypeCheck;
 use crate::dialect::text::SourcePosition;
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
@@ -30,7 +31,13 @@ pub enum GuardLevel {
     #[default]
     Sources,
     Case,
-    Strict,
+    Strict(Strictness),
+}
+
+impl GuardLevel {
+    fn is_strict(self) -> bool {
+        matches!(self, GuardLevel::Strict(_))
+    }
 }
 
 /// The doubtful fields of a write that no document is known to have so far.
@@ -43,6 +50,8 @@ pub struct WriteGuard {
     /// The qualifiers of enclosing sources, as fields of a subquery's collection.
     hidden: Vec<Field>,
     level: GuardLevel,
+    /// The check of its comparisons, which also applies if it changes nothing.
+    pub types: TypeCheck,
 }
 
 #[derive(Debug, Clone)]
@@ -60,8 +69,9 @@ impl WriteGuard {
         references: &References,
         updated: Option<&CollectionName>,
         level: GuardLevel,
+        types: TypeCheck,
     ) -> WriteGuard {
-        let mut guard = WriteGuard { level, ..WriteGuard::default() };
+        let mut guard = WriteGuard { level, types, ..WriteGuard::default() };
         for (field, place) in &references.hidden {
             let collections = vec![field.collection.clone()];
             guard.hidden.push(Field { collections, path: field.path.clone(), place: *place, spellings: Vec::new() });
@@ -76,8 +86,10 @@ impl WriteGuard {
         for (read, place) in &references.reads {
             let is_updated = updated.is_some_and(|updated| read.collections == std::slice::from_ref(updated));
             let is_assigned = is_updated && assigned.iter().any(|field| overlaps(&field.path, &read.path));
+            let is_confirmed =
+                level == GuardLevel::Strict(Strictness::All) && references.confirmations.has(read.path.text());
             // An `INSERT` reads its own documents only for `RETURNING`.
-            if is_assigned || (read.is_own && updated.is_none()) {
+            if is_assigned || is_confirmed || (read.is_own && updated.is_none()) {
                 continue;
             }
 
@@ -89,7 +101,7 @@ impl WriteGuard {
         guard
     }
 
-    /// Whether the write can no longer be rejected.
+    /// Whether the write can no longer be rejected for a name.
     pub fn is_satisfied(&self) -> bool {
         self.own.is_empty() && self.others.is_empty() && self.hidden.is_empty()
     }
@@ -101,7 +113,7 @@ impl WriteGuard {
 
     /// Whether a change of this document may be rejected.
     pub fn suspects(&self, document: Value<'_>) -> bool {
-        self.own.iter().any(|field| self.level == GuardLevel::Strict || field.other_spelling(document).is_some())
+        self.own.iter().any(|field| self.level.is_strict() || field.other_spelling(document).is_some())
     }
 
     /// Checks a document that the statement is about to change. Blocks.
@@ -113,10 +125,10 @@ impl WriteGuard {
         self.accept_fields_of(document);
 
         // A field leaves the list here, so the collection is searched at most once for it.
-        let is_strict = self.level == GuardLevel::Strict;
+        let is_strict = self.level.is_strict();
         for field in self.own.extract_if(.., |field| is_strict || field.other_spelling(document).is_some()) {
             if !field.is_stored(&database.unobserved().executor(budget.clone()), document.model())? {
-                return Err(field.error(field.other_spelling(document), "change", is_strict));
+                return Err(field.error(field.other_spelling(document), "change", self.level));
             }
         }
         Ok(())
@@ -141,7 +153,7 @@ impl WriteGuard {
             }
         }
 
-        let is_strict = self.level == GuardLevel::Strict;
+        let is_strict = self.level.is_strict();
         for field in self.others.drain(..) {
             let spelling = field.search(limit, executor, model, |document| stored_spelling(&field.path, document))?;
             let is_doubtful = match &spelling {
@@ -149,7 +161,7 @@ impl WriteGuard {
                 None => is_strict && field.search(1, executor, model, |_| Some(()))?.is_some(),
             };
             if is_doubtful && !field.is_stored(executor, model)? {
-                return Err(field.error(spelling, "read", is_strict));
+                return Err(field.error(spelling, "read", self.level));
             }
         }
         Ok(())
@@ -183,19 +195,21 @@ impl Field {
     }
 
     /// `verb` says what the statement would do to the documents with the `stored` spelling.
-    fn error(&self, stored: Option<String>, verb: &str, is_strict: bool) -> Error {
+    fn error(&self, stored: Option<String>, verb: &str, level: GuardLevel) -> Error {
         let collections = self.collections.iter().map(CollectionName::as_str).collect::<Vec<_>>().join(" or ");
         let absence = format!("no document in {collections} has a field {}", quote_truncated(self.path.text()));
-        let Some(stored) = stored.as_deref().map(quote_truncated) else {
-            return self.place.named_in(strict_error(vec![format!("{absence}, so it is read as NULL")]));
+        let problem = match stored.as_deref().map(quote_truncated) {
+            None => format!("{absence}, so it is read as NULL"),
+            Some(stored) => format!(
+                "{absence}, and the statement would {verb} documents that have {stored}: names are case-sensitive, so write {stored}"
+            ),
         };
 
-        let problem = format!(
-            "{absence}, and the statement would {verb} documents that have {stored}: names are case-sensitive, so write {stored}"
-        );
-        match is_strict {
-            true => self.place.named_in(strict_error(vec![problem])),
-            false => self.place.error(format!("{problem}, or set SqlCaseGuard to false")),
+        match level {
+            GuardLevel::Strict(strictness) => {
+                self.place.named_in(strict_error(vec![Warning::about(self.path.text(), problem)], strictness))
+            }
+            _ => self.place.error(format!("{problem}, or set SqlCaseGuard to false")),
         }
     }
 }

@@ -6,12 +6,16 @@
 //! - `references`: the record; `spelling`: names that are nearly the same
 //! - `guard`: rejects a write; `alias`: an alias in another case. Both affect results, so they may search a collection
 //! - `probe`: questions about a sample of a collection; `warning`: the messages that follow from the evidence
+//! - `strictness`: the warnings that reject a statement, and how it confirms one
+//!
+//! The checks behind `strict=true` are frozen. Later ones, here and in `comparisons`, reject only under `strict=all`.
 
 mod alias;
 mod guard;
 mod probe;
 mod references;
 mod spelling;
+mod strictness;
 mod warning;
 
 pub use alias::{AliasCandidate, AliasDecisions};
@@ -20,4 +24,4 @@ pub use probe::{Evidence, Probe};
 pub use references::References;
 pub(super) use references::{FieldReference, Guess, Role, SourceField};
 pub(super) use spelling::{equals_ignoring_case, is_misspelling, is_stored, sampled_spelling};
-pub use warning::strict_error;
+pub use strictness::{Confirmations, MAX_WARNINGS, Strictness, Warning, strict_error};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::references::{FieldReference, Role};
 use super::spelling::{similar_spelling, stored_spelling};
+use crate::dialect::comparisons::is_time_text;
 use crate::document::path::Path;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, Value};
@@ -38,6 +39,12 @@ pub struct Evidence {
     pub examined: usize,
     /// Whether one of them has the sought value.
     pub is_found: bool,
+    /// Whether that was not one of the first documents.
+    pub is_found_late: bool,
+    /// The type of the first value of a field.
+    pub(in crate::dialect) first_type: Option<Kind>,
+    /// Whether that value is text that spells a time.
+    pub(in crate::dialect) is_first_a_time: bool,
     /// A type that is stored instead of the sought one: text or a number.
     pub(super) other_type: Option<Kind>,
     /// A stored path that differs only in case.
@@ -74,7 +81,7 @@ impl Probe {
         Probe { collection: field.collection.clone(), target: Some((field.path.clone(), sought)) }
     }
 
-    pub(super) fn for_field(collection: &CollectionName, path: &Path) -> Probe {
+    pub(in crate::dialect) fn for_field(collection: &CollectionName, path: &Path) -> Probe {
         Probe { collection: collection.clone(), target: Some((path.clone(), Sought::Any)) }
     }
 
@@ -86,7 +93,8 @@ impl Probe {
         evidence.examined += 1;
 
         let Some((path, sought)) = &self.target else { return add_names(document, &mut evidence.names) };
-        match (*sought, path.value(document).map(Value::kind)) {
+        let value = path.value(document);
+        match (*sought, value.map(Value::kind)) {
             (Sought::FirstName, _) => examine_first_name(path, document, evidence),
             (Sought::Any, None) if evidence.other_spelling.is_none() => {
                 evidence.other_spelling = stored_spelling(path, document);
@@ -94,7 +102,11 @@ impl Probe {
                     evidence.similar_spelling.take().or_else(|| similar_spelling(path, document));
             }
             (_, None) => {}
-            (Sought::Any, Some(_)) => evidence.is_found = true,
+            (Sought::Any, Some(kind)) => {
+                evidence.is_found = true;
+                evidence.first_type = Some(kind);
+                evidence.is_first_a_time = value.is_some_and(is_time_text);
+            }
             (Sought::NonText, Some(kind)) => evidence.is_found = !matches!(kind, Kind::String | Kind::Null),
             (Sought::Kind(sought), Some(kind)) if sought == kind => evidence.is_found = true,
             (Sought::Kind(_), Some(kind @ (Kind::String | Kind::Number))) => evidence.other_type = Some(kind),

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::strictness::{Confirmations, Warning};
+use crate::dialect::comparisons::Assignment;
 use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
 use crate::document::path::Path;
@@ -15,10 +17,16 @@ pub struct References {
     pub is_search: bool,
     /// The warnings that need no documents.
     pub warnings: BTreeSet<String>,
+    /// Like `warnings`, for those that reject a statement only at the highest strictness.
+    pub(in crate::dialect) further_warnings: BTreeSet<Warning>,
+    pub confirmations: Confirmations,
+    pub(in crate::dialect) assignments: Vec<Assignment>,
     /// The collection of an `INSERT`, which is created even if the statement searches others.
     pub(in crate::dialect) target: Option<CollectionName>,
     pub(in crate::dialect) fields: BTreeSet<FieldReference>,
     pub(in crate::dialect) guesses: BTreeSet<Guess>,
+    /// The guesses in subqueries, which fall back on an enclosing query.
+    pub(in crate::dialect) nested_guesses: BTreeSet<Guess>,
     /// For a write, the texts of [`Role::LoneText`] that are the names of columns of a derived table.
     pub(in crate::dialect) texts_like_columns: BTreeSet<String>,
     /// For a write, the fields that it reads, each with the place of its first occurrence.
@@ -46,7 +54,7 @@ pub struct SourceField {
 }
 
 /// An unqualified field of a join.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Guess {
     pub path: Path,
     pub collections: Vec<CollectionName>,
@@ -96,16 +104,20 @@ pub enum Role {
 }
 
 impl Role {
+    /// The type that the statement expects of the field; `None` if the role concerns its name.
+    pub fn expected_type(self) -> Option<&'static str> {
+        match self {
+            Role::LikeOperand | Role::ComparedWithText => Some("text"),
+            Role::ArrayOperand => Some("array"),
+            Role::BesideInterval => Some("interval"),
+            Role::ComparedWithNumber => Some("number"),
+            Role::ComparedWithDate => Some("date"),
+            _ => None,
+        }
+    }
+
     /// Whether it concerns the type of a field rather than its name.
     pub fn is_about_type(self) -> bool {
-        matches!(
-            self,
-            Role::LikeOperand
-                | Role::ArrayOperand
-                | Role::BesideInterval
-                | Role::ComparedWithText
-                | Role::ComparedWithNumber
-                | Role::ComparedWithDate
-        )
+        self.expected_type().is_some()
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use super::probe::{Evidence, Probe};
 use super::references::{FieldReference, Guess, References, Role};
 use super::spelling::{equals_ignoring_case, is_misspelling};
+use super::strictness::Warning;
 use crate::document::names::quote_truncated;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName};
-use crate::error::Error;
 
 /// The uses of fields that are checked for one statement.
 const MAX_FIELDS: usize = 1_024;
@@ -19,11 +19,6 @@ const MAX_SUGGESTION_CANDIDATES: usize = 256;
 
 const LONE_TEXT_REMEDY: &str = "remove the single quotes, or cast it to TEXT";
 
-/// The error of a statement that has these warnings in strict mode.
-pub fn strict_error(warnings: Vec<String>) -> Error {
-    Error::bad_request(format!("strict mode: {}", warnings.join(". "))).with("warnings", warnings)
-}
-
 impl References {
     /// The probes whose evidence the warnings need. They may repeat.
     pub fn probes(&self) -> impl Iterator<Item = Probe> {
@@ -32,25 +27,33 @@ impl References {
     }
 
     /// The warnings about fields and operands. A field that is merely absent gets none.
-    pub fn field_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<String> {
-        let mut warnings: Vec<String> =
-            self.with_evidence(evidence).filter_map(|(field, evidence)| of_field(field, evidence)).collect();
-        warnings.extend(self.guesses.iter().filter_map(|guess| of_guess(guess, evidence)));
+    pub fn field_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<Warning> {
+        let of_field = |(field, evidence)| Some(about(field, of_field(field, evidence)?));
+        let mut warnings: Vec<Warning> = self.with_evidence(evidence).filter_map(of_field).collect();
+        warnings.extend(self.guesses.iter().filter_map(|guess| of_guess(guess, evidence)).map(Warning::from));
         warnings.dedup();
         warnings
     }
 
     /// The warnings that only a strict write gets, because optional fields, new fields and labels may look the same.
-    pub fn strict_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<String> {
-        let mut warnings: Vec<String> =
-            self.with_evidence(evidence).filter_map(|(field, evidence)| self.strict_warning(field, evidence)).collect();
+    pub fn strict_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<Warning> {
+        let of_field = |(field, evidence)| Some(about(field, self.strict_warning(field, evidence)?));
+        let mut warnings: Vec<Warning> = self.with_evidence(evidence).filter_map(of_field).collect();
         warnings.dedup();
 
         let of_text = |text: &String| {
-            format!("{} is read as text, but there is such a column: {LONE_TEXT_REMEDY}", quote_truncated(text))
+            let name = quote_truncated(text);
+            Warning::about(text, format!("{name} is read as text, but there is such a column: {LONE_TEXT_REMEDY}"))
         };
         warnings.extend(self.texts_like_columns.iter().map(of_text));
         warnings
+    }
+
+    /// The warnings that reject a statement only at the highest strictness, except those about its comparisons.
+    pub fn further_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<Warning> {
+        let of_guesses = self.nested_guesses.iter().filter_map(|guess| of_nested_guess(guess, evidence));
+        let warnings = of_guesses.map(Warning::from).chain(self.further_warnings.iter().cloned());
+        warnings.filter(|warning| !self.confirmations.covers(warning)).collect()
     }
 
     fn strict_warning(&self, field: &FieldReference, evidence: &Evidence) -> Option<String> {
@@ -94,7 +97,7 @@ impl References {
         name: &CollectionName,
         existing: &[CollectionName],
         is_strict: bool,
-    ) -> Option<String> {
+    ) -> Option<Warning> {
         let existing = existing.iter().filter(|known| *known != name).map(|known| known.as_str());
         let other_case = existing.clone().find(|known| equals_ignoring_case(known, name.as_str()));
         let mut candidates = existing.take(MAX_SUGGESTION_CANDIDATES);
@@ -108,7 +111,8 @@ impl References {
 
         let suggestion = meant.map(|known| format!("; did you mean {}?", quote_truncated(known))).unwrap_or_default();
         let problem = if is_search || is_strict { "does not exist" } else { "did not exist" };
-        Some(format!("collection {} {problem} in {db}{suggestion}", quote_truncated(name.as_str())))
+        let text = format!("collection {} {problem} in {db}{suggestion}", quote_truncated(name.as_str()));
+        Some(Warning::about(name.as_str(), text))
     }
 }
 
@@ -128,6 +132,25 @@ fn of_guess(guess: &Guess, evidence: &BTreeMap<Probe, Evidence>) -> Option<Strin
     Some(format!(
         "{name} occurs in {one} and in {other}, and the first documents have decided between them: qualify it"
     ))
+}
+
+/// A field that no source has in its first documents belongs to an enclosing query.
+fn of_nested_guess(guess: &Guess, evidence: &BTreeMap<Probe, Evidence>) -> Option<String> {
+    let found = |probe: Probe| Some((evidence.get(&probe).filter(|evidence| evidence.is_found)?, probe.collection));
+    let owners: Vec<_> = probes_of(guess).filter_map(found).collect();
+    let (_, owner) = owners.first().filter(|_| owners.iter().all(|(evidence, _)| evidence.is_found_late))?;
+
+    let name = quote_truncated(guess.path.text());
+    Some(format!(
+        "{name} occurs only in later documents of {owner}, so it is read from the enclosing query: qualify it"
+    ))
+}
+
+fn about(field: &FieldReference, text: String) -> Warning {
+    match field.role.expected_type() {
+        Some(expected) => Warning::about(format!("{} with {expected}", field.path.text()), text),
+        None => Warning::about(field.path.text(), text),
+    }
 }
 
 fn absence(field: &FieldReference) -> String {

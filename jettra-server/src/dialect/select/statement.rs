@@ -53,10 +53,14 @@ impl Select {
 
         let mut planner = Planner::new(executor, self.model);
         let plan = planner.statement(&query)?;
-        let is_composite = self
-            .block()
-            .is_none_or(|block| !block.subqueries.is_empty() || !matches!(block.sources[..], [] | [Source::Stored(_)]));
+        let is_composite = self.is_composite();
         Ok((plan, Preparation { is_composite, fields: finder.choices.into_inner(), subqueries: planner.finished }))
+    }
+
+    /// Whether it has a join, a subquery or a set operation.
+    pub(in crate::dialect) fn is_composite(&self) -> bool {
+        self.block()
+            .is_none_or(|block| !block.subqueries.is_empty() || !matches!(block.sources[..], [] | [Source::Stored(_)]))
     }
 
     /// The first collection after `FROM`; empty without one.

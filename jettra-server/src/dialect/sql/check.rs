@@ -6,7 +6,7 @@ use super::infer;
 use super::names::Resolver;
 use super::term::{AggregateCall, AggregateForm, Kind, Term};
 use crate::dialect::data_type::DataType;
-use crate::dialect::diagnostics::Role;
+use crate::dialect::diagnostics::{Role, Warning};
 use crate::dialect::scalar::{Function, Operator, Relation, Test};
 use crate::dialect::select::Summary;
 use crate::document::ValueModel;
@@ -40,6 +40,9 @@ pub(super) fn operands(term: &Term, model: ValueModel, names: &mut Resolver<'_>)
             }
         }
         (Kind::Test(Test::AnyOf(_)), [_, array]) => checker.array_operand(array)?,
+        (Kind::Test(Test::And | Test::Or | Test::Not), operands) => {
+            operands.iter().for_each(|operand| checker.condition(operand));
+        }
         (Kind::Arithmetic(operators), operands) => checker.arithmetic(operators, operands),
         _ => {}
     }
@@ -88,6 +91,19 @@ impl Checker<'_, '_> {
             _ => return,
         };
         self.record(operand, role);
+    }
+
+    fn condition(&mut self, operand: &Term) {
+        let name = match &operand.data_type {
+            DataType::Unknown | DataType::Null | DataType::Boolean | DataType::IdOrOther => return,
+            DataType::TemporalOrOther => return,
+            known => known.name().unwrap_or("number"),
+        };
+        let text = format!(
+            "an operand of AND, OR or NOT has the type {name}, so it is neither true nor false: write a whole comparison, \
+             and separate the assignments of SET by commas"
+        );
+        self.names.warn_further(Warning::about(format!("{name} with boolean"), text));
     }
 
     fn like_operand(&mut self, operand: &Term) {

@@ -6,6 +6,7 @@ use super::clause::Clause;
 use super::context::Context;
 use super::names::Named;
 use super::query::Builder;
+use super::term::Typed;
 use crate::dialect::change::Change;
 use crate::dialect::diagnostics::Role;
 use crate::dialect::operation::{Condition, Returning, Statement};
@@ -69,7 +70,9 @@ fn change(assignments: &[Assignment], builder: &mut Builder<'_, '_>) -> Result<C
         }
 
         let value = builder.walker(Clause::Set).assigned_value(value)?;
-        let value = input.fold(builder.finish(value, Clause::Set)?.scalar)?;
+        let Typed { scalar, data_type } = builder.finish(value, Clause::Set)?;
+        let value = input.fold(scalar)?;
+        builder.context().names.record_assignment(&path, &value, &data_type);
         builder.context().names.record_own_field(&path, Role::Assigned);
         all.push((path, value));
     }

@@ -12,7 +12,7 @@ use super::query::Builder;
 use super::syntax::{self, Grammar, Syntax};
 use super::{index, insert, modify};
 use crate::dialect::action::{Action, Catalog, Environment, Parsed};
-use crate::dialect::diagnostics::AliasDecisions;
+use crate::dialect::diagnostics::{AliasDecisions, Confirmations};
 use crate::dialect::operation::Statement;
 use crate::dialect::select::{FieldFinder, Query, Rebind, Select};
 use crate::error::{Error, Result};
@@ -38,7 +38,8 @@ pub(in crate::dialect) fn parse(
     catalog: Catalog<'_>,
 ) -> Result<Parsed> {
     let source = Source { text, parameters, way, environment };
-    let (mut bound, findings) = source.bind(catalog, None)?;
+    let (mut bound, mut findings) = source.bind(catalog, None)?;
+    findings.references.confirmations = Confirmations::of_statement(text);
     if let (Ok(statement), true) = (&mut bound, findings.is_provisional) {
         let text = QueryText {
             text: text.to_owned(),

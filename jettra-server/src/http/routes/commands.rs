@@ -8,6 +8,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::cursors;
+use crate::dialect::diagnostics::Strictness;
 use crate::dialect::{DatabaseCommand, ResultColumn};
 use crate::document::DatabaseName;
 use crate::document::value::type_loss;
@@ -52,7 +53,8 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
 
     let batch = cursors::batch_size(request)?;
     let options = options(request, batch)?;
-    let needs_owner = options.is_strict || options.wants_columns || matches!(options.layout, Layout::Csv { .. });
+    let needs_owner =
+        options.strictness != Strictness::Off || options.wants_columns || matches!(options.layout, Layout::Csv { .. });
     if let Some(owner) = other_owner(app, request).filter(|_| needs_owner) {
         return on_owner(app, request, &owner, options).boxed().await;
     }
@@ -97,7 +99,14 @@ fn options(request: &Request, batch: Option<usize>) -> Result<Options> {
         "csv" => Layout::Csv { is_raw },
         other => return Err(not_one_of("format", other, "json, csv")),
     };
-    Ok(Options { layout, is_strict: query.flag("strict")?, wants_columns })
+
+    let strictness = match query.get("strict") {
+        None | Some("false") => Strictness::Off,
+        Some("true") => Strictness::Basic,
+        Some("all") => Strictness::All,
+        Some(other) => return Err(not_one_of("strict", other, "true, false, all")),
+    };
+    Ok(Options { layout, strictness, wants_columns })
 }
 
 /// The node of the request's transaction, unless it is this one.

@@ -15,6 +15,10 @@ impl RowKey {
         RowKey(conversions.iter().any(Option::is_some).then(|| conversions.into()))
     }
 
+    pub(crate) fn conversion(&self, position: usize) -> Option<Conversion> {
+        *self.0.as_ref()?.get(position)?
+    }
+
     pub(in crate::query) fn of(&self, row: Value<'_>, collation: &Collation) -> Vec<u8> {
         let Some(conversions) = &self.0 else { return collation.key(row) };
 

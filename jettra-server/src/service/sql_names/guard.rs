@@ -10,7 +10,7 @@ use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::state::{Access, Modify};
 
-/// Whether the guard may reject the command. If so, this node must evaluate the statement.
+/// Whether the guard may reject the command or warn about it. If so, this node must evaluate the statement.
 pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard, command: &Modify) -> Result<bool> {
     let ids = match &command.access {
         Access::Id(id) => vec![id],
@@ -26,6 +26,9 @@ pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard
     let read_at = state.applied().rev;
     let mut documents = read(service, command, ids.clone()).await?;
     documents.iter().for_each(|document| guard.accept_fields_of(command.model.value(document)));
+    if has_mismatch(&guard, &documents) {
+        return Ok(true);
+    }
     if guard.is_satisfied() {
         return Ok(false);
     }
@@ -37,6 +40,13 @@ pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard
         documents.iter().for_each(|document| guard.accept_fields_of(command.model.value(document)));
     }
     Ok(documents.iter().any(|document| guard.suspects(command.model.value(document))))
+}
+
+/// Where a mismatch is an error, the checks of names have already waited for this node to be current.
+fn has_mismatch(guard: &WriteGuard, documents: &[Bytes]) -> bool {
+    let mut survey = guard.types.survey();
+    documents.iter().for_each(|document| survey.observe_match(document));
+    survey.has_suspects()
 }
 
 async fn read(service: &Service, command: &Modify, ids: Vec<DocumentId>) -> Result<Vec<Bytes>> {

@@ -34,7 +34,13 @@ pub fn of_collection(source: &dyn Source, findings: &mut Findings) -> Result<()>
     let mut remaining = usize::try_from(source.count()).unwrap_or(usize::MAX);
     for order in [Order::Ascending, Order::Descending] {
         let documents = source.documents(Unbounded, Unbounded, order).take(remaining);
+        let open: Vec<usize> = (0..findings.len()).filter(|probe| !findings[*probe].1.is_found).collect();
         remaining -= examine(documents.map(|found| Ok(found?.body)), source.model(), findings)?;
+
+        for probe in open.into_iter().filter(|_| order == Order::Descending) {
+            let (_, evidence) = &mut findings[probe];
+            evidence.is_found_late = evidence.is_found;
+        }
     }
     Ok(())
 }

@@ -10,18 +10,16 @@ use tokio::time::Instant;
 use super::cache::Version;
 use super::sample::{self, Findings};
 use crate::cluster::Consistency;
-use crate::dialect::diagnostics::{Evidence, Probe, References, strict_error};
+use crate::dialect::TypeCheck;
+use crate::dialect::diagnostics::{Evidence, MAX_WARNINGS, Probe, References, Strictness, Warning, strict_error};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
-use crate::query::Database;
+use crate::query::{Budget, Database};
 use crate::service::catalog::system_views;
 use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::service::{access, transactions};
 use crate::state::{Pin, State};
-
-/// The warnings of one statement.
-const MAX_WARNINGS: usize = 8;
 
 /// The check of one statement.
 pub struct NameCheck<'a> {
@@ -30,9 +28,12 @@ pub struct NameCheck<'a> {
     pub db: &'a DatabaseName,
     pub model: ValueModel,
     pub references: &'a References,
+    /// A write runs this check itself.
+    pub types: &'a TypeCheck,
     pub writes: bool,
-    /// Whether a warning is an error.
-    pub is_strict: bool,
+    /// See [`may_sample`].
+    pub may_sample: bool,
+    pub strictness: Strictness,
 }
 
 /// The facts about a statement's names.
@@ -42,39 +43,75 @@ struct Observations {
     evidence: BTreeMap<Probe, Evidence>,
 }
 
+#[derive(Default)]
+struct Warnings {
+    /// These are errors in either strict mode.
+    basic: Vec<Warning>,
+    further: Vec<Warning>,
+}
+
+/// Warnings name stored fields, and some roles may insert or create indexes without reading.
+pub fn may_sample(context: &Context, db: &DatabaseName, references: &References) -> bool {
+    !references.collections.is_empty() && !db.is_system() && access::check_read(&context.principal, db).is_ok()
+}
+
+impl Warnings {
+    fn is_empty(&self) -> bool {
+        self.basic.is_empty() && self.further.is_empty()
+    }
+
+    /// Adds further warnings, unless there is one about their subject.
+    fn extend(&mut self, warnings: Vec<Warning>) {
+        for warning in warnings {
+            if !self.basic.iter().chain(&self.further).any(|known| known.repeats(&warning)) {
+                self.further.push(warning);
+            }
+        }
+    }
+
+    fn into_texts(self) -> Vec<String> {
+        let further = self.further.into_iter().map(Warning::with_confirmation);
+        self.basic.into_iter().map(|warning| warning.text).chain(further).take(MAX_WARNINGS).collect()
+    }
+}
+
 impl NameCheck<'_> {
     /// Runs the statement's `execution`, and returns its result with the warnings.
     pub async fn around<T>(&self, execution: impl Future<Output = Result<T>>) -> Result<(T, Vec<String>)> {
-        if self.is_strict {
-            self.check_strictly().boxed().await?;
-            return Ok((execution.await?, Vec::new()));
-        }
-        if !self.may_sample() {
-            return Ok((execution.await?, self.warnings(&Observations::default())?));
+        let result;
+        let mut warnings;
+        if self.is_strict() {
+            warnings = self.check_strictly().boxed().await?;
+            result = execution.await?;
+        } else if !self.may_sample {
+            result = execution.await?;
+            warnings = self.warnings(&Observations::default())?;
+        } else if self.writes || self.context.transaction.is_some() {
+            // A write changes the evidence, and a streamed result occupies its transaction until it has been sent.
+            warnings = self.before_execution().boxed().await.unwrap_or_default();
+            result = execution.await?;
+        } else {
+            // After the read, this node is as current as the caller requires.
+            result = execution.await?;
+            let observed = self.observe(None).boxed().await;
+            warnings = observed.and_then(|observed| self.warnings(&observed)).unwrap_or_default();
         }
 
-        // A write changes the evidence, and a streamed result occupies its transaction until it has been sent.
-        if self.writes || self.context.transaction.is_some() {
-            let warnings = self.before_execution().boxed().await.unwrap_or_default();
-            return Ok((execution.await?, warnings));
+        if self.strictness != Strictness::All {
+            self.check_joins().await;
         }
-
-        // After the read, this node is as current as the caller requires.
-        let result = execution.await?;
-        let observed = self.observe(None).boxed().await;
-        Ok((result, observed.and_then(|observed| self.warnings(&observed)).unwrap_or_default()))
+        warnings.extend(self.types.take_warnings());
+        Ok((result, warnings.into_texts()))
     }
 
-    /// Warnings name stored fields, and some roles may insert or create indexes without reading.
-    fn may_sample(&self) -> bool {
-        !self.references.collections.is_empty()
-            && !self.db.is_system()
-            && access::check_read(&self.context.principal, self.db).is_ok()
+    fn is_strict(&self) -> bool {
+        self.strictness != Strictness::Off
     }
 
-    /// Fails if the statement has a warning. The evidence includes every acknowledged write that the statement would see.
-    async fn check_strictly(&self) -> Result<()> {
-        let observed = if !self.may_sample() {
+    /// Fails for the warnings that are errors, and returns the others. The evidence includes every acknowledged write that
+    /// the statement would see.
+    async fn check_strictly(&self) -> Result<Warnings> {
+        let observed = if !self.may_sample {
             Observations::default()
         } else if self.context.transaction.is_some() {
             self.observe_transaction().await?
@@ -86,16 +123,23 @@ impl NameCheck<'_> {
             self.observe(None).await?
         };
 
-        // An earlier attempt may have changed the evidence, and a retry must get its result.
-        let warnings = self.warnings(&observed)?;
-        if warnings.is_empty() || (self.writes && transactions::was_applied(self.service, self.context).await?) {
-            return Ok(());
+        let mut warnings = self.warnings(&observed)?;
+        if self.strictness == Strictness::All {
+            self.check_joins().await;
+            warnings.extend(self.types.take_warnings());
+            warnings.basic.append(&mut warnings.further);
         }
-        Err(strict_error(warnings))
+
+        // An earlier attempt may have changed the evidence, and a retry must get its result.
+        let errors = std::mem::take(&mut warnings.basic);
+        if errors.is_empty() || (self.writes && transactions::was_applied(self.service, self.context).await?) {
+            return Ok(warnings);
+        }
+        Err(strict_error(errors, self.strictness))
     }
 
     /// This node may be behind, and its state lacks a transaction's writes. Only a doubtful statement pays for more.
-    async fn before_execution(&self) -> Result<Vec<String>> {
+    async fn before_execution(&self) -> Result<Warnings> {
         let observed = self.observe(None).await?;
         let warnings = self.warnings(&observed)?;
 
@@ -114,26 +158,49 @@ impl NameCheck<'_> {
         let barrier = self.service.cluster.ready_to_read(&self.context.call, Consistency::Lease, None);
         match tokio::time::timeout(self.service.brief_wait(self.context), barrier).await {
             Ok(Ok(_)) => self.warnings(&self.observe(None).await?),
-            _ => Ok(Vec::new()),
+            _ => Ok(Warnings::default()),
         }
     }
 
-    fn warnings(&self, observed: &Observations) -> Result<Vec<String>> {
+    fn warnings(&self, observed: &Observations) -> Result<Warnings> {
         let references = self.references;
-        let mut warnings = Vec::new();
+        let mut basic = Vec::new();
         if !observed.missing.is_empty() {
             let existing = self.service.cluster.state()?.list_collections(self.db);
-            let warning = |name| references.collection_warning(self.db, name, &existing, self.is_strict);
-            warnings.extend(observed.missing.iter().take(MAX_WARNINGS).filter_map(warning));
+            let warning = |name| references.collection_warning(self.db, name, &existing, self.is_strict());
+            basic.extend(observed.missing.iter().take(MAX_WARNINGS).filter_map(warning));
         }
 
-        warnings.extend(references.field_warnings(&observed.evidence));
-        if self.is_strict && self.writes {
-            warnings.extend(references.strict_warnings(&observed.evidence));
+        basic.extend(references.field_warnings(&observed.evidence));
+        if self.is_strict() && self.writes {
+            basic.extend(references.strict_warnings(&observed.evidence));
         }
-        warnings.extend(references.warnings.iter().cloned());
-        warnings.truncate(MAX_WARNINGS);
-        Ok(warnings)
+        basic.extend(references.warnings.iter().cloned().map(Warning::from));
+        if self.strictness != Strictness::Basic {
+            basic.retain(|warning| !references.confirmations.covers(warning));
+        }
+        Ok(Warnings { basic, further: references.further_warnings(&observed.evidence) })
+    }
+
+    /// Checks the comparisons of a query that the samples have left open, in the newest documents of this node.
+    async fn check_joins(&self) {
+        if self.writes || self.types.is_settled() {
+            return;
+        }
+        let Ok(state) = self.service.cluster.state() else { return };
+        let memory = self.service.query_memory.clone();
+        let types = self.types.clone();
+        let db = self.db.clone();
+        let model = self.model;
+
+        // The search is limited by its number of documents.
+        let checked = self.service.blocking(move || {
+            let pin = state.pin();
+            let model = state.value_model_at(&db, &pin).unwrap_or(model);
+            let database = Arc::new(Database::at(state, db, pin, model));
+            types.survey().finish(&database, &Budget::new(&memory, || Ok(())), false)
+        });
+        checked.boxed().await.ok();
     }
 
     /// Observes the stored documents at `snapshot`, or else the newest ones. With cached evidence it does not wait.
@@ -143,7 +210,8 @@ impl NameCheck<'_> {
         let now = Instant::now();
 
         let mut observed = Observations::default();
-        observed.evidence.extend(self.references.probes().map(|probe| (probe, Evidence::default())));
+        let of_joins = self.types.probes().filter(|_| !self.writes);
+        observed.evidence.extend(self.references.probes().chain(of_joins).map(|probe| (probe, Evidence::default())));
         for name in &self.references.collections {
             let Some(version) = version_of(&state, self.db, name, &catalog) else {
                 // These collections are computed, or appear with their first document.
@@ -156,8 +224,11 @@ impl NameCheck<'_> {
             let mut uncached = Findings::new();
             for (probe, evidence) in observed.evidence.iter_mut().filter(|(probe, _)| probe.collection == *name) {
                 let cache = &self.service.name_evidence;
-                match if self.is_strict { cache.get_current(&version, probe) } else { cache.get(&version, probe, now) }
-                {
+                match if self.is_strict() {
+                    cache.get_current(&version, probe)
+                } else {
+                    cache.get(&version, probe, now)
+                } {
                     Some(cached) => *evidence = cached,
                     None => uncached.push((probe.clone(), Evidence::default())),
                 }
@@ -165,6 +236,11 @@ impl NameCheck<'_> {
             if !uncached.is_empty() {
                 observed.evidence.extend(self.sample(name.clone(), snapshot.cloned(), uncached).await?);
             }
+        }
+
+        // A transaction may have changed the sampled documents.
+        if !self.writes || self.context.transaction.is_none() {
+            self.types.accept(&observed.evidence);
         }
         Ok(observed)
     }

@@ -23,7 +23,8 @@ pub(in crate::service) async fn run(
     let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
 
     let write_guard = &spec.modification.condition.guard;
-    if !write_guard.is_satisfied() && guard::may_reject(service, context, write_guard, &command).boxed().await? {
+    let needs_document = !write_guard.is_satisfied() || !write_guard.types.is_settled();
+    if needs_document && guard::may_reject(service, context, write_guard, &command).boxed().await? {
         return Ok(None);
     }
 

@@ -119,6 +119,7 @@ impl UpdateSpec {
         let database = Arc::new(database.with_notations(self.notations));
         let executor = database.executor(budget.clone());
         let mut guard = self.modification.condition.guard.clone();
+        let mut survey = self.modification.condition.guard.types.survey();
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         // The cap lets the reservation delay a statement, but not fail it. `RETURNING` reserves memory itself.
         let max_reserved = if self.returning.is_some() { 0 } else { budget.max_required_bytes() / 4 };
@@ -136,6 +137,7 @@ impl UpdateSpec {
             if !condition.holds(&found.body)? {
                 continue;
             }
+            survey.observe_match(&found.body);
             let part_bytes = bytes.max(gathered.stored_bytes as usize);
             let is_full = part.is_some_and(|part| part.is_full(gathered.matched as usize, part_bytes));
             if let Some(last) = last.as_ref().filter(|_| is_full) {
@@ -192,6 +194,7 @@ impl UpdateSpec {
             }
             last = part.is_some().then_some(found);
         }
+        survey.finish(&database, budget, !gathered.writes.is_empty())?;
         if gathered.matched == 0
             && self.modification.is_upsert
             && let Some(editor) = &editor

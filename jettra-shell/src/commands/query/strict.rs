@@ -10,6 +10,16 @@ use crate::shell::Shell;
 
 /// The beginning of the error with which a server before 0.6.0 rejects strict mode, before it runs anything.
 const UNSUPPORTED: &str = "POST /api/command takes no parameter";
+/// The same for `strict=all` and a server of 0.6.0.
+const UNSUPPORTED_LEVEL: &str = "strict: \"all\" is not";
+
+/// The warnings that reject a statement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Level {
+    Off,
+    Basic,
+    All,
+}
 
 /// The output of a statement.
 pub struct Response {
@@ -27,30 +37,49 @@ pub async fn send(shell: &Shell, database: &str, query: &BoundQuery<'_>) -> Resu
         shell.client.stream_command_with(database, &query.text, &query.values, &options).await
     };
 
+    let mut level = level(shell, &query.text);
     let mut are_warnings_accepted = false;
-    if is_strict(shell, &query.text) {
-        match run(shell.reading().strict()).await {
-            Ok(output) => return Ok(Response { output, are_warnings_accepted }),
-            Err(Error::Server { message, .. }) if message.starts_with(UNSUPPORTED) => {}
+    loop {
+        let options = match level {
+            Level::Off => shell.reading(),
+            Level::Basic => shell.reading().strict(),
+            Level::All => shell.reading().strict_all(),
+        };
+        level = match (run(options).await, level) {
+            (Ok(output), _) => return Ok(Response { output, are_warnings_accepted }),
+            (Err(error), Level::Off) => return Err(query.failure(error)),
+            (Err(Error::Server { message, .. }), Level::All) if message.starts_with(UNSUPPORTED_LEVEL) => {
+                note("the node is older than 0.7.0, so the statement gets only the basic checks of strict mode");
+                Level::Basic
+            }
+            (Err(Error::Server { message, .. }), _) if message.starts_with(UNSUPPORTED) => {
+                if level == Level::All {
+                    note("the node has no strict mode, so the statement runs without it");
+                }
+                Level::Off
+            }
             // `--yes` does not answer this question, because its author had not seen the warnings.
-            Err(error) if shell.is_at_prompt() && !error.warnings().is_empty() => {
+            (Err(error), _) if shell.is_at_prompt() && !error.warnings().is_empty() => {
                 error.warnings().into_iter().for_each(note);
                 Shell::ask("Nothing has been written. Run the statement anyway?")?;
                 are_warnings_accepted = true;
+                Level::Off
             }
-            Err(error) => return Err(query.failure(error)),
-        }
+            (Err(error), _) => return Err(query.failure(error)),
+        };
     }
-
-    let output = run(shell.reading()).await.map_err(|error| query.failure(error))?;
-    Ok(Response { output, are_warnings_accepted })
 }
 
-fn is_strict(shell: &Shell, query: &str) -> bool {
+fn level(shell: &Shell, query: &str) -> Level {
     let is_write = inspect::is_sql_write(query);
-    let is_default = match shell.is_at_prompt() {
-        true => is_write,
-        false => shell.settings.is_script && (is_write || inspect::is_select(query)),
-    };
-    is_default && !shell.settings.allows_warnings
+    if shell.settings.allows_warnings || !(is_write || inspect::is_select(query)) {
+        return Level::Off;
+    }
+
+    match shell.is_at_prompt() {
+        _ if shell.settings.rejects_all_warnings => Level::All,
+        true if is_write => Level::All,
+        false if shell.settings.is_script => Level::Basic,
+        _ => Level::Off,
+    }
 }

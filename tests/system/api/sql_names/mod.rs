@@ -1,10 +1,12 @@
 //! SQL that misreads a name or an operand.
 
 mod aliases;
+mod generated_writes;
 mod guard;
 mod misspellings;
 mod shop;
 mod strict;
+mod types;
 mod warnings;
 
 use serde_json::{Value, json};

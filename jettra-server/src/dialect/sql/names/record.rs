@@ -5,7 +5,9 @@ use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use super::resolver::{Capture, Documents, Resolver};
 use super::scope::Scope;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
-use crate::dialect::diagnostics::{FieldReference, Guess, Role, SourceField, is_misspelling};
+use crate::dialect::comparisons::Assignment;
+use crate::dialect::data_type::DataType;
+use crate::dialect::diagnostics::{FieldReference, Guess, Role, SourceField, Warning, is_misspelling};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
@@ -34,6 +36,16 @@ impl Resolver<'_> {
     /// Adds a warning that needs no documents.
     pub fn warn(&mut self, warning: impl Into<String>) {
         self.findings.references.warnings.insert(warning.into());
+    }
+
+    /// Like [`Self::warn`], for a check that `strict=true` does not enforce.
+    pub fn warn_further(&mut self, warning: Warning) {
+        self.findings.references.further_warnings.insert(warning);
+    }
+
+    /// Records an assignment of `SET` for the check of comparisons.
+    pub fn record_assignment(&mut self, path: &Path, value: &Scalar, data_type: &DataType) {
+        self.findings.references.assignments.extend(Assignment::new(path, value, data_type, self.input.model()));
     }
 
     pub fn begin_returning(&mut self) {
@@ -147,6 +159,9 @@ impl Resolver<'_> {
 
         let scope = &self.levels[level].scope;
         let guess = Guess { path, collections: scope.collections().collect(), is_column: scope.has_column(name) };
+        if level > 0 && !guess.is_column {
+            self.findings.references.nested_guesses.insert(guess.clone());
+        }
         self.findings.references.guesses.insert(guess);
     }
 

@@ -92,7 +92,8 @@ impl Relation {
         }
     }
 
-    fn accepts(self, order: Option<Ordering>) -> bool {
+    /// Whether it holds for two values in this order; `None` if they are not comparable.
+    pub fn accepts(self, order: Option<Ordering>) -> bool {
         match self {
             Relation::Equal => order == Some(Ordering::Equal),
             Relation::NotEqual => order != Some(Ordering::Equal),

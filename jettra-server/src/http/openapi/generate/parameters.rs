@@ -35,6 +35,11 @@ impl Parameter {
         Parameter { is_header: true, ..self }
     }
 
+    /// Also accepts one word.
+    pub fn or_word(self, word: &str) -> Self {
+        Parameter { schema: json!({"anyOf": [self.schema, {"type": "string", "enum": [word]}]}), ..self }
+    }
+
     pub fn pattern(mut self, pattern: &str) -> Self {
         self.schema["pattern"] = pattern.into();
         self

@@ -98,7 +98,15 @@ pub fn queries() -> Vec<Operation> {
                      statement does not determine them.",
                 ),
             )
-            .parameter(flag("strict", true, "Fail with `bad_request`, before anything is written, if SQL has a warning."))
+            .parameter(
+                flag(
+                    "strict",
+                    true,
+                    "Fail with `bad_request`, before anything is written, if SQL has a warning: with `true` one of the \
+                     basic checks, which never change, and with `all` any that the statement does not confirm.",
+                )
+                .or_word("all"),
+            )
             .parameter(choice("format", &["json", "csv"], "With `csv`, the rows of `SELECT` or `RETURNING` are a CSV file."))
             .parameter(flag("raw", false, "In CSV, do not escape text that a spreadsheet would run as a formula."))
             .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))

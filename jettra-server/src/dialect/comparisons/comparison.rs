@@ -1,0 +1,174 @@
+//! One comparison of two traced operands, and its warning.
+
+use super::kinds::{Kinds, Reading};
+use crate::dialect::diagnostics::{Probe, Warning};
+use crate::dialect::scalar::{Conversion, Function, Relation, Scalar};
+use crate::document::names::quote_truncated;
+use crate::document::path::Path;
+use crate::document::{CollectionName, Value, ValueModel};
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Comparison {
+    pub demand: Demand,
+    /// If only one is a constant, it is the second.
+    pub operands: [Operand; 2],
+    pub site: Site,
+}
+
+/// What a statement expects of two operands. Except for `Relation`, the second is an example of the expected type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Demand {
+    Relation(Relation),
+    Condition,
+    Pattern,
+    Array,
+    /// The first operand is a path, which must not lead through an array.
+    Path,
+    /// The first operand is a field, whose dates the second must not replace by text.
+    Assignment,
+}
+
+/// The part of a statement that has a comparison.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Site {
+    /// The test with this number among those that `AND`, `OR` and `NOT` combine in the `WHERE` of a write.
+    Where(usize),
+    Set,
+    /// A statement without a target: a query, or that of an `INSERT`.
+    Query,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct Operand {
+    /// Its places are positions in `sources`.
+    pub scalar: Scalar,
+    pub sources: Vec<Source>,
+    /// Whether its text may equal a date or an ObjectId.
+    pub converts_text: bool,
+    /// Whether the elements of its value are compared.
+    pub is_array: bool,
+}
+
+/// One use of a collection. The target of a write has the number 0.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Source {
+    pub number: usize,
+    pub collection: CollectionName,
+}
+
+impl Operand {
+    pub fn constant(&self, model: ValueModel) -> Option<Value<'_>> {
+        self.scalar.constant(model)
+    }
+
+    /// The path that it reads, if it has the stored value or the id for it.
+    pub fn field(&self) -> Option<&Path> {
+        let scalar = match &self.scalar {
+            Scalar::Call(Function::Convert(Conversion::Id), operands) => &operands[0],
+            other => other,
+        };
+        if let (Scalar::Field { path, .. }, false) = (scalar, self.is_array) { Some(path) } else { None }
+    }
+
+    /// The probe that finds its first value.
+    pub fn probe(&self) -> Option<Probe> {
+        Some(Probe::for_field(&self.sources.first()?.collection, self.field()?))
+    }
+
+    /// Its text without values, or the type of a constant.
+    fn label(&self, model: ValueModel) -> String {
+        match self.constant(model) {
+            Some(value) => Kinds::stored(value.kind()).name().to_owned(),
+            None => aggregated(&self.scalar).unwrap_or(&self.scalar).redacted(&[]),
+        }
+    }
+
+    /// A constant by its type, or else its name with the types that it has had.
+    fn describe(&self, kinds: Kinds, model: ValueModel) -> String {
+        let label = self.label(model);
+        match (self.sources.first(), &*label) {
+            (Some(source), _) => format!("{} ({} in {})", quote_truncated(&label), kinds.plural(), source.collection),
+            (None, "text") => label,
+            (None, "array" | "object" | "ObjectId") => format!("an {label}"),
+            (None, _) => format!("a {label}"),
+        }
+    }
+}
+
+impl Comparison {
+    pub fn reading(&self, side: usize) -> Reading {
+        let is_order = matches!(self.demand, Demand::Relation(relation) if !is_equality(relation));
+        Reading { converts_text: self.operands[side].converts_text, is_order }
+    }
+
+    pub fn sources(&self) -> impl Iterator<Item = &Source> {
+        self.operands.iter().flat_map(|operand| &operand.sources)
+    }
+
+    /// Whether one document gives both operands their values.
+    pub fn reads_one_row(&self) -> bool {
+        let first = self.sources().next();
+        self.sources().all(|source| Some(source) == first)
+    }
+
+    /// Whether it reads nothing but the document that a write may change.
+    pub fn reads_only_target(&self) -> bool {
+        self.site != Site::Query && self.sources().all(|source| source.number == 0)
+    }
+
+    /// The words by which a statement confirms it.
+    pub fn subject(&self, model: ValueModel) -> String {
+        let [one, other] = &self.operands;
+        match self.demand {
+            Demand::Path => one.label(model),
+            Demand::Assignment => format!("{} as text", one.label(model)),
+            _ => format!("{} with {}", one.label(model), other.label(model)),
+        }
+    }
+
+    /// The warning if its operands have had only these types.
+    pub fn mismatch(&self, kinds: [Kinds; 2], model: ValueModel) -> Warning {
+        let name = quote_truncated(&self.operands[0].label(model));
+        let one = self.operands[0].describe(kinds[0], model);
+        let other = self.operands[1].describe(kinds[1], model);
+
+        let text = match self.demand {
+            Demand::Relation(_) => format!(
+                "{one} is compared with {other}, and no two of these values are equal or ordered: use CAST, or a value of the same type"
+            ),
+            Demand::Condition => {
+                format!("{one} is used as a condition, but is neither true nor false: compare it with a value")
+            }
+            Demand::Pattern => format!("LIKE matches only text, and is applied to {one}: use CAST(... AS TEXT)"),
+            Demand::Array => format!("ANY matches only the elements of an array, and is applied to {one}: use = or IN"),
+            Demand::Path => format!(
+                "{name} leads through an array, so it is read as NULL: use UNNEST, or the position of an element"
+            ),
+            Demand::Assignment => {
+                format!("SET replaces the dates in {name} by text: write NOW(), DATE '...' or CAST(... AS TIMESTAMP)")
+            }
+        };
+        Warning::about(self.subject(model), text)
+    }
+
+    /// The warning if these two times have another order as text.
+    pub fn misorder(&self, [one, other]: &[String; 2], model: ValueModel) -> Warning {
+        let text = format!(
+            "{} compares the times {} and {} as text, which gives another result than their order in time: use CAST(... AS TIMESTAMP)",
+            quote_truncated(&self.operands[0].label(model)),
+            quote_truncated(one),
+            quote_truncated(other)
+        );
+        Warning::about(self.subject(model), text)
+    }
+}
+
+/// The argument of a traced `ARRAY_AGG` or `STRING_AGG`, which is the first value of its only entry.
+fn aggregated(scalar: &Scalar) -> Option<&Scalar> {
+    let Scalar::Call(Function::Listing(_), lists) = scalar else { return None };
+    lists.first()?.operands().first()?.operands().first()
+}
+
+pub(super) fn is_equality(relation: Relation) -> bool {
+    matches!(relation, Relation::Equal | Relation::NotEqual)
+}

@@ -1,0 +1,24 @@
+//! Finds the comparisons of a statement that meet only values which cannot be compared.
+//!
+//! The statement itself cannot note this: an index or a hash table never pairs values of different types. So each
+//! operand is traced to the collections that it reads, and is evaluated on their documents by the statement's own
+//! expression. One comparable pair of values ends the search, so a correct statement usually pays for one document.
+//!
+//! - `origin`: the stored values behind the columns of a query; `collect`: the comparisons of a statement
+//! - `comparison`: one of them, and its warning; `kinds`: the sets of types; `time_text`: times that are compared as text
+//! - `tally`: the values that one comparison has met; `survey`: the search for them; `decision`: whether they matter
+//! - `check`: the state that the attempts of one statement share
+
+mod check;
+mod collect;
+mod comparison;
+mod decision;
+mod kinds;
+mod origin;
+mod survey;
+mod tally;
+mod time_text;
+
+pub use check::TypeCheck;
+pub(super) use collect::Assignment;
+pub(super) use time_text::is_time_text;
