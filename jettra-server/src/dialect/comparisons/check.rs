@@ -7,7 +7,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
 
-use super::collect::{Assignment, Collector};
+use super::assignment::Assignment;
+use super::collect::Collector;
 use super::comparison::{Comparison, Demand, Source};
 use super::decision::Leaf;
 use super::kinds::Kinds;

@@ -4,21 +4,25 @@
 //! operand is traced to the collections that it reads, and is evaluated on their documents by the statement's own
 //! expression. One comparable pair of values ends the search, so a correct statement usually pays for one document.
 //!
-//! - `origin`: the stored values behind the columns of a query; `collect`: the comparisons of a statement
+//! - `origin`: the stored values behind the columns of a query; `collect`: the constructs of a statement that compare
+//! - `assignment`: those in `SET`; `spelling`: those that allow for two types; `pairing`: the comparisons of two operands
 //! - `comparison`: one of them, and its warning; `kinds`: the sets of types; `time_text`: times that are compared as text
 //! - `tally`: the values that one comparison has met; `survey`: the search for them; `decision`: whether they matter
 //! - `check`: the state that the attempts of one statement share
 
+mod assignment;
 mod check;
 mod collect;
 mod comparison;
 mod decision;
 mod kinds;
 mod origin;
+mod pairing;
+mod spelling;
 mod survey;
 mod tally;
 mod time_text;
 
+pub(super) use assignment::Assignment;
 pub use check::TypeCheck;
-pub(super) use collect::Assignment;
 pub(super) use time_text::is_time_text;
