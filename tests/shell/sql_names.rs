@@ -47,6 +47,7 @@ async fn the_switch_for_scripts_makes_a_warning_an_error() {
         (&["--script", "--strict-all", "--atomic"], MISTYPED, false),
         (&["--strict-all"], MISSPELT, false),
         (&["--strict-all"], "UPDATE staff SET zip = 2 WHERE zip <> TRUE /* confirm zip with boolean */", true),
+        (&["--strict-all"], "UPDATE staff SET zip = 2 WHERE zip <> TRUE\n/* confirm zip with boolean */\n;", true),
         (&["--script", "--strict-all"], "UPDATE /* confirm mail */ staff SET zip = 2 WHERE mail IS NULL", true),
     ] {
         node.put("/api/doc?db=shop&col=staff&id=a", json!({ "Email": "a", "zip": 1 })).await.ok();

@@ -34,8 +34,10 @@ enum Reading {
 pub struct QueryScan {
     /// Where the query starts in its statement.
     pub start: usize,
-    /// Where it ends so far, including comments on its last line.
+    /// Where it ends so far, including comments on its last line, and block comments before its `;`.
     pub end: usize,
+    /// The end of the latest block comment, which may be a confirmation for the server.
+    comment_end: usize,
     /// Where `--yes` stands, if it follows the last token.
     pub yes: Option<(usize, usize)>,
     /// The first line that could both continue the query and be a command.
@@ -51,7 +53,16 @@ impl QueryScan {
     pub fn new(statement: &str, start: usize) -> QueryScan {
         let language = Language::of(&statement[start..]);
         let (lexer, state) = (Lexer::new(language, start), QueryState::new(language));
-        QueryScan { start, end: start, yes: None, ambiguous_line: None, lexer, state, is_on_new_line: false }
+        QueryScan {
+            start,
+            end: start,
+            comment_end: start,
+            yes: None,
+            ambiguous_line: None,
+            lexer,
+            state,
+            is_on_new_line: false,
+        }
     }
 
     /// Whether the query cannot end where it is.
@@ -73,6 +84,9 @@ impl QueryScan {
                     return Stop::Ended(end);
                 }
             } else if token.text == ";" && self.state.open().is_none() {
+                if self.yes.is_none() {
+                    self.end = self.end.max(self.comment_end);
+                }
                 return Stop::Ended(token.end());
             } else {
                 let line = &text[token.start..];
@@ -97,6 +111,9 @@ impl QueryScan {
         if let Some(rest) = after_yes.filter(|rest| rest.is_empty() || rest.starts_with(';')) {
             self.yes = Some((token.start, token.start + YES.len()));
             return rest.strip_prefix(';').map(|next| token.end() - next.len());
+        }
+        if token.text.starts_with("/*") {
+            self.comment_end = token.end();
         }
         if token.kind != Kind::Space && !self.is_on_new_line {
             self.end = token.end();
