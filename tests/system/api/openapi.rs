@@ -240,6 +240,14 @@ async fn queries(api: &mut Api, node: &Node) {
     )
     .await;
     api.examples(node, "watchChanges closeCursor").await;
+    // A client that was generated for 0.6.0 sends a boolean.
+    let parameters = api.document["paths"]["/api/command"]["post"]["parameters"].as_array().unwrap();
+    let strict = parameters.iter().find(|parameter| parameter["name"] == "strict").unwrap()["schema"].clone();
+    for level in [json!(true), json!(false), json!("all")] {
+        api.assert_valid(&strict, &level, "strict");
+        let response = api.send(node, "runCommand", with("strict", &text(&level))).await;
+        assert_eq!(response.status, 200, "{level}");
+    }
     let two_rows = json!({"command": "db.aggregate([{$documents: [{}, {}]}])"});
     let first = node.post("/api/command?db=shop&batch_rows=1", two_rows).await;
     api.call(node, "readCursor", with("cursor", &first.header("x-jettra-cursor").unwrap())).await;
