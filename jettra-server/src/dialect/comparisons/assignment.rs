@@ -26,7 +26,14 @@ impl Assignment {
             || !is_default && alternatives(value).iter().filter_map(|one| one.constant(model)).any(is_time_text);
         let is_time_text = model.is_bson() && (*data_type == DataType::TimeText || spells_time());
 
-        (is_time_text || value.reads_row()).then(|| Assignment {
+        // Plain arithmetic such as `n + 1` is the most frequent value, and fails by itself for a wrong type.
+        let may_be_checked = |part: &Scalar| match part {
+            Scalar::Field { path, .. } => path.names().len() > 1,
+            Scalar::Literal(_) | Scalar::Call(Function::Arithmetic(_), _) => false,
+            _ => true,
+        };
+
+        (is_time_text || (value.reads_row() && value.has(&may_be_checked))).then(|| Assignment {
             path: path.clone(),
             value: value.clone(),
             is_time_text,

@@ -155,7 +155,7 @@ impl Statement {
         // The forms of times can be compared only in the documents.
         let has_times = sampled.iter().flatten().any(|evidence| evidence.is_first_a_time)
             || (kinds(0) == Some(Kinds::stored(Kind::String))
-                && comparison.operands[1].constant(self.model).is_some_and(super::is_time_text));
+                && comparison.operands[1].constant(self.model).is_some_and(super::has_time_order));
 
         match comparison.demand {
             Demand::Path => sampled[0].is_some_and(|evidence| evidence.is_found),

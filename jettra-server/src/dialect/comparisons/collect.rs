@@ -8,9 +8,11 @@ use super::decision;
 use super::origin::{Frame, Origins, Rows, Tracer, alternatives, example};
 use super::pairing::{Pairing, Side};
 use super::spelling::{find_twins, is_placeholder, representatives};
-use crate::dialect::scalar::{Conversion, Function, Relation, Scalar, Test};
-use crate::dialect::select::{self, Block, Combination, Derived, Query, SetOperator, Subqueries};
-use crate::document::value::Value;
+use crate::dialect::scalar::{Conversion, Function, Relation, Scalar, SubqueryForm, Test};
+use crate::dialect::select::{
+    self, Aggregate, Analytic, Block, Combination, Derived, Query, SetOperator, Subqueries, Summary,
+};
+use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel};
 use crate::query::exec::with_stack;
 
@@ -137,8 +139,14 @@ impl Collector {
             self.scalar(scalar, &block.subqueries, &mut frame);
         }
 
+        for aggregate in block.groups.iter().flat_map(|groups| &groups.aggregates) {
+            self.aggregate(aggregate, &frame);
+        }
         self.tracer.add_groups(block, &mut frame);
         for call in block.windows.iter().flat_map(|window| &window.calls) {
+            if let Analytic::Aggregate(aggregate) = &call.function {
+                self.aggregate(aggregate, &frame);
+            }
             self.tracer.add_window_call(&call.function, &mut frame);
         }
         if let Some(array) = &block.expansion {
@@ -161,6 +169,26 @@ impl Collector {
         self.tracer.output(&block.output, &frame)
     }
 
+    /// `SUM` and its relatives skip a stored value that is not a number.
+    fn aggregate(&mut self, aggregate: &Aggregate, frame: &Frame) {
+        let takes_any_type = matches!(
+            aggregate.summary,
+            Summary::Count
+                | Summary::Least
+                | Summary::Greatest
+                | Summary::Array
+                | Summary::Single
+                | Summary::Percentile(_)
+        );
+        if takes_any_type || aggregate.counts_truth {
+            return;
+        }
+
+        let mut origins: Origins = self.tracer.trace(&aggregate.of, frame).iter().flat_map(alternatives).collect();
+        origins.retain(|origin| origin.field_name().is_some());
+        self.pairing.add(Demand::Number, &Side::stored(origins), &Side::constant(example("1")));
+    }
+
     /// Recursion is limited by the depth of expressions, which the binder checks.
     fn scalar(&mut self, scalar: &Scalar, subqueries: &Subqueries, frame: &mut Frame) {
         scalar.operands().iter().for_each(|operand| self.scalar(operand, subqueries, frame));
@@ -176,6 +204,10 @@ impl Collector {
                 frame.subqueries.insert(*number, value);
             }
             Scalar::Test(test, operands) if !self.twins.contains(scalar) => self.test(test, operands, frame),
+            Scalar::Call(function, _) if function.lenient_name().is_some() && scalar.reads_row() => {
+                let call = self.side(scalar, frame);
+                self.pairing.add(Demand::Readable, &call, &Side::constant(example("true")));
+            }
             Scalar::Call(function, operands) => self.call(function, operands, frame),
             _ => {}
         }
@@ -257,7 +289,8 @@ impl Collector {
 
     /// The binder has warned about a known type in `AND`, `OR` or `NOT`, which `is_connected` indicates.
     fn condition(&mut self, condition: &Scalar, is_connected: bool, frame: &Frame) {
-        if matches!(condition, Scalar::Test(..)) {
+        let is_value = matches!(condition, Scalar::Test(Test::Subquery(_, SubqueryForm::Value), _));
+        if matches!(condition, Scalar::Test(..)) && !is_value {
             return;
         }
         let mut origins: Origins = self.tracer.trace(condition, frame).iter().flat_map(alternatives).collect();
@@ -266,9 +299,17 @@ impl Collector {
     }
 
     fn compare(&mut self, one: &Scalar, relation: Relation, other: &Scalar, frame: &Frame) {
-        let one = self.side(one, frame);
-        let other = self.side(other, frame);
-        self.pairing.add(Demand::Relation(relation), &one, &other);
+        let sides = [self.side(one, frame), self.side(other, frame)];
+        self.pairing.add(Demand::Relation(relation), &sides[0], &sides[1]);
+
+        // Two arrays are compared element by element.
+        let model = self.tracer.model;
+        for (side, constant, relation) in [(&sides[0], other, relation), (&sides[1], one, relation.commuted())] {
+            let Some(array) = constant.constant(model).filter(|value| value.kind() == Kind::Array) else { continue };
+            if side.origins.iter().any(Scalar::reads_row) {
+                self.list(&Side { is_array: true, ..side.clone() }, relation, array.elements());
+            }
+        }
     }
 
     fn list<'v>(&mut self, one: &Side, relation: Relation, list: impl Iterator<Item = Value<'v>>) {

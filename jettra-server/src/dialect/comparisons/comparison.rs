@@ -22,6 +22,10 @@ pub(super) enum Demand {
     Condition,
     Pattern,
     Array,
+    /// The first operand is the argument of an aggregate that skips everything but numbers.
+    Number,
+    /// The first operand is a call that gives NULL for a value that it cannot read.
+    Readable,
     /// The first operand is a path, which must not lead through an array.
     Path,
     /// The first operand is a field, whose dates the second must not replace by text.
@@ -88,6 +92,7 @@ impl Operand {
         let label = self.label(model);
         match (self.sources.first(), &*label) {
             (Some(source), _) => format!("{} ({} in {})", quote_truncated(&label), kinds.plural(), source.collection),
+            (None, "text") if kinds.is_time_text() => "the text of a time".to_owned(),
             (None, "text") => label,
             (None, "array" | "object" | "ObjectId") => format!("an {label}"),
             (None, _) => format!("a {label}"),
@@ -103,6 +108,11 @@ impl Comparison {
 
     pub fn sources(&self) -> impl Iterator<Item = &Source> {
         self.operands.iter().flat_map(|operand| &operand.sources)
+    }
+
+    /// Whether one of its operands has the same values as this one.
+    pub fn reads(&self, operand: &Operand) -> bool {
+        self.operands.iter().any(|own| own.scalar == operand.scalar && own.sources == operand.sources && !own.is_array)
     }
 
     /// Whether one document gives both operands their values.
@@ -121,6 +131,7 @@ impl Comparison {
         let [one, other] = &self.operands;
         match self.demand {
             Demand::Path => one.label(model),
+            Demand::Readable => format!("{} as NULL", one.label(model)),
             Demand::Assignment => format!("{} as text", one.label(model)),
             _ => format!("{} with {}", one.label(model), other.label(model)),
         }
@@ -141,6 +152,10 @@ impl Comparison {
             }
             Demand::Pattern => format!("LIKE matches only text, and is applied to {one}: use CAST(... AS TEXT)"),
             Demand::Array => format!("ANY matches only the elements of an array, and is applied to {one}: use = or IN"),
+            Demand::Number => format!("an aggregate that reads only numbers is applied to {one}: use CAST"),
+            Demand::Readable => format!(
+                "{name} can read none of the stored values, so it is NULL: it needs times in ISO 8601, or arrays"
+            ),
             Demand::Path => format!(
                 "{name} leads through an array, so it is read as NULL: use UNNEST, or the position of an element"
             ),

@@ -26,7 +26,7 @@ impl Leaf<'_> {
             Test::In(constants) => constants.values.len() == 1 && operands.len() == 1,
             _ => false,
         };
-        let has_time = operands.iter().filter_map(|operand| operand.constant(model)).any(super::is_time_text);
+        let has_time = operands.iter().filter_map(|operand| operand.constant(model)).any(super::has_time_order);
         self.is_required && is_positive && !has_time && operands.iter().all(is_plain)
     }
 }

@@ -70,6 +70,11 @@ impl Kinds {
         self.0 == 0
     }
 
+    /// Whether it has text, and all of that spells times.
+    pub fn is_time_text(self) -> bool {
+        self.is_comparable(Kinds::TIME_TEXT) && !self.is_comparable(Kinds::stored(Kind::String))
+    }
+
     pub fn is_comparable(self, other: Kinds) -> bool {
         self.0 & other.0 & !Kinds::UNREADABLE.0 != 0
     }

@@ -25,4 +25,4 @@ mod time_text;
 
 pub(super) use assignment::Assignment;
 pub use check::TypeCheck;
-pub(super) use time_text::is_time_text;
+pub(super) use time_text::has_time_order;

@@ -61,6 +61,12 @@ impl Pairing {
                 };
 
                 let comparison = Comparison { demand, operands, site: self.site };
+                // The comparison of a call also finds that it is always NULL, and one warning is enough.
+                self.comparisons.retain(|known| {
+                    let is_call = known.demand == Demand::Readable && demand != Demand::Readable;
+                    !(is_call && known.site == self.site && comparison.reads(&known.operands[0]))
+                });
+
                 let has_room = self.comparisons.len() < MAX_COMPARISONS;
                 if has_room && !self.is_harmless(&comparison) && !self.comparisons.contains(&comparison) {
                     self.comparisons.push(comparison);

@@ -25,7 +25,8 @@ pub(super) fn find_twins(scalar: &Scalar, model: ValueModel, twins: &mut Vec<Sca
         spellings.entry(spelling(constant)).or_default().push((test, type_of(constant)));
     }
 
-    for alike in spellings.values() {
+    let has_two_types = |alike: &&Vec<(&Scalar, Kind)>| alike.iter().any(|(_, kind)| *kind != alike[0].1);
+    for alike in spellings.values().filter(has_two_types) {
         let has_twin = |(test, kind): &&(&Scalar, Kind)| {
             alike.iter().any(|(other, other_kind)| other_kind != kind && other.operands()[0] == test.operands()[0])
         };

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::comparison::{Comparison, Demand, Operand, Site, Source};
+use super::comparison::{Comparison, Demand, Operand, Site, Source, is_equality};
 use super::kinds::Kinds;
 use super::time_text::{self, Risk};
 use crate::dialect::diagnostics::Warning;
@@ -94,7 +94,7 @@ impl<'c> Tally<'c> {
         let kinds_of = |value| Kinds::of(value, comparison.reading(position));
         let value = result.as_ref().ok().and_then(|value| value.as_deref()).map(|json| model.value(json));
         side.latest = match (comparison.demand, value) {
-            (Demand::Path, Some(_)) => Kinds::stored(Kind::True),
+            (Demand::Path | Demand::Readable, Some(_)) => Kinds::stored(Kind::True),
             (Demand::Path, None) => reach(operand, &side.row[0], model),
             (Demand::Assignment, Some(value)) if position == 0 && value.kind() != Kind::Date => {
                 Kinds::stored(Kind::String)
@@ -129,7 +129,9 @@ impl<'c> Tally<'c> {
 
         // The statement may pair any two documents, so only the forms of these are evidence.
         let reads_one_row = self.comparison.reads_one_row();
-        let is_misordered = if reads_one_row { is_misordered } else { risk == Risk::Any };
+        // Equal times without a full date, such as `9:30`, have one spelling even if their layouts vary.
+        let depends_on_layout = || !is_equality(relation) || (time_text::is_date(one) && time_text::is_date(other));
+        let is_misordered = if reads_one_row { is_misordered } else { risk == Risk::Any && depends_on_layout() };
         self.risk = self.risk.max(Some(if reads_one_row { risk } else { Risk::None }));
         if is_misordered {
             self.misordered = Some([one.clone(), other.clone()]);

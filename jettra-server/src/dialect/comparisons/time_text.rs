@@ -1,5 +1,6 @@
 //! Times that are compared as text. Their order is chronological only if both are written in the same form.
 
+use super::comparison::is_equality;
 use crate::document::date::Moment;
 use crate::document::expression::sql::Relation;
 use crate::document::value::{Kind, Value};
@@ -17,17 +18,35 @@ pub(super) enum Risk {
     Ties,
     /// The offsets from UTC differ.
     Offsets,
-    /// The layouts differ.
+    /// The layouts differ, or the year is last.
     Any,
 }
 
-pub(in crate::dialect) fn is_time_text(value: Value<'_>) -> bool {
-    value.kind() == Kind::String && parse(&value.text()).is_some()
+/// The ways to read text as a time. Only two times of the same notation have an order.
+const NOTATIONS: [fn(&str) -> Option<Moment>; 5] =
+    [parse, parse_month, parse_clock, parse_month_first, parse_day_first];
+
+/// Whether it is text with a full date that begins with the year.
+pub(super) fn is_time_text(value: Value<'_>) -> bool {
+    value.kind() == Kind::String && is_date(&value.text())
+}
+
+pub(super) fn is_date(text: &str) -> bool {
+    parse(text).is_some()
+}
+
+/// Whether it is text that spells a time in any notation.
+pub(in crate::dialect) fn has_time_order(value: Value<'_>) -> bool {
+    let is_time = |text: &str| NOTATIONS.iter().any(|notation| notation(text).is_some());
+    value.kind() == Kind::String && is_time(&value.text())
 }
 
 /// Whether text that is not a valid time is still a bound for times, such as `2026-01`. A few digits may be either.
 pub(super) fn is_time_prefix(text: &str) -> bool {
-    let is_prefix = || text.bytes().zip(*b"0000-00-00").all(|(a, b)| is_alike(a, b)) && parse(text).is_none();
+    // `2026-1` is meant as January, but is a prefix of October.
+    let splits_month = text.len() == "2026-1".len();
+    let has_layout = || text.bytes().zip(*b"0000-00-00").all(|(a, b)| is_alike(a, b));
+    let is_prefix = || !splits_month && has_layout() && !is_date(text);
     (text.len() <= *TIME_BYTES.start() && text.bytes().all(|byte| byte.is_ascii_digit())) || is_prefix()
 }
 
@@ -40,12 +59,57 @@ fn parse(text: &str) -> Option<Moment> {
         return Some(moment);
     }
 
-    let (date, time) = text.split_at(text.find([' ', 'T']).unwrap_or(text.len()));
+    let (date, time) = split_date(text);
     match date.split(['-', '/']).collect::<Vec<_>>()[..] {
-        [year, month, day] => Moment::parse_stored(&format!("{year}-{month:0>2}-{day:0>2}{time}")),
+        [year, month, day] => assemble([year, month, day], time),
         [digits] if digits.len() == "20260131".len() => Moment::parse_iso(text),
         _ => None,
     }
+}
+
+/// Reads `2026-01` and `2026-1`.
+fn parse_month(text: &str) -> Option<Moment> {
+    let (year, month) = text.split_at_checked("2026".len())?;
+    let month = month.strip_prefix(['-', '/']).filter(|month| month.len() <= 2)?;
+    assemble([year, month, "1"], "")
+}
+
+/// Reads a time of day such as `9:30`.
+fn parse_clock(text: &str) -> Option<Moment> {
+    let is_clock = text.len() <= *TIME_BYTES.end() && text.bytes().take(3).any(|byte| byte == b':');
+    if is_clock { assemble(["2000", "1", "1"], &format!(" {text}")) } else { None }
+}
+
+fn parse_month_first(text: &str) -> Option<Moment> {
+    let ([month, day, year], time) = split_year_last(text)?;
+    assemble([year, month, day], time)
+}
+
+fn parse_day_first(text: &str) -> Option<Moment> {
+    let ([day, month, year], time) = split_year_last(text)?;
+    assemble([year, month, day], time)
+}
+
+/// The parts of a date such as `01/31/2026` or `31.1.2026`, and the rest of the text.
+fn split_year_last(text: &str) -> Option<([&str; 3], &str)> {
+    if !TIME_BYTES.contains(&text.len()) || !text.bytes().take(3).any(|byte| matches!(byte, b'-' | b'/' | b'.')) {
+        return None;
+    }
+    let (date, time) = split_date(text);
+    let parts: Vec<&str> = date.split(['-', '/', '.']).collect();
+    Some((parts.try_into().ok()?, time))
+}
+
+/// The date, and the time of day with its separator.
+fn split_date(text: &str) -> (&str, &str) {
+    text.split_at(text.find([' ', 'T']).unwrap_or(text.len()))
+}
+
+/// The month, the day and the hour may lack their leading zero. `time` is empty or begins with its separator.
+fn assemble([year, month, day]: [&str; 3], time: &str) -> Option<Moment> {
+    let (separator, clock) = time.split_at(time.len().min(1));
+    let zero = if clock.find(':') == Some(1) { "0" } else { "" };
+    Moment::parse_stored(&format!("{year}-{month:0>2}-{day:0>2}{separator}{zero}{clock}"))
 }
 
 fn is_alike(a: u8, b: u8) -> bool {
@@ -66,6 +130,9 @@ pub(super) fn risk(a: &str, relation: Relation, b: &str) -> Risk {
     if !local_a.bytes().zip(local_b.bytes()).all(|(a, b)| is_alike(a, b)) {
         return Risk::Any;
     }
+    if !is_equality(relation) && split_year_last(a).is_some() {
+        return Risk::Any;
+    }
     if offset_a != offset_b {
         return Risk::Offsets;
     }
@@ -83,9 +150,12 @@ pub(super) fn risk(a: &str, relation: Relation, b: &str) -> Risk {
 }
 
 /// Whether `a relation b` has another result for the text than for the times. `None` unless both are times.
+///
+/// If the day and the month can be read in either order, both readings must differ from the text.
 pub(super) fn is_misordered(a: &str, relation: Relation, b: &str) -> Option<bool> {
-    let chronological = parse(a)?.ms().cmp(&parse(b)?.ms());
-    Some(relation.accepts(Some(chronological)) != relation.accepts(Some(a.cmp(b))))
+    let as_text = relation.accepts(Some(a.cmp(b)));
+    let orders = NOTATIONS.iter().filter_map(|notation| Some(notation(a)?.ms().cmp(&notation(b)?.ms())));
+    orders.map(|order| relation.accepts(Some(order)) != as_text).reduce(|one, other| one && other)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::references::{FieldReference, Role};
 use super::spelling::{similar_spelling, stored_spelling};
-use crate::dialect::comparisons::is_time_text;
+use crate::dialect::comparisons::has_time_order;
 use crate::document::path::Path;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, Value};
@@ -105,7 +105,7 @@ impl Probe {
             (Sought::Any, Some(kind)) => {
                 evidence.is_found = true;
                 evidence.first_type = Some(kind);
-                evidence.is_first_a_time = value.is_some_and(is_time_text);
+                evidence.is_first_a_time = value.is_some_and(has_time_order);
             }
             (Sought::NonText, Some(kind)) => evidence.is_found = !matches!(kind, Kind::String | Kind::Null),
             (Sought::Kind(sought), Some(kind)) if sought == kind => evidence.is_found = true,

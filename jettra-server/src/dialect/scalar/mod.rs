@@ -98,6 +98,18 @@ impl Function {
             .ok_or_else(|| Error::internal(format!("{name} is not a function")))
     }
 
+    /// Its name, if it gives NULL instead of an error for an operand that is not a time or not an array.
+    pub fn lenient_name(&self) -> Option<&'static str> {
+        let Function::Named(entry) = self else { return None };
+        match entry.name {
+            "DATE" | "TIME" | "DATETIME" | "UNIXEPOCH" | "JULIANDAY" | "STRFTIME" | "YEAR" | "MONTH" | "DAY"
+            | "HOUR" | "MINUTE" | "SECOND" | "DATE_PART" | "DATE_TRUNC" | "TIMEZONE" | "FROM_TIMEZONE" | "AGE"
+            | "TO_CHAR" => Some(entry.name),
+            "CARDINALITY" | "JSON_ARRAY_LENGTH" | "JSONB_ARRAY_LENGTH" | "ARRAY_TO_STRING" => Some(entry.name),
+            _ => None,
+        }
+    }
+
     /// Whether it computes a number that depends on the value model.
     pub fn is_numeric(&self) -> bool {
         match self {

@@ -7,7 +7,7 @@ use super::names::Resolver;
 use super::term::{AggregateCall, AggregateForm, Kind, Term};
 use crate::dialect::data_type::DataType;
 use crate::dialect::diagnostics::{Role, Warning};
-use crate::dialect::scalar::{Function, Operator, Relation, Test};
+use crate::dialect::scalar::{Function, Operator, Relation, Scalar, Test};
 use crate::dialect::select::Summary;
 use crate::document::ValueModel;
 use crate::error::Result;
@@ -43,6 +43,7 @@ pub(super) fn operands(term: &Term, model: ValueModel, names: &mut Resolver<'_>)
         (Kind::Test(Test::And | Test::Or | Test::Not), operands) => {
             operands.iter().for_each(|operand| checker.condition(operand));
         }
+        (Kind::Call(function), operands) => checker.constant_call(function, operands),
         (Kind::Arithmetic(operators), operands) => checker.arithmetic(operators, operands),
         _ => {}
     }
@@ -104,6 +105,21 @@ impl Checker<'_, '_> {
              and separate the assignments of SET by commas"
         );
         self.names.warn_further(Warning::about(format!("{name} with boolean"), text));
+    }
+
+    /// A write stores or compares NULL if a function cannot read its constants, as in `DATE('2026-1-31')`.
+    fn constant_call(&mut self, function: &Function, operands: &[Term]) {
+        let Some(name) = function.lenient_name().filter(|_| self.names.is_write()) else { return };
+        let constant = |term: &Term| term.as_value().filter(|value| value.constant(self.model).is_some()).cloned();
+        let Some(constants) = operands.iter().map(constant).collect() else { return };
+
+        // The statement reports a constant that fails. One that may be large is not computed a second time.
+        let call = Scalar::Call(function.clone(), constants);
+        if !call.can_expand() && matches!(call.folded(self.model, None), Ok(Scalar::Literal(None))) {
+            let text =
+                format!("{name} cannot read its constant, so it is NULL: it needs a time in ISO 8601, or an array");
+            self.names.warn_further(Warning::about(format!("{name} as NULL"), text));
+        }
     }
 
     fn like_operand(&mut self, operand: &Term) {

@@ -9,7 +9,7 @@ use crate::common::{Answer, Cluster, Node};
 use crate::requests::{begin, run};
 
 /// Conditions of a `DELETE` that 0.6.0 accepts in strict mode, with the number of deleted users and the subject of the warning.
-const MISMATCHED: [(&str, u64, &str); 27] = [
+const MISMATCHED: [(&str, u64, &str); 34] = [
     ("active <> 'true'", 3, "active with text"),
     ("EXTRACT(YEAR FROM created) <> '2024'", 3, "YEAR(created) with text"),
     ("active <> 1", 3, "active with number"),
@@ -37,10 +37,17 @@ const MISMATCHED: [(&str, u64, &str); 27] = [
     ("NOT (no = ANY(COALESCE((SELECT ARRAY_AGG(userNo) FROM orders), ARRAY[])))", 3, "no with userNo"),
     ("name = 'Ann' OR 'Bob'", 1, "text with boolean"),
     ("phones.number IS NULL", 3, "phones.number"),
+    ("DATE(name) IS NULL", 3, "DATE(name) as NULL"),
+    ("CARDINALITY(name) IS NULL", 3, "CARDINALITY(name) as NULL"),
+    ("YEAR(name) IS DISTINCT FROM 2024", 3, "YEAR(name) with number"),
+    ("(SELECT MAX(verified) FROM users) IS NOT TRUE", 3, "verified with boolean"),
+    ("name = 'Ann' OR (SELECT MAX(userNo) FROM orders)", 1, "userNo with boolean"),
+    ("(SELECT SUM(userNo) FROM orders) IS NULL", 3, "userNo with number"),
+    ("roles <> ARRAY[1]", 3, "roles with number"),
 ];
 
 /// Conditions that are correct, or in which the mismatch decides nothing.
-const SOUND: [&str; 10] = [
+const SOUND: [&str; 15] = [
     "active <> TRUE",
     "active IN (TRUE, 1, 'true')",
     "active = TRUE OR active = 1",
@@ -51,6 +58,11 @@ const SOUND: [&str; 10] = [
     "created < NOW() - INTERVAL '1 day'",
     "CAST(no AS TEXT) NOT IN (SELECT userNo FROM orders)",
     "phones.0.number IS NULL",
+    "DATE(created) IS NULL OR CARDINALITY(phones) = 0",
+    "created < DATE('now', '-1 day') OR DATE(NULL) IS NULL",
+    "(SELECT BOOL_OR(active) FROM users) AND (SELECT MAX(active) FROM users) IS TRUE",
+    "(SELECT SUM(no) + SUM(no > 1) + COUNT(name) FROM users) > 0",
+    "roles <> ARRAY['admin'] AND phones = ARRAY[]",
 ];
 
 /// Only Cem is inactive, has no phone and no order, and is from 2023.
@@ -124,6 +136,12 @@ async fn a_mismatch_is_a_warning_and_at_the_highest_level_an_error() {
             ("UPDATE users SET name = 'old' AND name = 'x' WHERE TRUE", "text with boolean"),
             ("UPDATE users SET note = phones.number WHERE TRUE", "phones.number"),
             ("UPDATE users SET note = IIF(active = 1, 'yes', 'no') WHERE name = 'Ann'", "active with number"),
+            ("UPDATE users SET note = DATE(name) WHERE TRUE", "DATE(name) as NULL"),
+            ("UPDATE users SET note = YEAR(name) WHERE _id = '65a000000000000000000001'", "YEAR(name) as NULL"),
+            ("UPDATE users SET note = DATE('2024-1-1') WHERE TRUE", "DATE as NULL"),
+            ("INSERT INTO copy (day) VALUES (DATE('01/31/2024'))", "DATE as NULL"),
+            ("INSERT INTO copy SELECT AVG(userNo) AS mean FROM orders", "userNo with number"),
+            ("INSERT INTO copy SELECT SUM(userNo) OVER () AS total FROM orders", "userNo with number"),
             ("INSERT INTO copy SELECT name FROM users WHERE active <> 1", "active with number"),
             ("INSERT INTO copy SELECT u.name FROM users u LEFT JOIN orders o ON u.no = o.userNo", "no with userNo"),
             ("INSERT INTO copy SELECT name FROM users GROUP BY name HAVING COUNT(*) <> '1'", "number with text"),
@@ -178,6 +196,8 @@ async fn times_in_another_form_are_checked_where_their_text_has_another_order() 
     for (statement, subject) in [
         ("DELETE FROM users WHERE created < '2024-1-1'", "created with text"),
         ("DELETE FROM users WHERE created < '20240101'", "created with text"),
+        ("DELETE FROM users WHERE created < '2024-1'", "created with text"),
+        ("DELETE FROM users WHERE created < '2024-06-02T9:00:00Z'", "created with text"),
         ("DELETE FROM users WHERE created < 'yesterday'", "created with text"),
         ("DELETE FROM users WHERE created > '2024-06-02 11:00:00'", "created with text"),
         ("DELETE FROM users WHERE created < '2024-06-02 11:00:00'", "created with text"),
@@ -188,6 +208,37 @@ async fn times_in_another_form_are_checked_where_their_text_has_another_order() 
 
     for bound in ["2024-06-03 11:00:00", "2024-06", "2024-06-02T11:00:00Z"] {
         rehearse(&node, "json&strict=all", &format!("DELETE FROM users WHERE created < '{bound}'")).await.ok();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn months_times_of_day_and_dates_that_end_with_the_year_are_checked() {
+    let node = start().await;
+    for db in DATABASES {
+        let shifts = "INSERT INTO shifts (period, starts, us, de) \
+                      VALUES ('2023-12', '9:30', '12/31/2023', '31.12.2023'), ('2024-06', '10:30', '06/01/2024', '01.06.2024')";
+        run(&node, db, shifts).await.ok();
+
+        for (condition, subject) in [
+            ("period < '2024-1'", "period with text"),
+            ("period <> '2024-6'", "period with text"),
+            ("starts > '10:00'", "starts with text"),
+            ("us > '01/15/2024'", "us with text"),
+            ("de > '15.01.2024'", "de with text"),
+        ] {
+            assert_checked(&node, db, &format!("DELETE FROM shifts WHERE {condition}"), subject).await;
+        }
+
+        for condition in [
+            "period < '2024-01'",
+            "starts = '9:30'",
+            "us <> '06/01/2024'",
+            "starts IN (SELECT starts FROM shifts WHERE period = '2024-06')",
+        ] {
+            let response =
+                rehearse(&node, &format!("{db}&strict=all"), &format!("DELETE FROM shifts WHERE {condition}")).await;
+            assert_eq!(response.ok()["count"], 1, "{db}: {condition}");
+        }
     }
 }
 

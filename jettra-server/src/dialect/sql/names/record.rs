@@ -43,6 +43,10 @@ impl Resolver<'_> {
         self.findings.references.further_warnings.insert(warning);
     }
 
+    pub fn is_write(&self) -> bool {
+        matches!(self.documents, Documents::Unused)
+    }
+
     /// Records an assignment of `SET` for the check of comparisons.
     pub fn record_assignment(&mut self, path: &Path, value: &Scalar, data_type: &DataType) {
         self.findings.references.assignments.extend(Assignment::new(path, value, data_type, self.input.model()));
@@ -80,6 +84,7 @@ impl Resolver<'_> {
             _ => None,
         };
 
+        let is_write = self.is_write();
         let references = &mut self.findings.references;
         for shape in candidates.into_iter().flatten().map(|named| &named.shape) {
             if !shape.is_open() || shape.columns.iter().any(|column| path.names().next() == Some(&column.key)) {
@@ -88,7 +93,7 @@ impl Resolver<'_> {
             if let [collection] = &shape.collections[..] {
                 references.fields.insert(FieldReference { collection: collection.clone(), path: path.clone(), role });
             }
-            if role == Role::Read && matches!(self.documents, Documents::Unused) {
+            if role == Role::Read && is_write {
                 let field = SourceField {
                     collections: shape.collections.clone(),
                     path: path.clone(),
