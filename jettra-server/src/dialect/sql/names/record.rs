@@ -5,7 +5,9 @@ use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use super::resolver::{Capture, Documents, Resolver};
 use super::scope::Scope;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
-use crate::dialect::diagnostics::{FieldReference, Guess, Role, SourceField, is_misspelling};
+use crate::dialect::comparisons::Assignment;
+use crate::dialect::data_type::DataType;
+use crate::dialect::diagnostics::{FieldReference, Guess, Role, SourceField, Warning, is_misspelling};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
@@ -34,6 +36,20 @@ impl Resolver<'_> {
     /// Adds a warning that needs no documents.
     pub fn warn(&mut self, warning: impl Into<String>) {
         self.findings.references.warnings.insert(warning.into());
+    }
+
+    /// Like [`Self::warn`], for a check that `strict=true` does not enforce.
+    pub fn warn_further(&mut self, warning: Warning) {
+        self.findings.references.further_warnings.insert(warning);
+    }
+
+    pub fn is_write(&self) -> bool {
+        matches!(self.documents, Documents::Unused)
+    }
+
+    /// Records an assignment of `SET` for the check of comparisons.
+    pub fn record_assignment(&mut self, path: &Path, value: &Scalar, data_type: &DataType) {
+        self.findings.references.assignments.extend(Assignment::new(path, value, data_type, self.input.model()));
     }
 
     pub fn begin_returning(&mut self) {
@@ -68,6 +84,7 @@ impl Resolver<'_> {
             _ => None,
         };
 
+        let is_write = self.is_write();
         let references = &mut self.findings.references;
         for shape in candidates.into_iter().flatten().map(|named| &named.shape) {
             if !shape.is_open() || shape.columns.iter().any(|column| path.names().next() == Some(&column.key)) {
@@ -76,7 +93,7 @@ impl Resolver<'_> {
             if let [collection] = &shape.collections[..] {
                 references.fields.insert(FieldReference { collection: collection.clone(), path: path.clone(), role });
             }
-            if role == Role::Read && matches!(self.documents, Documents::Unused) {
+            if role == Role::Read && is_write {
                 let field = SourceField {
                     collections: shape.collections.clone(),
                     path: path.clone(),
@@ -147,6 +164,9 @@ impl Resolver<'_> {
 
         let scope = &self.levels[level].scope;
         let guess = Guess { path, collections: scope.collections().collect(), is_column: scope.has_column(name) };
+        if level > 0 && !guess.is_column {
+            self.findings.references.nested_guesses.insert(guess.clone());
+        }
         self.findings.references.guesses.insert(guess);
     }
 
