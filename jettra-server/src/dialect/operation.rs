@@ -297,8 +297,6 @@ pub struct ParseCost {
 pub struct BulkOperations<'a> {
     /// One for each operation.
     pub costs: Vec<ParseCost>,
-    /// The size of the request, if it is still unparsed.
-    pub bytes: usize,
     /// Parses the operation at a position.
     pub parse: Arc<dyn Fn(usize) -> Result<BulkOperation> + Send + Sync + 'a>,
 }
@@ -307,7 +305,6 @@ impl From<Vec<BulkOperation>> for BulkOperations<'_> {
     fn from(parsed: Vec<BulkOperation>) -> Self {
         BulkOperations {
             costs: vec![ParseCost::default(); parsed.len()],
-            bytes: 0,
             parse: Arc::new(move |n| Ok(parsed[n].clone())),
         }
     }

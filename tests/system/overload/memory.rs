@@ -4,7 +4,7 @@ use bson::doc;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load};
+use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load, statements};
 use super::small_cluster::SmallCluster;
 use crate::common::{Node, free_ports};
 use crate::mongodb::helpers::connect;
@@ -104,6 +104,17 @@ async fn small_requests_pass_while_large_loads_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bulks_of_small_statements_are_decoded_one_at_a_time() {
+    let small = SmallCluster::start(1, 512).await;
+    let message = statements("delete", 100_000);
+    let delete = async |_| connect(small.node(0)).await.exchange(&message).await.unwrap().ok();
+    for reply in join_all((0..6).map(delete)).await {
+        assert_eq!((reply.get_i32("n").unwrap(), reply.get("writeErrors")), (0, None));
+    }
+    small.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn constants_are_computed_after_the_access_check_and_within_the_total() {
     let mut small = SmallCluster::start(1, 512).await;
     let node = &mut small.cluster.nodes[0];
@@ -138,6 +149,14 @@ async fn idle_scans_keep_only_their_position() {
         doc! { "sort": { "_id": -1 } },
         doc! { "sort": { "n": -1 }, "projection": { "_id": 0, "n": 1 } },
         doc! { "sort": { "name": 1 }, "collation": &collation },
+        doc! { "projection": { "pad": 1, "next": { "$add": ["$n", 1] } } },
+        doc! { "pipeline": [{ "$sort": { "n": -1 } }, { "$set": { "seen": 1 } }] },
+        doc! { "pipeline": [{ "$match": { "n": { "$gt": 9 } } }, { "$sort": { "n": 1 } }, { "$unset": "n" }, { "$skip": 7 }] },
+        doc! { "pipeline": [{ "$sort": { "n": 1 } }, { "$limit": 400 }, { "$replaceWith": { "text": "$pad", "k": "$n" } }] },
+        doc! {
+            "pipeline": [{ "$sort": { "name": 1 } }, { "$set": { "isFirst": { "$lt": ["$name", "b"] } } }],
+            "collation": &collation,
+        },
     ];
     let indexes = vec![
         doc! { "key": { "n": 1 }, "name": "n" },
@@ -149,6 +168,9 @@ async fn idle_scans_keep_only_their_position() {
         connection.run(db, doc! { "createIndexes": "items", "indexes": &indexes }).await.ok();
         let mut find = async |options: &bson::Document, size: i32| {
             let mut command = doc! { "find": "items", "batchSize": size };
+            if options.contains_key("pipeline") {
+                command = doc! { "aggregate": "items", "cursor": { "batchSize": size } };
+            }
             command.extend(options.clone());
             connection.run(db, command).await.batch()
         };
@@ -159,7 +181,9 @@ async fn idle_scans_keep_only_their_position() {
         let mut open = Vec::new();
         for options in &finds {
             let mut whole = options.clone();
-            whole.insert("singleBatch", true);
+            if !options.contains_key("pipeline") {
+                whole.insert("singleBatch", true);
+            }
             open.push((find(&whole, 1_000).await.1, find(options, 30).await));
         }
         connection

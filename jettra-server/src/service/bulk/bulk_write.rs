@@ -18,8 +18,6 @@ use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::probes::probe;
-use crate::service::budgets::overload::{Applicant, Footprint};
-use crate::service::budgets::parsing::ParseCost;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::job::StepSize;
 use crate::service::updates::update_many;
@@ -30,8 +28,6 @@ use crate::service::{Context, Namespace, Service, access};
 use crate::state::is_operation_error;
 use crate::sys::blocking::off_runtime_if;
 
-/// A request of this many operations waits under overload, before it is parsed.
-const MIN_HEAVY_OPERATIONS: usize = 32;
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const MAX_STEP_BYTES: usize = 2 << 20;
 
@@ -222,12 +218,6 @@ impl Bulk {
         operations: BulkOperations<'_>,
     ) -> Result<BulkResult> {
         access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
-        let mut _pass = None;
-        if operations.costs.len() >= MIN_HEAVY_OPERATIONS {
-            let footprint = &|| self.footprint(service, &operations);
-            let applicant = Applicant { db: &self.namespace.0, bytes: operations.bytes, footprint };
-            _pass = service.admit_bulk(context, applicant).await?;
-        }
 
         let mut result = BulkResult::default();
         let done = self.apply(service, context, operations, &mut result).await;
@@ -238,19 +228,6 @@ impl Bulk {
             service.check_models(context)?;
         }
         Ok(result)
-    }
-
-    /// The ids of the inserts, or else the whole collection.
-    fn footprint(&self, service: &Service, operations: &BulkOperations<'_>) -> Footprint {
-        let id_of = |(n, cost): (usize, &ParseCost)| {
-            let BulkOperation::Insert { json, .. } = cost.is_small().then(|| (operations.parse)(n))?.ok()? else {
-                return None;
-            };
-            Some(Document::parse_unlimited(&json, self.model).ok()?.with_own_id(service.id_generator()).ok()?.id)
-        };
-        let ids = || operations.costs.iter().enumerate().map(id_of).collect::<Option<Vec<_>>>();
-        let ids = off_runtime_if(operations.bytes > MAX_INLINE_BYTES, ids);
-        Footprint::new(&self.namespace.1, ids.as_ref().map(|ids| ids.iter()))
     }
 
     async fn apply(

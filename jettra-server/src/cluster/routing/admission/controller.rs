@@ -239,6 +239,7 @@ pub fn queue_full() -> Error {
     Error::busy("too many bytes of writes are in flight: try again in a moment")
 }
 
-fn count_rejection(reason: &'static str) {
+/// Counts a write that was not admitted.
+pub fn count_rejection(reason: &'static str) {
     metrics::counter!("jettra_admission_rejected_total", "reason" => reason).increment(1);
 }
