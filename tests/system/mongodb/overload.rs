@@ -45,9 +45,9 @@ async fn send_and_close(node: &Node, message: &Message) {
 async fn disconnects_fail_no_patient_client_and_lose_only_abandoned_bulk_writes() {
     let (node, disks) = start(json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 })).await;
     let abandoned = [
-        Message::new("shop", insert("bulk", BATCH)),
         Message::new("shop", insert("small", 31)),
         Message::new("shop", insert("unacknowledged", BATCH)).more_to_come(),
+        Message::new("shop", insert("bulk", BATCH)),
     ];
     let wait = async |_| connect(&node).await.run("shop", insert("awaited", BATCH)).await.ok();
 

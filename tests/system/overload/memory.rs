@@ -8,6 +8,7 @@ use super::requests::{LARGE_BYTES, articles, large_constants, large_document, lo
 use super::small_cluster::SmallCluster;
 use crate::common::{Node, free_ports};
 use crate::mongodb::helpers::connect;
+use crate::mongodb::wire::Connection;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_atomic_write_gets_a_reservation_or_a_remedy() {
@@ -166,7 +167,7 @@ async fn idle_scans_keep_only_their_position() {
     for db in ["shop", "plain"] {
         connection.run(db, doc! { "insert": "items", "documents": (0..600).map(item).collect::<Vec<_>>() }).await.ok();
         connection.run(db, doc! { "createIndexes": "items", "indexes": &indexes }).await.ok();
-        let mut find = async |options: &bson::Document, size: i32| {
+        let find = async |connection: &mut Connection, options: &bson::Document, size: i32| {
             let mut command = doc! { "find": "items", "batchSize": size };
             if options.contains_key("pipeline") {
                 command = doc! { "aggregate": "items", "cursor": { "batchSize": size } };
@@ -174,8 +175,18 @@ async fn idle_scans_keep_only_their_position() {
             command.extend(options.clone());
             connection.run(db, command).await.batch()
         };
+        let read_on = async |connection: &mut Connection, (mut cursor, mut rows): (i64, Vec<bson::Document>)| {
+            while cursor != 0 {
+                let more = doc! { "getMore": cursor, "collection": "items", "batchSize": 41 };
+                let batch = connection.run(db, more).await.batch();
+                cursor = batch.0;
+                rows.extend(batch.1);
+            }
+            rows
+        };
+
         for _ in 0..150 {
-            find(&finds[0], 30).await;
+            find(&mut connection, &finds[0], 30).await;
         }
 
         let mut open = Vec::new();
@@ -184,23 +195,17 @@ async fn idle_scans_keep_only_their_position() {
             if !options.contains_key("pipeline") {
                 whole.insert("singleBatch", true);
             }
-            open.push((find(&whole, 1_000).await.1, find(options, 30).await));
+            let first = find(&mut connection, &whole, 1_000).await;
+            open.push((read_on(&mut connection, first).await, find(&mut connection, options, 30).await));
         }
         connection
             .run(db, doc! { "delete": "items", "deletes": [{ "q": { "n": { "$lt": 300 } }, "limit": 0 }] })
             .await
             .ok();
 
-        for (expected, (mut cursor, mut rows)) in open {
-            while cursor != 0 {
-                let batch = connection
-                    .run(db, doc! { "getMore": cursor, "collection": "items", "batchSize": 41 })
-                    .await
-                    .batch();
-                cursor = batch.0;
-                rows.extend(batch.1);
-            }
-            assert!(expected.len() >= 200 && rows == expected);
+        for ((expected, first), options) in open.into_iter().zip(&finds) {
+            let rows = read_on(&mut connection, first).await;
+            assert!(expected.len() >= 200 && rows == expected, "{options}: {} of {}", rows.len(), expected.len());
         }
     }
     assert_eq!(node.metric::<u64>("jettra_query_spilled_bytes_total").await.unwrap_or(0), 0);
