@@ -116,6 +116,22 @@ async fn bulks_of_small_statements_are_decoded_one_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_of_many_errors_keeps_its_position_and_its_code() {
+    const COUNT: i32 = 1_100;
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("shop", doc! { "create": "items", "validator": { "n": { "$gte": 0 } } }).await.ok();
+    connection.run("shop", doc! { "insert": "items", "documents": [{ "_id": 0, "n": 0 }] }).await.ok();
+
+    let documents: Vec<_> = (0..COUNT).map(|n| doc! { "_id": n % 2, "n": -(n % 2) }).collect();
+    let reply = connection.run("shop", doc! { "insert": "items", "documents": documents, "ordered": false }).await.ok();
+    let errors = reply.get_array("writeErrors").unwrap().iter().map(|error| error.as_document().unwrap());
+    let errors: Vec<_> =
+        errors.map(|error| [error.get_i32("index").unwrap(), error.get_i32("code").unwrap()]).collect();
+    assert_eq!(errors, Vec::from_iter((0..COUNT).map(|n| [n, if n % 2 == 0 { 11_000 } else { 121 }])));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn constants_are_computed_after_the_access_check_and_within_the_total() {
     let mut small = SmallCluster::start(1, 512).await;
     let node = &mut small.cluster.nodes[0];

@@ -15,10 +15,10 @@ use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operat
 use crate::document::ValueModel;
 use crate::document::extended::{Typed, id};
 use crate::document::value::compose::ObjectWriter;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
-use crate::mongo::failure::{write_brief_error, write_error};
+use crate::mongo::failure::{Cause, write_brief_error, write_error};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::service::budgets::parsing::{ParseCost, off_runtime};
@@ -27,8 +27,8 @@ use crate::service::catalog::indexes;
 use crate::service::execute::Outcome;
 use crate::service::{Namespace, access};
 
-/// Later errors of one reply have no message, so that the reply stays small.
-const MAX_ERROR_MESSAGES: usize = 1_000;
+/// Later errors of one reply have only their code, so that the reply stays small.
+const BRIEF_CODE: Option<fn(&Error) -> i32> = Some(|error| Cause::of(error).code());
 /// The fields of a statement of `update`.
 pub const UPDATE_FIELDS: &[&str] = &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint", "collation"];
 /// The fields of a statement of `delete`.
@@ -59,7 +59,11 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
         Ok(BulkOperation::Insert { generated_bytes: json.len() - sent_bytes, json: json.into() })
     };
     // Documents stay text, which needs no admission.
-    let operations = BulkOperations { costs: vec![ParseCost::default(); documents.len()], parse: Arc::new(parse) };
+    let operations = BulkOperations {
+        costs: vec![ParseCost::default(); documents.len()],
+        brief_code: BRIEF_CODE,
+        parse: Arc::new(parse),
+    };
     let (result, mut reply) = run(request, &namespace, parser.model, operations).await?;
     if !result.summary.inserted.is_empty() {
         type_loss::record(request, &namespace, parser.model, documents.iter().copied().map(RawBsonRef::Document));
@@ -189,7 +193,8 @@ async fn modify(
         fill_replacement_timestamps(request, statement.get("u"), &mut modification)?;
         Ok(BulkOperation::Modify(Box::new(modification)))
     };
-    run(request, namespace, parser.model, BulkOperations { costs, parse: Arc::new(parse) }).await
+    run(request, namespace, parser.model, BulkOperations { costs, brief_code: BRIEF_CODE, parse: Arc::new(parse) })
+        .await
 }
 
 /// Runs the statements of a command, and starts its reply with their errors.
@@ -214,7 +219,7 @@ async fn run(
         for (n, (index, error)) in result.errors.iter().enumerate() {
             out.document(n);
             out.count("index", *index as u64);
-            match n < MAX_ERROR_MESSAGES && out.bytes() < request.server.max_message_bytes() / 8 {
+            match n < BulkOperations::MAX_DESCRIBED_ERRORS && out.bytes() < request.server.max_message_bytes() / 8 {
                 true => write_error(out, error, &name),
                 false => write_brief_error(out, error),
             }

@@ -6,6 +6,9 @@
 //!
 //! Consecutive updates and deletes of single documents share a log entry (`update_sequence`).
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
@@ -68,7 +71,10 @@ pub struct BulkSummary {
 #[derive(Debug, Default)]
 pub struct BulkResult {
     pub summary: BulkSummary,
-    pub errors: Vec<(usize, Error)>,
+    pub errors: Vec<(usize, Arc<Error>)>,
+    /// See [`BulkOperations::brief_code`]. An error takes about 1 KB, so those of one code share the first.
+    brief_code: Option<fn(&Error) -> i32>,
+    brief_errors: BTreeMap<i32, Arc<Error>>,
 }
 
 /// Consecutive operations that have not been proposed yet: either inserts, or updates and deletes.
@@ -136,6 +142,10 @@ impl BulkResult {
         if !is_operation_error(&error) {
             return Err(error);
         }
+        let error = match self.brief_code.filter(|_| self.errors.len() >= BulkOperations::MAX_DESCRIBED_ERRORS) {
+            Some(code) => self.brief_errors.entry(code(&error)).or_insert_with(|| error.into()).clone(),
+            None => error.into(),
+        };
         self.errors.push((n, error));
         Ok(())
     }
@@ -160,8 +170,7 @@ impl BulkResult {
     /// The first failure, with all of them as the detail `errors` and the effect of the others as `result`.
     pub fn into_summary(self) -> Result<BulkSummary> {
         let Some((first, error)) = self.errors.first() else { return Ok(self.summary) };
-        let describe =
-            |(n, error): &(usize, Error)| json!({ "operation": n, "code": error.code(), "message": error.message() });
+        let describe = |(n, error): &(usize, Arc<Error>)| json!({ "operation": n, "code": error.code(), "message": error.message() });
         let written = self.summary.written();
         let message = format!(
             "operation {first}: {} (failed operations: {}; documents written by the others: {written})",
@@ -219,7 +228,7 @@ impl Bulk {
     ) -> Result<BulkResult> {
         access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
 
-        let mut result = BulkResult::default();
+        let mut result = BulkResult { brief_code: operations.brief_code, ..BulkResult::default() };
         let done = self.apply(service, context, operations, &mut result).await;
         done.map_err(|error| result.summary.interrupted_by(error))?;
         if let Some((_, error)) = result.errors.first()
@@ -371,7 +380,7 @@ impl Bulk {
         let Err(error) = done else { return Ok(()) };
         // Drivers show counts only with a write error. With a key, a retry completes the operation instead.
         if result.summary.written() > written && !is_in_doubt(&error) && context.key()?.is_none() {
-            result.errors.push((n, error));
+            result.errors.push((n, error.into()));
             return Ok(());
         }
         result.fail(n, error)
