@@ -12,7 +12,7 @@ mod tests;
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::order::{Class, MAX_WEIGHT, Order, STANDING, Verdict, Waiter, Write};
+use self::order::{Class, MAX_WEIGHT, Order, STANDING, Step, Verdict, Waiter, Write};
 use super::permit::Permit;
 use super::work::{COMMAND_COPIES, SMALL_WORK_BYTES};
 use crate::cluster::{count_rejection, missed_deadline, queue_full};
@@ -59,8 +59,8 @@ pub struct Submitter {
     pub departure: CancellationToken,
     /// Once this is set, the request must run on after a disconnect: the queue decides whether it is dropped.
     pub must_finish: AtomicBool,
-    /// The weight of its started bulk write, or 0.
-    bulk_weight: AtomicUsize,
+    /// The weight of its bulk write, and when that started.
+    bulk: Mutex<Option<(usize, Instant)>>,
 }
 
 /// A write that has not been decoded.
@@ -126,7 +126,7 @@ impl Service {
 
             if let Some(submitter) = &context.submitter {
                 submitter.must_finish.fetch_or(write.class != Class::Ordered, Relaxed);
-                submitter.bulk_weight.store(if write.class == Class::Ordered { 0 } else { write.weight }, Relaxed);
+                *submitter.bulk.lock() = (write.class != Class::Ordered).then(|| (write.weight, Instant::now()));
             }
         }
 
@@ -151,11 +151,13 @@ impl Service {
 
     /// Adapts the window to the time that a command has taken, if it belongs to a bulk write.
     pub(in crate::service) fn record_command(&self, context: &Context, proposed: Instant) {
-        let weight = context.submitter.as_ref().map_or(0, |submitter| submitter.bulk_weight.load(Relaxed));
-        if weight > 0 && context.transaction.is_none() {
-            let target = self.target_latency();
-            self.change_order(|order| order.adapt(weight, proposed.elapsed(), target));
-        }
+        let Some(submitter) = context.submitter.as_ref().filter(|_| context.transaction.is_none()) else { return };
+        let Some((weight, write_started)) = *submitter.bulk.lock() else { return };
+
+        let is_given_up = submitter.departure.is_cancelled() || (context.has_timeout && context.call.left().is_zero());
+        let step = Step { weight, write_started, started: proposed, is_given_up };
+        let target = self.target_latency();
+        self.change_order(|order| order.adapt(step, target, Instant::now()));
     }
 
     fn classify(&self, context: &Context, applicant: &Applicant<'_>) -> Write {
@@ -289,6 +291,7 @@ impl Drop for Pass<'_> {
         self.service.change_order(|order| {
             // Starts are sent under the lock, so none can arrive after the withdrawal.
             let has_started = self.waiting.take().is_none_or(|(number, mut start)| {
+                order.note_loss(number, Instant::now());
                 order.withdraw(number);
                 start.try_recv().is_ok()
             });

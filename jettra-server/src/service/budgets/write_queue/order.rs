@@ -1,9 +1,9 @@
 //! Decides which writes start, and which abandoned ones are dropped. It reads no clock and wakes no task.
 //!
 //! A write starts once its *window* has room. The tenant with the fewest started writes goes next, and normally with its
-//! oldest. If a tenant's bulk writes have stood and one of them is given up, the next few starts go to the newest
-//! instead, whose clients are the most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at
-//! Scale" (ACM Queue, 2015), in rounds: each needs another loss, so one disconnect delays patient clients only briefly.
+//! oldest. While a tenant's bulk writes stand and some are given up, the newest goes first instead, because its client is the
+//! most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at Scale". A client that has outwaited
+//! those that gave up is evidently patient, and is passed no more.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,7 +13,9 @@ use tokio::time::Instant;
 /// A write that has waited this long shows overload. Its client has also outlasted those that close right after sending.
 pub(super) const STANDING: Duration = Duration::from_millis(100);
 /// The starts that may pass a flow's oldest write before that one has its turn.
-pub(super) const MAX_PASSES: u32 = 9;
+pub(super) const MAX_PASSES: u32 = 15;
+/// A write that was given up shows for this long that clients are impatient.
+pub(super) const IMPATIENT_FOR: Duration = Duration::from_secs(2);
 /// A bulk write proceeds in steps, so a larger one occupies the cluster no more at any moment.
 pub(super) const MAX_WEIGHT: usize = 1_000;
 /// The weight beyond a window for flows that have no started write, so that none waits for the long writes of others.
@@ -49,6 +51,16 @@ pub(super) struct Waiter<T> {
     pub handle: T,
 }
 
+/// A command of a bulk write that has just ended.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    pub weight: usize,
+    pub write_started: Instant,
+    pub started: Instant,
+    /// Whether the client has gone, or its deadline has passed.
+    pub is_given_up: bool,
+}
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict<T> {
     Start(T),
@@ -66,8 +78,10 @@ struct Window {
 struct Flow {
     waiting: BTreeSet<u64>,
     started: usize,
-    /// Whether a waiting write was given up in this round, and the starts of the round.
-    has_lost: bool,
+    /// When a waiting write was last given up, and the longest wait of those that were given up recently.
+    lost_at: Option<Instant>,
+    patience: Duration,
+    /// The starts since its oldest write had a turn.
     passes: u32,
     /// The time that its last finished write took from its start.
     duration: Duration,
@@ -94,6 +108,8 @@ pub(super) struct Order<T> {
     windows: [Window; 2],
     /// So many writes always fit into a window, which keeps parsing, replication and `apply` busy together.
     min_writes: usize,
+    /// When a started write was last found to be given up.
+    wasted_at: Option<Instant>,
     /// Numbers arrivals and starts.
     counter: u64,
 }
@@ -102,6 +118,10 @@ impl Write {
     fn window(self) -> usize {
         usize::from(self.class != Class::Ordered)
     }
+}
+
+fn is_recent(time: Option<Instant>, now: Instant) -> bool {
+    time.is_some_and(|time| now - time < IMPATIENT_FOR)
 }
 
 impl<T> Order<T> {
@@ -113,6 +133,7 @@ impl<T> Order<T> {
             abandoned: BTreeSet::new(),
             windows: [ordered_limit, MAX_WEIGHT].map(|limit| Window { limit, ..Window::default() }),
             min_writes,
+            wasted_at: None,
             counter: 0,
         }
     }
@@ -147,7 +168,7 @@ impl<T> Order<T> {
     pub fn abandon(&mut self, number: u64, now: Instant) -> Option<T> {
         let write = self.waiters.get(&number)?.write;
         debug_assert_ne!(write.class, Class::Ordered);
-        self.flow(write).has_lost = true;
+        self.note_loss(number, now);
         if self.tenants[&write.tenant].newest_started > number && self.has_stood(number, now) {
             return self.withdraw(number);
         }
@@ -157,10 +178,18 @@ impl<T> Order<T> {
         None
     }
 
-    /// Gives up a write, if it is still waiting.
+    /// Records that a waiting write is given up.
+    pub fn note_loss(&mut self, number: u64, now: Instant) {
+        let Some(&Waiter { write, since, .. }) = self.waiters.get(&number) else { return };
+        let flow = self.flow(write);
+        let earlier = if is_recent(flow.lost_at, now) { flow.patience } else { Duration::ZERO };
+        flow.patience = earlier.max(now - since);
+        flow.lost_at = Some(now);
+    }
+
+    /// Removes a write, if it is still waiting.
     pub fn withdraw(&mut self, number: u64) -> Option<T> {
         let Waiter { write, handle, .. } = self.remove(number)?;
-        self.flow(write).has_lost = true;
         self.forget_if_idle(write.tenant);
         Some(handle)
     }
@@ -178,11 +207,15 @@ impl<T> Order<T> {
         self.forget_if_idle(write.tenant);
     }
 
-    /// Adapts the window of bulk writes to a command that took `latency`. By Little's law, the window that meets `target`
-    /// is in proportion to their ratio. Each command corrects its write's part, and at most doubles it.
-    pub fn adapt(&mut self, weight: usize, latency: Duration, target: Duration) {
+    /// Adapts the window of bulk writes to the latency of a step. By Little's law, the window that meets `target`
+    /// is in proportion to their ratio. Each step corrects its write's part, and at most doubles it.
+    pub fn adapt(&mut self, step: Step, target: Duration, now: Instant) {
+        self.wasted_at = if step.is_given_up { Some(now) } else { self.wasted_at };
+        // A patient client does not mind how many steps its write takes.
+        let latency = now - if is_recent(self.wasted_at, now) { step.write_started } else { step.started };
+
         let window = &mut self.windows[1];
-        let change = weight as f64 * (target.div_duration_f64(latency).min(2.0) - 1.0);
+        let change = step.weight as f64 * (target.div_duration_f64(latency).min(2.0) - 1.0);
         // A window that is not used says nothing about a larger one.
         if change < 0.0 || 2 * window.weight >= window.limit {
             window.limit = window.limit.saturating_add_signed(change.round() as isize).max(MIN_LIMIT);
@@ -218,11 +251,12 @@ impl<T> Order<T> {
         let first_ordered = tenant.flows[Class::Ordered as usize].waiting.first();
         let eligible = flow.waiting.range(..=first_ordered.copied().unwrap_or(u64::MAX));
         let oldest = *eligible.clone().next()?;
-        let write = self.waiters[&oldest].write;
+        let Waiter { write, since, .. } = self.waiters[&oldest];
         if !self.fits(write, flow.started == 0) {
             return None;
         }
-        if write.class == Class::Ordered || !flow.has_lost || flow.passes == MAX_PASSES {
+        let may_give_up = is_recent(flow.lost_at, now) && now - since <= flow.patience + flow.patience / 4;
+        if write.class == Class::Ordered || !may_give_up || flow.passes == MAX_PASSES {
             return Some(oldest);
         }
 
@@ -256,7 +290,6 @@ impl<T> Order<T> {
         let flow = self.flow(write);
         let has_passed = flow.waiting.first().is_some_and(|oldest| *oldest < number);
         flow.passes = if has_passed { MAX_PASSES.min(flow.passes + 1) } else { 0 };
-        flow.has_lost &= has_passed;
 
         let tenant = self.add_started(write);
         tenant.newest_started = tenant.newest_started.max(number);

@@ -4,7 +4,9 @@ use std::time::Duration;
 use proptest::prelude::*;
 use tokio::time::Instant;
 
-use super::order::{Class, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, Order, STANDING, Verdict, Waiter, Write};
+use super::order::{
+    Class, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, Order, STANDING, Step, Verdict, Waiter, Write,
+};
 
 const MIN_WRITES: usize = 2;
 const BULK: Write = Write { tenant: 1, class: Class::LongBulk, weight: MAX_WEIGHT };
@@ -96,28 +98,35 @@ fn patient_clients_keep_their_order() {
 }
 
 #[test]
-fn one_disconnect_lets_one_round_of_the_newest_pass() {
+fn the_newest_go_first_after_a_disconnect_and_the_oldest_has_a_share() {
     let mut node = Node::overloaded(20);
     node.disconnect(5);
     node.finish(usize::MAX);
 
     let (passing, rest) = node.started.split_at(MAX_PASSES as usize);
-    assert_eq!(passing, Vec::from_iter((13..22).rev()));
-    assert_eq!(rest, [2, 3, 4, 6, 7, 8, 9, 10, 11, 12]);
+    assert_eq!(passing, Vec::from_iter((7..22).rev()));
+    assert_eq!(rest, [2, 6, 4, 3]);
     assert_eq!(node.dropped, [5]);
 }
 
 #[test]
-fn the_oldest_write_has_a_share_while_clients_keep_leaving() {
-    let mut node = Node::overloaded(1);
-    for _ in 0..=MAX_PASSES {
-        let impatient = node.send(BULK);
-        node.send(BULK);
-        node.now += STANDING;
-        node.disconnect(impatient);
-        node.finish(1);
-    }
-    assert_eq!(node.started.iter().position(|write| *write == 2), Some(MAX_PASSES as usize));
+fn a_client_that_has_outwaited_the_impatient_ones_is_not_passed() {
+    let mut node = Node::overloaded(5);
+    let impatient = node.send(BULK);
+    node.disconnect(impatient);
+    node.finish(usize::MAX);
+    assert_eq!(node.started, Vec::from_iter(2..8));
+}
+
+#[test]
+fn the_order_returns_once_no_client_gives_up() {
+    let mut node = Node::overloaded(5);
+    node.now += 10 * IMPATIENT_FOR;
+    node.disconnect(3);
+    node.finish(1);
+    node.now += IMPATIENT_FOR;
+    node.finish(usize::MAX);
+    assert_eq!(node.started, [6, 2, 4, 5]);
 }
 
 #[test]
@@ -189,12 +198,30 @@ fn the_window_follows_the_latency_of_commands() {
         node.send_many(write, 300);
         for _ in 0..1_000 {
             let latency = Duration::from_millis(round_trip_ms.max(cost_ms * node.running.len() as u64));
-            node.order.adapt(write.weight, latency, STANDING);
+            let step = Step { weight: write.weight, write_started: node.now, started: node.now, is_given_up: false };
+            node.order.adapt(step, STANDING, node.now + latency);
             node.finish(1);
             node.send(write);
         }
         assert!(expected.contains(&node.running.len()), "{cost_ms} ms: {}", node.running.len());
     }
+}
+
+#[test]
+fn the_window_follows_whole_writes_only_while_clients_give_up() {
+    let mut node = Node::new();
+    node.send_many(BULK, 10);
+    let mut running_after_steps = |is_given_up| {
+        for _ in 0..20 {
+            let now = node.now + 30 * STANDING;
+            let step = Step { weight: BULK.weight, write_started: node.now, started: now - STANDING / 2, is_given_up };
+            node.order.adapt(step, STANDING, now);
+            node.finish(1);
+            node.send(BULK);
+        }
+        node.running.len()
+    };
+    assert_eq!([false, true].map(&mut running_after_steps), [10, MIN_WRITES]);
 }
 
 proptest! {
