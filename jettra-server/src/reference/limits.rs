@@ -216,7 +216,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Users or mechanisms in one command", Count(Private("mongo/commands/users.rs", "MAX_NAMES"))),
         ("Roles in one command", Count(Private("mongo/commands/roles.rs", "MAX_ROLES"))),
         ("Sessions that one command ends", Count(Private("mongo/commands/sessions.rs", "MAX_ENDED_SESSIONS"))),
-        ("Write errors of one reply that have a message", Count(Private("mongo/commands/write.rs", "MAX_ERROR_MESSAGES"))),
+        ("Write errors of one reply that have a message", Count(size(crate::dialect::BulkOperations::MAX_DESCRIBED_ERRORS))),
         ("Size of a SCRAM message", Bytes(Private("auth/scram.rs", "MAX_MESSAGE_BYTES"))),
         ("Size of a message before login", Bytes(Private("mongo/memory.rs", "SMALL_MESSAGE_BYTES"))),
         ("Change streams that read the change log concurrently", Count(Private("limits.rs", "CHANGE_READERS"))),
