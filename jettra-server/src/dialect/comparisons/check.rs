@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::assignment::Assignment;
 use super::collect::Collector;
 use super::comparison::{Comparison, Demand, Source};
-use super::decision::Leaf;
+use super::decision::{Leaf, leaves};
 use super::kinds::Kinds;
 use super::survey::Survey;
 use super::tally::Tally;
@@ -52,11 +52,10 @@ impl TypeCheck {
         is_enforced: bool,
     ) -> TypeCheck {
         let Some(test) = condition.sql() else { return TypeCheck::default() };
-        let filter = condition.filter();
-        let model = filter.model();
+        let model = condition.filter().model();
 
         // A write by id that changes nothing needs no reason, and so need not read its document on this node.
-        let is_by_id = filter.only_id().is_some() || filter.either_id().is_some();
+        let is_by_id = leaves(test).iter().any(Leaf::requires_one_id);
         let is_checked = |leaf: &Leaf<'_>| !(is_by_id && leaf.rejects_mismatch(model));
         let comparisons = Collector::of_write(collection, test, &condition.subqueries, assignments, is_checked, model);
 

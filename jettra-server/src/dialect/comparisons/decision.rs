@@ -15,6 +15,18 @@ pub(super) struct Leaf<'s> {
 }
 
 impl Leaf<'_> {
+    /// Whether it limits the whole condition to the document with a constant id.
+    pub fn requires_one_id(&self) -> bool {
+        let Scalar::Test(test, operands) = self.test else { return false };
+        let path = match (test, &operands[..]) {
+            (Test::Compare(Relation::Equal), [Scalar::Field { path, .. }, Scalar::Literal(_)]) => path,
+            (Test::Compare(Relation::Equal), [Scalar::Literal(_), Scalar::Field { path, .. }]) => path,
+            (Test::In(constants), [Scalar::Field { path, .. }]) if constants.values.len() == 1 => path,
+            _ => return false,
+        };
+        self.is_required && path.is_id()
+    }
+
     /// Whether the whole condition fails for a document whose value the test cannot compare.
     pub fn rejects_mismatch(&self, model: ValueModel) -> bool {
         let is_plain = |operand: &Scalar| matches!(operand, Scalar::Field { .. } | Scalar::Literal(_));

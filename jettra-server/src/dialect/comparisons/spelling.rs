@@ -19,8 +19,13 @@ pub(super) fn find_twins(scalar: &Scalar, model: ValueModel, twins: &mut Vec<Sca
         _ => return,
     };
 
+    let candidates = tests.iter().filter(|test| matches!(test, Scalar::Test(own, _) if *own == wanted));
+    if candidates.clone().count() < 2 {
+        return;
+    }
+
     let mut spellings: BTreeMap<String, Vec<(&Scalar, Kind)>> = BTreeMap::new();
-    for test in tests.iter().filter(|test| matches!(test, Scalar::Test(own, _) if *own == wanted)) {
+    for test in candidates {
         let Some(constant) = test.operands()[1].constant(model) else { continue };
         spellings.entry(spelling(constant)).or_default().push((test, type_of(constant)));
     }

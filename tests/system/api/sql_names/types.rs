@@ -47,12 +47,13 @@ const MISMATCHED: [(&str, u64, &str); 34] = [
 ];
 
 /// Conditions that are correct, or in which the mismatch decides nothing.
-const SOUND: [&str; 15] = [
+const SOUND: [&str; 16] = [
     "active <> TRUE",
     "active IN (TRUE, 1, 'true')",
     "active = TRUE OR active = 1",
     "name = 'nobody' AND active <> 1",
     "no > 0 OR active <> 1",
+    "_id = '65a000000000000000000001' AND active = 1",
     "NULLIF(active, '') IS NULL",
     "created < '2024-01-01'",
     "created < NOW() - INTERVAL '1 day'",
