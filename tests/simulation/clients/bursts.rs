@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::sync::watch;
 
 use crate::world::{MachineId, Rng, World};
@@ -24,11 +25,13 @@ pub struct Bursts {
     rng: Rng,
     /// Each workload appears as often as its weight.
     workloads: Vec<(&'static str, watch::Sender<Burst>)>,
+    /// The workloads that start at each event of a kind.
+    cued: Vec<(&'static str, watch::Sender<Burst>)>,
 }
 
 impl Bursts {
     pub fn new(world: &World, rng: Rng) -> Self {
-        Bursts { world: world.clone(), rng, workloads: Vec::new() }
+        Bursts { world: world.clone(), rng, workloads: Vec::new(), cued: Vec::new() }
     }
 
     /// Adds a workload with one of these weights. The channel closes when the bursts end.
@@ -38,9 +41,29 @@ impl Bursts {
         receiver
     }
 
+    /// Adds a workload that takes one step at each `event`, aimed at the event's machine.
+    pub fn add_cued(&mut self, event: &'static str) -> watch::Receiver<Burst> {
+        let (sender, receiver) = watch::channel(Burst::default());
+        self.cued.push((event, sender));
+        receiver
+    }
+
     /// Starts bursts until it is canceled.
     pub async fn run(self) {
-        let Bursts { world, rng, workloads } = self;
+        let cued = self.cued.iter().map(|(event, clients)| self.follow(event, clients));
+        tokio::join!(join_all(cued), self.draw());
+    }
+
+    async fn follow(&self, event: &'static str, clients: &watch::Sender<Burst>) {
+        let spread = Duration::from_millis(self.world.settings().commit_ms());
+        loop {
+            let target = self.world.trace().next(event).await;
+            clients.send_replace(Burst { steps: 1, spread, target });
+        }
+    }
+
+    async fn draw(&self) {
+        let Bursts { world, rng, workloads, .. } = self;
         let trace = world.trace();
         let commit_ms = world.settings().commit_ms();
         let max_pause_ms = *rng.pick(&[1_000, 2_000, 4_000]);
@@ -50,7 +73,7 @@ impl Bursts {
             // A narrow burst races within one commit; a wide one spans an election.
             let wide_ms = if target.is_some() { 3 * commit_ms } else { 500 };
             let spread = Duration::from_millis(*rng.pick(&[commit_ms / 2, commit_ms, 2 * commit_ms, wide_ms]));
-            let (name, clients) = rng.pick(&workloads);
+            let (name, clients) = rng.pick(workloads);
             clients.send_replace(Burst { steps: rng.range(1..=4), spread, target });
             trace.record(None, "burst", name);
 

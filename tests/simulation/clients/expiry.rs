@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::workload::clients::ClientContext;
 use crate::workload::clients::wire::{self, LIMIT};
@@ -14,6 +14,9 @@ use crate::world::World;
 const TTL_SECONDS: u64 = 1;
 /// Only a minority of the clocks is ever further ahead, which must expire nothing.
 const MAX_EFFECTIVE_LEAD: Duration = Duration::from_secs(120);
+/// The tag of the document that outlives every run. No client reaches this number.
+const LASTING_TAG: u64 = 1 << 30;
+const LASTING_MS: u64 = 30 * 60_000;
 
 pub struct Expiry {
     world: World,
@@ -23,13 +26,23 @@ pub struct Expiry {
 }
 
 impl Expiry {
-    /// Creates the database and its TTL index.
+    /// Creates the database, its TTL index, and a document that only a wrong clock can expire.
     pub(super) async fn create(world: &World, directory: &Directory, model: &str) -> Self {
         let index =
             json!({ "database": "expiry", "collection": "c", "field": "at", "expireAfterSeconds": TTL_SECONDS });
         wire::set_up(directory, "/api/dbs", &json!({ "name": "expiry", "model": model })).await;
         wire::set_up(directory, "/api/index", &index).await;
-        Expiry { world: world.clone(), is_bson: model == "bson", due_ms: RefCell::default() }
+
+        let expiry = Expiry { world: world.clone(), is_bson: model == "bson", due_ms: RefCell::default() };
+        let at_ms = world.time().unix_ms() + LASTING_MS;
+        wire::set_up(directory, "/api/doc?db=expiry&col=c", &expiry.document(LASTING_TAG, at_ms)).await;
+        expiry.due_ms.borrow_mut().insert(LASTING_TAG, at_ms + TTL_SECONDS * 1_000);
+        expiry
+    }
+
+    fn document(&self, tag: u64, at_ms: u64) -> Value {
+        let at = if self.is_bson { json!({ "$date": { "$numberLong": at_ms.to_string() } }) } else { json!(at_ms) };
+        json!({ "tag": tag, "at": at })
     }
 
     /// Inserts a document, and looks for the earlier ones.
@@ -37,10 +50,9 @@ impl Expiry {
         let Some(node) = desk.node() else { return };
         let tag = desk.work.tag();
         let at_ms = self.world.time().unix_ms() + desk.seed.pick(&[0_u64, 500, 2_000, 10_000, 600_000]);
-        let at = if self.is_bson { json!({ "$date": { "$numberLong": at_ms.to_string() } }) } else { json!(at_ms) };
 
         let path = format!("/api/doc?db=expiry&col=c&{LIMIT}");
-        if desk.submit(&node.url, &path, json!({ "tag": tag, "at": at })).await.is_some() {
+        if desk.submit(&node.url, &path, self.document(tag, at_ms)).await.is_some() {
             self.due_ms.borrow_mut().insert(tag, at_ms + TTL_SECONDS * 1_000);
             self.check(desk, &node.url).await;
         }

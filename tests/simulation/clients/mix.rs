@@ -97,6 +97,17 @@ pub fn start(
     team.spawn(&bursts.add("expiry", &[0, 1, 3]), async move |desk| {
         timeout(PATIENCE, expiry.step(desk)).await.unwrap_or(())
     });
+
+    for event in ["leader-cut", "leader-cut", "clock-ahead"] {
+        let mut client = tallies::Client::new(world, tallies, SendMode::Plain, 0);
+        team.spawn(&bursts.add_cued(event), async move |desk| client.write_blindly(desk).await);
+    }
+
+    let disputes = bursts.add_cued("owner-cut");
+    for _ in 0..4 {
+        let client = tallies::Client::new(world, tallies, SendMode::Plain, 0);
+        team.spawn(&disputes, async move |desk| client.dispute(desk).await);
+    }
     team.tasks
 }
 

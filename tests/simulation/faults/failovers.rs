@@ -12,6 +12,8 @@ use crate::world::Machine;
 
 /// How long a fault waits for the next leader. Other faults may prevent the election.
 const MAX_ELECTION: Duration = Duration::from_secs(4);
+/// With an election, this stays below the timeout of a request.
+const MAX_PURGE_WAIT: Duration = Duration::from_millis(1_500);
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The leader is cut off while clients write to it, and returns soon after another one has committed. Up to two
@@ -38,6 +40,10 @@ pub async fn divergent_tail(cx: &Injection) -> Option<()> {
     }
 
     wait_for(cx, "term-committed").await;
+    if cx.rng.percent(30) {
+        // After a purge, a snapshot may replace the tail whose requests still wait.
+        timeout(MAX_PURGE_WAIT, wait_for(cx, "purge")).await.ok();
+    }
     cx.pause(cx.rng.millis(0..=4 * commit_ms)).await;
     drop(cut);
     Some(())

@@ -189,6 +189,8 @@ async fn inject(injection: Injection) {
         Effect::BusyThreads => processes::busy_threads(cx).await,
         Effect::ClockSkew => clocks::skew(cx).await,
         Effect::ClockJump => clocks::jump(cx).await,
+        Effect::LeaderAhead => clocks::leader_ahead(cx).await,
+        Effect::UnreachableOwner => links::unreachable_owner(cx).await,
         Effect::SlowApply => disks::slow_apply(cx).await,
         Effect::SlowDisk => disks::slow(cx).await,
         Effect::HungDisk => disks::hung(cx).await,

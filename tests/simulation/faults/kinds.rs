@@ -24,6 +24,8 @@ pub enum Effect {
     BusyThreads,
     ClockSkew,
     ClockJump,
+    LeaderAhead,
+    UnreachableOwner,
     SlowApply,
     SlowDisk,
     HungDisk,
@@ -68,6 +70,8 @@ impl Effect {
         !matches!(
             self,
             Effect::ClockJump
+                | Effect::LeaderAhead
+                | Effect::UnreachableOwner
                 | Effect::Emptied
                 | Effect::CorruptState
                 | Effect::InterruptedChange
@@ -149,6 +153,8 @@ const FAULTS: &[Kind] = &[
     transient("starvation", Effect::Starvation, 4),
     transient("clock-skew", Effect::ClockSkew, 3),
     transient("clock-jump", Effect::ClockJump, 2),
+    transient("leader-ahead", Effect::LeaderAhead, 5),
+    transient("unreachable-owner", Effect::UnreachableOwner, 8),
     transient("slow-apply", Effect::SlowApply, 8),
     transient("slow-disk", Effect::SlowDisk, 5),
     transient("hung-disk", Effect::HungDisk, 4),

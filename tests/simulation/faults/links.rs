@@ -84,6 +84,28 @@ pub async fn blocked_link(cx: &Injection) -> Option<()> {
     hold(cx, from_ref(&cx.victim), from_ref(cx.peer.as_ref()?), draw_firewall_rule(cx)).await
 }
 
+/// A follower refuses the connections of the other followers, and sometimes of the leader, while it commits transactions.
+/// Asked to end one of them, those nodes must decide through the log.
+pub async fn unreachable_owner(cx: &Injection) -> Option<()> {
+    let leader = cx.world.trace().last("election")?;
+    let owner = if cx.victim.id() == leader { cx.peer.as_ref()? } else { &cx.victim };
+    let includes_leader = cx.rng.percent(20);
+    let mut callers = cx.world.members();
+    callers.retain(|caller| caller.id() != owner.id() && (includes_leader || caller.id() != leader));
+    if callers.is_empty() {
+        return None;
+    }
+
+    // A transaction begins with a read barrier, and then has one statement.
+    let commit_ms = cx.world.settings().commit_ms();
+    cx.world.trace().record(Some(owner.id()), "owner-cut", "");
+    cx.pause(cx.rng.millis(0..=2 * commit_ms)).await;
+    let _links = impair(cx, &callers, from_ref(owner), LinkFault::RejectOpened);
+    cx.announce(format!("{} from {}", owner.name(), names(&callers)));
+    cx.pause(cx.rng.millis(8 * commit_ms..=12 * commit_ms)).await;
+    Some(())
+}
+
 pub fn draw_firewall_rule(cx: &Injection) -> LinkFault {
     *cx.rng.pick(&[LinkFault::DropOpened, LinkFault::RejectOpened])
 }

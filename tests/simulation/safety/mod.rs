@@ -16,6 +16,8 @@ use crate::world::{World, machine_name};
 
 /// How long a healthy cluster may take to finish its background work.
 const BACKGROUND_LIMIT: Duration = Duration::from_secs(30);
+/// Far above the skew that a majority may have, and far below a jump of an hour.
+const MAX_CLUSTER_TIME_LEAD: Duration = Duration::from_secs(600);
 
 /// Fails the run as soon as an intact member fences itself. The events of copied and rolled-back nodes are hidden.
 pub async fn forbid_fences(world: World) {
@@ -26,6 +28,7 @@ pub async fn forbid_fences(world: World) {
 /// Checks the history and the final state of every node. All nodes must be ready.
 pub async fn check(world: &World, history: History) {
     elections::check(world);
+    check_cluster_time(world);
 
     let History { requests, expiry, tallies, desk } = history;
     let directory = &desk.work.directory;
@@ -56,6 +59,17 @@ pub async fn check(world: &World, history: History) {
     for node in directory.targets() {
         check_indexes(world, &desk, &node.url).await;
         check_expiry(world, &desk, &node.url, &expiry).await;
+    }
+}
+
+/// Stored results, sessions and tokens expire by cluster time, so one clock that is far ahead must not advance it.
+fn check_cluster_time(world: &World) {
+    let cluster_time_ms = world.ledger().cluster_time_ms();
+    assert!(cluster_time_ms > 0, "the ledger has found no command with a time");
+
+    let lead = Duration::from_millis(cluster_time_ms.saturating_sub(world.time().unix_ms()));
+    if lead > MAX_CLUSTER_TIME_LEAD {
+        world.fail("one wrong clock does not advance cluster time", format!("a committed command is {lead:?} ahead"));
     }
 }
 

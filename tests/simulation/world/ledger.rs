@@ -39,6 +39,8 @@ struct Records {
     keys: BTreeMap<String, u64>,
     /// See [`Ledger::max_retry_distance`].
     max_retry_distance: u64,
+    /// See [`Ledger::cluster_time_ms`].
+    cluster_time_ms: u64,
 }
 
 impl Ledger {
@@ -96,6 +98,11 @@ impl Ledger {
     /// The most request keys that the log has between the first attempt of a request and a retry.
     pub fn max_retry_distance(&self) -> u64 {
         self.0.lock().as_ref().map_or(0, |records| records.max_retry_distance)
+    }
+
+    /// The greatest time that a leader has written into a committed command.
+    pub fn cluster_time_ms(&self) -> u64 {
+        self.0.lock().as_ref().map_or(0, |records| records.cluster_time_ms)
     }
 
     /// Records that the log of `machine` is on its disk up to `last`.
@@ -176,6 +183,7 @@ impl Records {
 
         self.committed.insert(index, entry.clone());
         self.note_keys(entry);
+        self.cluster_time_ms = self.cluster_time_ms.max(time_of(entry).unwrap_or(0));
         self.proposed.retain(|(proposed_at, _)| *proposed_at > index);
         self.configuration = configuration_of(entry).or(self.configuration.take());
         Ok(())
@@ -198,6 +206,13 @@ impl Records {
 
 fn term(id: LogId) -> u64 {
     id.committed_leader_id().term
+}
+
+/// The time of a command follows the version of its format.
+fn time_of(entry: &Entry) -> Option<u64> {
+    let EntryPayload::Normal(command) = &entry.payload else { return None };
+    let head = String::from_utf8_lossy(&command.0[..command.0.len().min(64)]);
+    head.split(',').nth(1)?.strip_prefix(r#""time":"#)?.parse().ok()
 }
 
 fn configuration_of(entry: &Entry) -> Option<Configuration> {

@@ -59,6 +59,21 @@ impl Client {
         }
     }
 
+    /// Sends a write that takes one log entry and no read, so that even a leader without a majority proposes it.
+    pub async fn write_blindly(&mut self, desk: &mut ClientContext) {
+        let write = Write::draw(desk, Form::UpdateById);
+        let text = write.statement().unwrap();
+        self.send(desk, write, &text).await;
+    }
+
+    /// Asks two nodes at once to end a transaction.
+    pub async fn dispute(&self, desk: &mut ClientContext) {
+        let write = Write::draw(desk, Form::InsertMany);
+        let outcomes =
+            transactions::dispute(&self.world, desk, &write).await.map_or(vec![End::Not], |ended| ended.outcomes);
+        outcomes.into_iter().for_each(|outcome| self.tallies.record(&write, reply_of(outcome)));
+    }
+
     /// Returns the write if it was acknowledged.
     async fn send(&mut self, desk: &mut ClientContext, write: Write, text: &str) -> Option<Write> {
         let mut command = self.commands.command(desk, text).that_may_conflict().that_fails_at(write.duplicate);
@@ -84,7 +99,7 @@ impl Client {
     async fn transact(&mut self, desk: &mut ClientContext, mut write: Write) -> Option<Write> {
         let mut failed = None;
         for _ in 0..TRANSACTION_ATTEMPTS {
-            let Some(ended) = transactions::run(desk, &write, failed.as_ref()).await else {
+            let Some(ended) = transactions::run(&self.world, desk, &write, failed.as_ref()).await else {
                 self.tallies.record(&write, reply_of(End::Not));
                 return None;
             };

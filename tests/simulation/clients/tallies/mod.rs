@@ -6,9 +6,11 @@
 //!
 //! - `write`: the forms of a write, and the effects that each outcome allows
 //! - `client`: sends writes, reads them back, and later repeats some
+//! - `statements`: statements of a transaction that are retried or fail
 //! - `transactions`: the statements of a transaction, and the ways to end it
 
 mod client;
+mod statements;
 mod transactions;
 mod write;
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::number;
 use super::write::{Write, id};
+use super::{number, statements};
 use crate::workload::clients::ClientContext;
 use crate::workload::clients::retry::DATABASE;
 use crate::workload::clients::transactions::Transport as _;
 use crate::workload::clients::transactions::http::Transaction;
 use crate::workload::history::End;
+use crate::world::World;
 
 const COMMIT_ATTEMPTS: usize = 8;
 /// The longest lead of a commit over the request that races with it.
@@ -27,14 +28,22 @@ pub struct Ended {
 }
 
 /// Runs `write` as a transaction, which may be the retry of a `failed` one. Returns `None` if a statement fails.
-pub async fn run(desk: &mut ClientContext, write: &Write, failed: Option<&Transaction>) -> Option<Ended> {
+pub async fn run(
+    world: &World,
+    desk: &mut ClientContext,
+    write: &Write,
+    failed: Option<&Transaction>,
+) -> Option<Ended> {
     let url = desk.node()?.url;
     let mut transaction = match failed {
         Some(failed) => failed.begin_retry(desk, url.clone()).await?,
         None => Transaction::begin(desk, url.clone(), DATABASE).await?,
     };
     for slot in &write.slots {
-        update(desk, &transaction, write, *slot).await?;
+        update(world, desk, &transaction, write, *slot).await?;
+        if desk.seed.chance(12) {
+            statements::fail_halfway(world, desk, &transaction, write).await?;
+        }
     }
 
     let other_url = desk.node()?.url;
@@ -61,8 +70,46 @@ pub async fn run(desk: &mut ClientContext, write: &Write, failed: Option<&Transa
     Some(Ended { transaction, outcomes })
 }
 
+/// Runs the inserts of `write`, which cannot conflict, as a transaction. Another node is asked to end it within about one
+/// commit of its owner. If that node cannot reach the owner, its fence races with the commit.
+pub async fn dispute(world: &World, desk: &mut ClientContext, write: &Write) -> Option<Ended> {
+    let owner = desk.node()?;
+    let transaction = Transaction::begin(desk, owner.url.clone(), DATABASE).await?;
+    let statement = write.statement()?;
+    let key = format!("{}-dispute-{}", desk.work.run, write.tag);
+    transaction.attempt(desk, &owner.url, ("Idempotency-Key", &key), &statement).await?;
+
+    let mut others = desk.work.directory.targets();
+    others.retain(|other| other.name != owner.name);
+    let rival_url = &others.get(desk.seed.below(others.len().max(1)))?.url;
+    let rolls_back = desk.seed.chance(50);
+    let max_delay = Duration::from_millis(world.settings().commit_ms());
+    let [commit_delay, rival_delay] = [(); 2].map(|()| desk.seed.between(Duration::ZERO, max_delay));
+
+    let commit = async {
+        sleep(commit_delay).await;
+        transaction.try_commit(desk, &owner.url).await
+    };
+    let rival = async {
+        sleep(rival_delay).await;
+        match rolls_back {
+            true => transaction.roll_back(desk, rival_url).await,
+            false => transaction.try_commit(desk, rival_url).await,
+        }
+    };
+    let outcomes = <[End; 2]>::from(tokio::join!(commit, rival)).to_vec();
+    world.trace().count("commit-disputed");
+    Some(Ended { transaction, outcomes })
+}
+
 /// Appends the tag of `write` to one tally.
-async fn update(desk: &mut ClientContext, transaction: &Transaction, write: &Write, slot: usize) -> Option<()> {
+async fn update(
+    world: &World,
+    desk: &mut ClientContext,
+    transaction: &Transaction,
+    write: &Write,
+    slot: usize,
+) -> Option<()> {
     let (count, list) = write.fields;
     let filter = json!({ *desk.seed.pick(&["_id", "name"]): id(slot) });
 
@@ -75,7 +122,7 @@ async fn update(desk: &mut ClientContext, transaction: &Transaction, write: &Wri
         }
     };
     for update in updates {
-        transaction.command(desk, &format!("db.tallies.updateOne({filter}, {update})")).await?;
+        statements::write(world, desk, transaction, &format!("db.tallies.updateOne({filter}, {update})")).await?;
     }
 
     if desk.seed.chance(15) {

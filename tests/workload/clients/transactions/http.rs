@@ -6,6 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{COLLECTION, DATABASE, Pattern, Transport, index, row, rows, run};
+use crate::transport::RequestBuilder;
 use crate::workload::clients::wire::{self, LIMIT, Sent};
 use crate::workload::clients::{Client, ClientContext};
 use crate::workload::history::{End, Row, Rows, TransactionRecord};
@@ -32,6 +33,10 @@ impl Transactions {
 /// Sends one request and returns its result or its error, which is `null` if there was no response.
 async fn ask(desk: &ClientContext, url: &str, method: Method, path: &str, body: String) -> Result<Value, Value> {
     let request = desk.http.request(&desk.work.directory, method, &format!("{url}{path}&{LIMIT}")).body(body);
+    result_of(request).await
+}
+
+async fn result_of(request: RequestBuilder) -> Result<Value, Value> {
     let Sent::Answer(answer) = wire::send(request).await else { return Err(Value::Null) };
     answer.success().map_err(|_| serde_json::from_str::<Value>(&answer.body).unwrap_or_default()["error"].clone())
 }
@@ -103,6 +108,19 @@ impl Transaction {
     /// Runs a statement in mongosh syntax.
     pub async fn command(&self, desk: &mut ClientContext, text: &str) -> Option<Value> {
         self.ask(desk, Method::POST, "command?", json!({ "command": text }).to_string()).await.ok()
+    }
+
+    /// Sends one attempt of a statement to `url`, with the header that identifies it.
+    pub async fn attempt(&self, desk: &ClientContext, url: &str, header: (&str, &str), text: &str) -> Option<Value> {
+        let url = format!("{url}/api/command?db={}&tx={}&{LIMIT}", self.database, self.id);
+        let request = desk.http.request(&desk.work.directory, Method::POST, &url).header(header.0, header.1);
+        result_of(request.body(json!({ "command": text }).to_string())).await.ok()
+    }
+
+    /// Sends a batch to `url`. The error is `null` if there was no response.
+    pub async fn batch(&self, desk: &ClientContext, url: &str, operations: &[Value]) -> Result<Value, Value> {
+        let body = json!({ "operations": operations }).to_string();
+        ask(desk, url, Method::POST, &format!("/api/batch?tx={}", self.id), body).await
     }
 
     /// Sends one commit to `url`. The outcome is that of the transaction, whatever other requests are in flight.
