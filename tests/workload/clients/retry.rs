@@ -151,8 +151,8 @@ impl Retryable for Command {
     async fn attempt(&mut self, desk: &ClientContext, target: &Target) -> Reply<Value> {
         let url = format!("{}/api/command?db={DATABASE}&{LIMIT}", target.url);
         let mut request = desk.http.request(&desk.work.directory, Method::POST, &url);
-        if let Some((name, value)) = &self.header {
-            request = request.header(*name, value);
+        if let Some((name, value)) = self.header.clone() {
+            request = request.header(name, value);
         }
         let answer = match wire::send(request.body(self.body.clone())).await {
             Sent::Answer(answer) => answer,
