@@ -297,21 +297,17 @@ pub struct ParseCost {
 pub struct BulkOperations<'a> {
     /// One for each operation.
     pub costs: Vec<ParseCost>,
-    /// Set if the protocol reports only this code of each error after the first [`Self::MAX_DESCRIBED_ERRORS`].
-    pub brief_code: Option<fn(&Error) -> i32>,
+    /// The size of the request, if it is still unparsed.
+    pub bytes: usize,
     /// Parses the operation at a position.
     pub parse: Arc<dyn Fn(usize) -> Result<BulkOperation> + Send + Sync + 'a>,
-}
-
-impl BulkOperations<'_> {
-    pub const MAX_DESCRIBED_ERRORS: usize = 1_000;
 }
 
 impl From<Vec<BulkOperation>> for BulkOperations<'_> {
     fn from(parsed: Vec<BulkOperation>) -> Self {
         BulkOperations {
             costs: vec![ParseCost::default(); parsed.len()],
-            brief_code: None,
+            bytes: 0,
             parse: Arc::new(move |n| Ok(parsed[n].clone())),
         }
     }

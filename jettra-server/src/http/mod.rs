@@ -24,7 +24,6 @@ mod middleware;
 mod openapi;
 mod probes;
 mod proxy;
-mod queued;
 mod request;
 mod request_bodies;
 mod request_ids;

@@ -14,14 +14,10 @@ pub enum Class {
     ReadRequest,
     /// The body of any other request.
     Request,
-    /// A small write, or one that waits. The write queue limits these, so they never wait for memory.
-    SmallWrite,
-    /// A command that waits on the leader after its request has ended.
-    Abandoned,
     /// The body of a request that another node has admitted.
     Forwarded,
-    /// The decoded form of a message, as far as the charge of its body does not cover it.
-    Decoded,
+    /// The amount by which a message grows unusually as JSON.
+    Growth,
     /// Parsed filters, pipelines and patterns.
     Parsed,
     /// The values that a statement computes while it is parsed.
@@ -45,15 +41,13 @@ pub enum Class {
 }
 
 impl Class {
-    pub const ALL: [Class; 19] = [
+    pub const ALL: [Class; 17] = [
         Class::Login,
         Class::Control,
         Class::ReadRequest,
         Class::Request,
-        Class::SmallWrite,
-        Class::Abandoned,
         Class::Forwarded,
-        Class::Decoded,
+        Class::Growth,
         Class::Parsed,
         Class::Constants,
         Class::Work,
@@ -94,8 +88,7 @@ impl Class {
     pub fn holder(self) -> &'static str {
         match self {
             Class::Login | Class::Control | Class::ReadRequest | Class::Request | Class::Forwarded => "requests",
-            Class::SmallWrite | Class::Abandoned => "requests",
-            Class::Decoded | Class::Parsed | Class::Constants | Class::Work => "requests",
+            Class::Growth | Class::Parsed | Class::Constants | Class::Work => "requests",
             Class::Relayed | Class::Response | Class::Events => "responses",
             Class::LongQuery | Class::Queries => "queries",
             Class::Transactions => "transactions",
