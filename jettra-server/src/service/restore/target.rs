@@ -394,7 +394,11 @@ impl Target {
         let key = self.key.take();
         // The live database may have been written to since the caller gave up.
         self.check_wanted()?;
+
+        // Below `VERIFIED_RESTORES`, the command is a plain rename, which knows nothing of the restore.
+        let is_rename = !matches!(last, Op::FinishRestore { .. });
         run(&self.service, &self.call.last_step(), last, key)
+            .map_err(|e| if is_rename && e.code() == ErrorCode::NotFound { self.dropped() } else { e })
     }
 
     fn restores_only_rules(&self) -> bool {
