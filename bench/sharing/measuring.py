@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import time
 from collections.abc import Iterator
@@ -13,7 +12,7 @@ import processes
 from jettra import Jettra
 from system import NODES, System
 
-from . import burst, overload
+from . import overload
 from .database import HEAVY, Database
 from .heavy import Call, Heavy
 from .tenant import Latencies, Tenant
@@ -32,6 +31,7 @@ class Run:
     def __init__(self, system: System, round_trip_ms: int, seconds: float, follower_reads: bool) -> None:
         self.round_trip_ms = round_trip_ms
         self.seconds = seconds
+        self.pids = system.pids()
 
         processes.wait_until_idle(system.pids(), limit=2, interval=0.3)
         leader = system.leader()
@@ -77,15 +77,16 @@ class Run:
         with ThreadPoolExecutor(heavy.connections) as pool:
             return sum(pool.map(client, range(heavy.connections))) / (time.monotonic() - start)
 
-    def measure_overload(self, through_follower: bool) -> tuple[overload.Rates, int]:
-        """Writes through a follower are retryable. Also returns the number of elections."""
-        port = self.follower_port if through_follower else self.port
-        with self.collection():
-            rates = asyncio.run(overload.measure(port, through_follower, self.seconds))
-        return rates, self.term() - self.first_term
+    @contextlib.contextmanager
+    def warmed(self) -> Iterator[None]:
+        """Fills the collection, and writes to it until checkpoints and compaction have begun."""
+        with self.collection() as db:
+            overload.fill(db)
+            for shape in (overload.SHAPES["insert-100"], overload.SHAPES["update-100"]):
+                self.target().peak_rate(shape, shape.messages())
+            yield
 
-    def measure_burst(self) -> tuple[burst.Recovery, int]:
-        """Also returns the number of elections."""
-        with self.collection():
-            recovery = asyncio.run(burst.measure(self.port, self.seconds))
-        return recovery, self.term() - self.first_term
+    def target(self, through_follower: bool = False) -> overload.Target:
+        """Waits until the work of earlier measurements has ended."""
+        processes.wait_until_idle(self.pids, limit=3, interval=0.2)
+        return overload.Target(self.follower_port if through_follower else self.port, self.pids)

@@ -6,6 +6,7 @@ Needs Linux and pymongo. bench/README.md describes the clients.
 from __future__ import annotations
 
 import argparse
+import copy
 import itertools
 import json
 import math
@@ -15,12 +16,16 @@ from pathlib import Path
 
 import clusters
 import harness
+from jettra import Jettra
 from report import MISSING, figure, print_header, print_row
 from sharing.heavy import CLIENTS
 from sharing.measuring import Run, Sample
+from sharing.overload import SHAPES, Target
 from system import System
 
-NAMES = [*CLIENTS, "overload", "burst"]
+NAMES = [*CLIENTS, "overload", "burst", "disconnect"]
+MEMORY_MIB = 512
+COSTS = [f"Peak memory over {MEMORY_MIB} MiB", "Elections so far"]
 WRITE_KINDS = {False: "at the leader", True: "retryable, through a follower"}
 PLACEMENTS = {"alone": "none", "other": "other database", "same": "same collection"}
 
@@ -33,6 +38,8 @@ def parse_options() -> argparse.Namespace:
     places = "no tenant, one in another database, or one in the same collection (default: all)"
     add("--placements", nargs="+", choices=PLACEMENTS, default=list(PLACEMENTS), help=places)
     add("--follower-reads", action="store_true", help="on JettraDB, the tenant reads from a follower")
+    add("--shapes", nargs="+", choices=SHAPES, default=list(SHAPES), help="of overload and burst (default: all)")
+    add("--reject-early", action="store_true", help="overload JettraDB with RejectWritesEarly")
     add("--seconds", type=float, default=8, help="per measurement (default: 8)")
     add("--rounds", type=int, default=1, help="measurements per system (default: 1)")
     add("--json", metavar="FILE", type=Path, help="also write the rows with a tenant to this file")
@@ -87,25 +94,53 @@ def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse
             yield {"heavy": name, "placement": placement, "system": system.name, "round_trip_ms": round_trip_ms, **row}
 
 
-def compare_overload(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
-    figures = ["Peak, /s", "Sent, /s", "Completed, /s", "Late, /s", "Failed, /s", "Completed over peak", "Elections"]
-    print_header(["Overloaded system", "Writes"], figures)
+def warmed_runs(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> Iterator[tuple[str, Run]]:
+    """Yields each system's name with a new cluster of small nodes."""
+    for system in map(copy.copy, systems):
+        if isinstance(system, Jettra):
+            system.settings = {**system.settings, "MemoryBytes": MEMORY_MIB << 20}
+            if options.reject_early and system.name != "Baseline":
+                system.settings["RejectWritesEarly"] = True
 
-    for through_follower, system in itertools.product(WRITE_KINDS, systems):
         with clusters.fresh(system, options.dir):
             run = Run(system, round_trip_ms, options.seconds, options.follower_reads)
-            rates, elections = run.measure_overload(through_follower)
-        numbers = [rates.peak, rates.sent, rates.completed, rates.late, rates.failed, rates.completed / rates.peak]
-        print_row([system.name, WRITE_KINDS[through_follower], *map(figure, numbers), str(elections)])
+            with run.warmed():
+                yield system.name, run
+
+
+def costs(run: Run, target: Target) -> list[str]:
+    return [f"{target.peak_mib / MEMORY_MIB:.2f}", str(run.term() - run.first_term)]
+
+
+def compare_overload(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
+    figures = ["Peak, /s", "Sent over peak", "Completed over peak", *COSTS]
+    print_header(["Overloaded system", "Shape", "Writes"], figures)
+
+    for name, run in warmed_runs(systems, round_trip_ms, options):
+        for shape, through_follower in itertools.product(options.shapes, WRITE_KINDS):
+            target = run.target(through_follower)
+            rates = target.overload(SHAPES[shape], through_follower, options.seconds)
+            numbers = [rates.peak, rates.sent / rates.peak, rates.completed / rates.peak]
+            print_row([name, shape, WRITE_KINDS[through_follower], *map(figure, numbers), *costs(run, target)])
 
 
 def compare_bursts(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
-    print_header(["System after a burst"], ["Peak, /s", "Recovery, s", "Share that succeeded", "Elections"])
+    print_header(["System after a burst", "Shape"], ["Peak, /s", "Sent over peak", "Recovery, s", *COSTS])
 
-    for system in systems:
-        with clusters.fresh(system, options.dir):
-            recovery, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_burst()
-        print_row([system.name, *map(cell, [recovery.peak, recovery.seconds, recovery.succeeded, elections])])
+    for name, run in warmed_runs(systems, round_trip_ms, options):
+        for shape in options.shapes:
+            target = run.target()
+            recovery = target.burst(SHAPES[shape])
+            numbers = [recovery.peak, recovery.sent / recovery.peak, recovery.seconds]
+            print_row([name, shape, *map(cell, numbers), *costs(run, target)])
+
+
+def compare_disconnects(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
+    print_header(["System beside disconnects"], ["Failed", "Requests", *COSTS])
+
+    for name, run in warmed_runs(systems, round_trip_ms, options):
+        target = run.target()
+        print_row([name, *map(str, target.failures_beside_disconnects(options.seconds)), *costs(run, target)])
 
 
 def main() -> None:
@@ -124,3 +159,5 @@ def main() -> None:
             compare_overload(systems, round_trip_ms, options)
         if "burst" in options.heavy:
             compare_bursts(systems, round_trip_ms, options)
+        if "disconnect" in options.heavy:
+            compare_disconnects(systems, round_trip_ms, options)

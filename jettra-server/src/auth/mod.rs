@@ -213,7 +213,7 @@ impl Auth {
                 None if is_member => {
                     let caught_up = self.cluster.routing.reads.catch_up_once(Duration::from_secs(5)).await;
                     caught_up.map_err(|e| match e.code() {
-                        ErrorCode::NoLeader => Error::no_leader(format!(
+                        ErrorCode::NoLeader | ErrorCode::Timeout => Error::no_leader(format!(
                             "this node has not been able to check since it started whether a password is set: {}",
                             e.message()
                         )),

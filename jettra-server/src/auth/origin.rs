@@ -10,6 +10,7 @@ use super::attempts::Network;
 use super::protected_mode;
 use crate::error::{Error, Result};
 use crate::peers::far_end_is_trusted;
+use crate::sys::platform::socket_owner::try_far_end_is_trusted;
 use crate::sys::task;
 
 /// Limits concurrent lookups, each of which blocks a thread and may read the table of all connections.
@@ -34,6 +35,10 @@ impl FarEnd {
         let (far, near) = (self.far, self.near);
         let look = move || far_end_is_trusted(far, near);
         let looked = self.is_trusted.get_or_init(async || {
+            // Under overload, clients that reconnect would give up in the queue for a thread.
+            if let Some(is_trusted) = try_far_end_is_trusted(far, near) {
+                return is_trusted;
+            }
             // The semaphore is never closed.
             let _place = OWNER_LOOKUPS.acquire().await.ok();
             task::spawn_blocking(look).await.unwrap_or(false)

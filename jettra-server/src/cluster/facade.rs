@@ -60,6 +60,11 @@ impl Cluster {
         self.local.lifecycle.running()
     }
 
+    /// Whether this node is in contact with a leader.
+    pub fn has_leader(&self) -> bool {
+        self.running().is_some_and(|consensus| consensus.standing().1.is_some())
+    }
+
     /// The state in use.
     pub fn state(&self) -> Result<State> {
         self.local.state()

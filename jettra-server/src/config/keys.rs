@@ -114,6 +114,8 @@ keys! {
         "Timeout in milliseconds for requests that do not specify one [default: 10000]";
     MONGO_MAX_TIME_MS = "MongoMaxTimeMs", "JETTRA_MONGO_MAX_TIME_MS", Some("mongo-max-time-ms"), Kind::Number(0..=24 * MS_MAX),
         "Time limit in milliseconds for a driver's queries, writes and index builds without maxTimeMS; 0 is no limit [default: 0]";
+    REJECT_WRITES_EARLY = "RejectWritesEarly", "JETTRA_REJECT_WRITES_EARLY", Some("reject-writes-early"), Kind::Switch,
+        "Under overload, reject a write with busy after about 100 ms instead of letting it wait [default: false]";
     SEND_TIMEOUT_MS = "SendTimeoutMs", "JETTRA_SEND_TIMEOUT_MS", Some("send-timeout-ms"), Kind::Number(100..=MS_MAX),
         "Close a connection if the client reads no response data for this many milliseconds [default: 30000]";
     SLOW_QUERY_MS = "SlowQueryMs", "JETTRA_SLOW_QUERY_MS", Some("slow-query-ms"), Kind::Number(0..=MS_MAX),

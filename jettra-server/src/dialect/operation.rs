@@ -297,17 +297,21 @@ pub struct ParseCost {
 pub struct BulkOperations<'a> {
     /// One for each operation.
     pub costs: Vec<ParseCost>,
-    /// The size of the request, if it is still unparsed.
-    pub bytes: usize,
+    /// Set if the protocol reports only this code of each error after the first [`Self::MAX_DESCRIBED_ERRORS`].
+    pub brief_code: Option<fn(&Error) -> i32>,
     /// Parses the operation at a position.
     pub parse: Arc<dyn Fn(usize) -> Result<BulkOperation> + Send + Sync + 'a>,
+}
+
+impl BulkOperations<'_> {
+    pub const MAX_DESCRIBED_ERRORS: usize = 1_000;
 }
 
 impl From<Vec<BulkOperation>> for BulkOperations<'_> {
     fn from(parsed: Vec<BulkOperation>) -> Self {
         BulkOperations {
             costs: vec![ParseCost::default(); parsed.len()],
-            bytes: 0,
+            brief_code: None,
             parse: Arc::new(move |n| Ok(parsed[n].clone())),
         }
     }

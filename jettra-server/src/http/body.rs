@@ -11,7 +11,7 @@ use jettra_client::wire::ErrorCode;
 
 use crate::error::{Error, Result};
 use crate::service::budgets::permit::{Payer, Permit};
-use crate::service::budgets::upload::{Upload, too_large};
+use crate::service::budgets::upload::{Received, Upload, too_large};
 
 /// Up to this many bytes of a rejected body are read and discarded, so that the client gets to read the error.
 const MAX_DISCARDED_BYTES: u64 = 256 << 20;
@@ -21,12 +21,14 @@ const MAX_UNREAD_WAIT: Duration = Duration::from_secs(20);
 /// A body and its memory, held until dropped.
 pub(super) struct Body {
     pub(super) bytes: Bytes,
-    _permit: Option<Permit>,
+    pub(super) permit: Option<Permit>,
+    /// See [`Received::upload_time`].
+    pub(super) upload_time: Duration,
 }
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Self {
-        Body { bytes, _permit: None }
+        Body { bytes, permit: None, upload_time: Duration::ZERO }
     }
 }
 
@@ -54,7 +56,7 @@ pub(super) async fn read(
     if received.as_ref().is_err_and(|error| error.code() != ErrorCode::BadRequest) {
         discard(&mut stream).boxed().await;
     }
-    received.map(|(bytes, permit)| Body { bytes, _permit: Some(permit) })
+    received.map(|Received { bytes, permit, upload_time }| Body { bytes, permit: Some(permit), upload_time })
 }
 
 pub(super) async fn discard(stream: &mut axum::body::BodyDataStream) {

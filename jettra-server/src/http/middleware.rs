@@ -22,15 +22,17 @@ use crate::http::conn::info::ConnectionInfo;
 use crate::http::header_names::{CLUSTER, EXPECTED_CLUSTER, INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
+use crate::http::queued;
 use crate::http::request::{self, Query, Request, RequestHead};
 use crate::http::response::{self, HttpResponse, Response, insert, insert_copy};
 use crate::http::route::{Access, Kind, Route};
-use crate::http::routes::health;
 use crate::http::routes::system::LIVEZ;
+use crate::http::routes::{COMMAND, health};
 use crate::http::span;
 use crate::limits;
 use crate::service::access::MONITOR;
 use crate::service::budgets::permit::Payer;
+use crate::service::budgets::write_queue::{Applicant, Submitter};
 use crate::sys::memory::Class;
 
 /// Serves a request to a route.
@@ -38,6 +40,7 @@ pub(super) async fn serve(
     app: Arc<App>,
     meter: Arc<Meter>,
     info: Arc<ConnectionInfo>,
+    submitter: Option<Arc<Submitter>>,
     mut parts: Parts,
     body: Body,
 ) -> HttpResponse {
@@ -51,7 +54,7 @@ pub(super) async fn serve(
     let mut exchange =
         Exchange { app: &app, route, info: &info, id: &id, expected: expected.as_ref(), audit, is_known: false };
     // Pinned first, because `instrument` would copy the large future.
-    let result = pin!(exchange.run(&mut parts, body)).instrument(span.clone()).await;
+    let result = pin!(exchange.run(submitter, &mut parts, body)).instrument(span.clone()).await;
     let response = span.in_scope(|| exchange.respond(result));
 
     meter.record(response.status(), started.elapsed());
@@ -79,13 +82,21 @@ struct Admitted {
 }
 
 impl Exchange<'_> {
-    async fn run(&mut self, parts: &mut Parts, body: Body) -> Result<HttpResponse> {
+    async fn run(&mut self, submitter: Option<Arc<Submitter>>, parts: &mut Parts, body: Body) -> Result<HttpResponse> {
         let route = self.route;
         // No route reads the body of a GET, so it takes no memory while the request waits.
         let body = Some(body).filter(|_| route.method != Method::GET);
 
         let admitted = self.admit(parts).await?;
-        let (request, _reserved) = self.read_request(admitted, parts, body).await?;
+        let (mut request, mut reserved) = self.read_request(admitted, parts, body).await?;
+        request.context.submitter = submitter;
+
+        let mut _started = None;
+        if let Some(applicant) = queued::applicant(route, &request.query, &request.body) {
+            let permit = reserved.as_mut().and_then(|body| body.permit.as_mut());
+            _started =
+                Some(self.app.service.admit_write(&mut request.context, Applicant { permit, ..applicant }).await?);
+        }
         let response = self.call_handler(&request).await?;
 
         // A public route that changes something is a login.
@@ -153,7 +164,7 @@ impl Exchange<'_> {
         let path = path.map_err(|_| Error::bad_request("the path is not UTF-8"))?.into_owned();
         let headers = std::mem::take(&mut parts.headers);
 
-        // The deadline includes the time in which the body arrives.
+        // The deadline includes the wait for the body's memory, but not that for its bytes.
         let timeout = self.app.service.config.request_timeout;
         let mut call = request::call(&query, &headers, &principal, self.id, timeout)?;
 
@@ -162,6 +173,7 @@ impl Exchange<'_> {
             Some(body) => Some(self.read_body(body, &headers, &origin, &principal, call.left()).await?),
             None => None,
         };
+        call.deadline += whole.as_ref().map_or(Duration::ZERO, |whole| whole.upload_time);
         let mut bytes = whole.as_ref().map(|whole| body::strip_bom(&whole.bytes)).unwrap_or_default();
         if route.body.move_parameters(route.parameter_names(), &mut bytes, &mut query)? {
             call = request::call(&query, &headers, &principal, self.id, timeout)?;
@@ -173,7 +185,6 @@ impl Exchange<'_> {
         let mut request =
             Request::new(head, bytes, origin, principal, call).with_key(self.app.service.cluster.feature_level());
         *request.upload.get_mut() = upload;
-        request.context.departure = parts.extensions.remove();
         Ok((request, whole))
     }
 
@@ -196,7 +207,7 @@ impl Exchange<'_> {
         }
 
         // A command may write.
-        let is_read = self.route.kind == Kind::Read && self.route.path != "/api/command";
+        let is_read = self.route.kind == Kind::Read && self.route.path != COMMAND;
         let class = if is_read { Class::ReadRequest } else { Class::Request };
         let payer = Payer { service, class, quota: service.quotas.bodies.of(principal) };
         // The request needs the rest of its time to run.

@@ -24,6 +24,7 @@ mod middleware;
 mod openapi;
 mod probes;
 mod proxy;
+mod queued;
 mod request;
 mod request_bodies;
 mod request_ids;

@@ -176,7 +176,7 @@ impl Request {
     pub fn new(head: RequestHead, body: Bytes, origin: Origin, principal: Principal, call: Call) -> Self {
         let RequestHead { method, path, query, headers } = head;
         let context = Context {
-            departure: None,
+            submitter: None,
             principal,
             call,
             has_timeout: query.get("timeout").is_some(),

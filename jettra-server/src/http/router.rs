@@ -9,7 +9,6 @@ use axum::routing::MethodRouter;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
-use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use crate::error::{Cause, Error};
@@ -18,9 +17,10 @@ use crate::http::conn::info::ConnectionInfo;
 use crate::http::header_names::REQUEST_ID;
 use crate::http::meter::Meter;
 use crate::http::middleware::{finish, is_known, serve};
+use crate::http::queued::{self, Detachable};
 use crate::http::response::{self, HttpResponse};
 use crate::http::{routes, rpc};
-use crate::sys::task;
+use crate::service::budgets::write_queue::Submitter;
 
 /// The routes of each path.
 type Table = HashMap<&'static str, Vec<Arc<Meter>>>;
@@ -51,19 +51,15 @@ impl Router {
     ) -> BoxFuture<'static, HttpResponse> {
         let mut meters = self.table.get(request.uri().path()).into_iter().flatten();
         if let Some(meter) = meters.find(|meter| meter.route.method == *request.method()) {
-            let (mut parts, body) = request.into_parts();
-            if meter.route.path != routes::BULK_SAVE {
-                return serve(self.app.clone(), meter.clone(), info, parts, body).boxed();
+            let (parts, body) = request.into_parts();
+            if !queued::may_wait(meter.route) {
+                return serve(self.app.clone(), meter.clone(), info, None, parts, body).boxed();
             }
 
-            // A bulk save that waits under overload still runs if its client disconnects, which drops this future.
-            let departure = CancellationToken::new();
-            parts.extensions.insert(Arc::new(departure.clone()));
-            let served = task::spawn(serve(self.app.clone(), meter.clone(), info, parts, body));
-            return Box::pin(async move {
-                let _departure = departure.drop_guard();
-                served.await.unwrap_or_else(|e| response::rejection(Error::internal(e.to_string())))
-            });
+            let connection = info.connection.has_streams().then_some(info.ends.peer);
+            let submitter = Arc::new(Submitter::new(connection, meter.route.path == routes::BULK_SAVE));
+            let response = serve(self.app.clone(), meter.clone(), info, Some(submitter.clone()), parts, body).boxed();
+            return Detachable { response: Some(response), submitter }.boxed();
         }
 
         request.extensions_mut().insert(info);
@@ -85,7 +81,7 @@ fn general_router(app: Arc<App>, table: &Table) -> axum::Router {
                               Extension(info): Extension<Arc<ConnectionInfo>>,
                               request: axum::extract::Request| {
                 let (parts, body) = request.into_parts();
-                serve(app, meter, info, parts, body).boxed()
+                serve(app, meter, info, None, parts, body).boxed()
             };
             let filter = axum::routing::MethodFilter::try_from(route.method.clone());
             let Ok(filter) = filter else { continue };

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use crate::auth::{Basis, Origin, Principal, ScramExchange, ScramLogin};
 use crate::error::{Error, Result};
 use crate::net::connection::Connection;
+use crate::service::budgets::write_queue::Submitter;
 use crate::service::{Context, Service};
 
 /// The other end of a connection.
@@ -18,10 +19,9 @@ pub struct Client {
     pub login: Mutex<Login>,
     /// Whether its queries are audited as exports.
     pub is_export_tool: AtomicBool,
-    /// When the current message began to arrive.
+    /// When the current message arrived, less the time for which it has waited for memory.
     pub received: Mutex<tokio::time::Instant>,
-    /// Canceled when the client has closed the connection.
-    pub departure: Arc<tokio_util::sync::CancellationToken>,
+    pub submitter: Arc<Submitter>,
 }
 
 /// The way in which the commands of a client arrive.
@@ -51,7 +51,7 @@ impl Client {
             login: Mutex::default(),
             is_export_tool: AtomicBool::new(false),
             received: Mutex::new(tokio::time::Instant::now()),
-            departure: Arc::default(),
+            submitter: Arc::default(),
         }
     }
 

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::client::{Channel, Client, Login};
 use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
-use super::memory::{self, SMALL_MESSAGE_BYTES, reserve_growth};
+use super::memory::{self, RawBody, SMALL_MESSAGE_BYTES};
 use super::server::Server;
 use super::{commands, dispatch, fields};
 use crate::auth::{FarEnd, Origin};
@@ -21,6 +21,7 @@ use crate::error::Error;
 use crate::limits;
 use crate::net::acceptor::Accepted;
 use crate::net::connection::{Connection, Wire};
+use crate::service::budgets::upload::Received;
 
 const READ_BUFFER_BYTES: usize = 4 << 10;
 
@@ -73,15 +74,20 @@ async fn converse(
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
         let asking = connection.begin_request(None);
-        *client.received.lock() = Instant::now();
 
-        let (body, memory) = if head.len() + header.body_bytes <= SMALL_MESSAGE_BYTES {
+        // No time limit covers the wait for the client's bytes.
+        let (body, mut memory) = if head.len() + header.body_bytes <= SMALL_MESSAGE_BYTES {
             let mut body = vec![0; header.body_bytes];
             timeout(limits::BODY, stream.read_exact(&mut body)).await??;
+            *client.received.lock() = Instant::now();
             (Bytes::from(body), None)
         } else {
+            let announced = Instant::now();
             match Box::pin(memory::receive(server, client, &header, &mut stream)).await {
-                Ok((body, permit)) => (body, Some(permit)),
+                Ok(Received { bytes, permit, upload_time }) => {
+                    *client.received.lock() = announced + upload_time;
+                    (bytes, Some(permit))
+                }
                 Err(error) => return reject(&mut stream, &header, error).await,
             }
         };
@@ -89,10 +95,6 @@ async fn converse(
         server.counters.bytes_in.add(head.len() + body.len());
         let message = match Message::parse(&header, &body) {
             Ok(message) => message,
-            Err(error) => return reject(&mut stream, &header, error).await,
-        };
-        let growth = match reserve_growth(server, &body).await {
-            Ok(growth) => growth,
             Err(error) => return reject(&mut stream, &header, error).await,
         };
 
@@ -106,18 +108,19 @@ async fn converse(
         let is_canceled = async {
             let has_left = message.wants_reply && stream.fill_buf().await.map_or(true, <[u8]>::is_empty);
             if has_left {
-                client.departure.cancel();
+                client.submitter.departure.cancel();
             }
             has_left && dispatch::is_query(&message)
         };
+        let raw = RawBody { bytes: &body, permit: memory.as_mut() };
         let reply = tokio::select! {
             biased;
-            reply = dispatch::execute(server, client, &message) => reply,
+            reply = dispatch::execute(server, client, &message, Some(raw)) => reply,
             true = is_canceled => break,
         };
 
         if message.wants_reply {
-            drop((body, memory, growth));
+            drop((body, memory));
             memory::send(server, &header, reply, &mut stream).await?;
         }
     }
@@ -142,7 +145,7 @@ async fn serve_monitor(
             // The client has closed the connection.
             Ok(true) = async { stream.fill_buf().await.map(<[u8]>::is_empty) } => return Ok(()),
         }
-        let reply = dispatch::execute(server, client, message).await;
+        let reply = dispatch::execute(server, client, message, None).await;
         version = topology_version(&reply);
         let continues = message.allows_stream && is_success(&reply);
         stream.write_all(&if continues { header.streamed_reply(&reply) } else { header.reply(&reply) }).await?;

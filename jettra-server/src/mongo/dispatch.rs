@@ -1,6 +1,7 @@
 //! Runs a command: finds its handler, builds the service's context from the generic arguments, and completes the reply.
 
 use bson::RawBsonRef;
+use jettra_client::wire::ErrorCode;
 use smol_str::SmolStr;
 use tokio::time::Instant;
 
@@ -13,7 +14,8 @@ use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, unsupported};
 use super::fields::{Fields, GENERIC};
 use super::first_write;
-use super::frame::Message;
+use super::frame::{MAX_DOCUMENTS, Message};
+use super::memory::{self, RawBody};
 use super::request::{Reply, Request};
 use super::server::Server;
 use super::sessions::{Session, session_id};
@@ -24,8 +26,13 @@ use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::parsing::context::cut;
 use crate::error::{Error, Result};
-use crate::service::{Context, ReadLevel, ReadOptions, access, transactions};
+use crate::service::budgets::write_queue::{Applicant, Pass};
+use crate::service::{Context, ReadLevel, ReadOptions, Service, access, transactions};
+use crate::sys::memory::Charge;
 use crate::{limits, transaction};
+
+/// A command with this many documents or statements is a bulk write, unless it has `w: 0`.
+const MIN_BULK_OPERATIONS: usize = 32;
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
@@ -61,14 +68,14 @@ pub fn is_query(message: &Message<'_>) -> bool {
 }
 
 /// Runs a command and returns its reply as BSON.
-pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) -> Vec<u8> {
+pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, raw: Option<RawBody<'_>>) -> Vec<u8> {
     let fields = match Fields::of(message.body) {
         Ok(fields) => fields,
         Err(error) => return failure::reply(&error, "", Recovery::None).finish(),
     };
     let started = Instant::now();
     let mut progress = Progress::new();
-    let (mut body, index, is_complete, result) = match run(server, client, message, &fields, &mut progress).await {
+    let (mut body, index, is_complete, result) = match run(server, client, message, raw, &fields, &mut progress).await {
         Ok(Reply { mut body, index, has_write_errors }) => {
             audit::command(&server.service.cluster, client, &progress.user, &fields, None);
             body.scalar("ok", Typed::Double(1.0));
@@ -115,13 +122,14 @@ pub async fn run_unframed(
     fields: &Fields<'_>,
 ) -> Result<Reply> {
     let mut progress = Progress::new();
-    run(server, client, message, fields, &mut progress).await
+    run(server, client, message, None, fields, &mut progress).await
 }
 
 async fn run(
     server: &Server,
     client: &Client,
     message: &Message<'_>,
+    raw: Option<RawBody<'_>>,
     fields: &Fields<'_>,
     progress: &mut Progress,
 ) -> Result<Reply> {
@@ -161,9 +169,6 @@ async fn run(
     if let Channel::Statement(statement) = &client.channel {
         inherit(&mut context, statement, command, fields)?;
     }
-    if message.wants_reply && command.kind == Kind::Write {
-        context.departure = Some(client.departure.clone());
-    }
     // No client waits for such a query, so a disconnect cannot end it.
     if !message.wants_reply && command.kind != Kind::Write {
         context.work_deadline = context.work_deadline.min(Some(Instant::now() + limits::SCAN));
@@ -191,8 +196,12 @@ async fn run(
         server.sessions.record(&progress.user, lsid);
     }
 
+    let admitted = admit(service, client, &mut context, command, fields, message, raw).await;
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
-    let result = run_counted(command, &request).await;
+    let result = match admitted {
+        Ok(_held) => run_counted(command, &request).await,
+        Err(error) => Err(error),
+    };
     // A failed statement leaves its transaction open, and its error keeps the service's code.
     if matches!(client.channel, Channel::Statement(_)) {
         return result;
@@ -202,13 +211,57 @@ async fn run(
     {
         transactions::abandon(service, &request.context, id).await;
     }
-    result.map_err(|error| name_time_limit(&request.context, error))
+    result.map_err(|error| name_time_limit(service, &request.context, error))
+}
+
+/// Waits for the turn of a write, and for the memory of any decoded command.
+async fn admit<'a>(
+    service: &'a Service,
+    client: &Client,
+    context: &mut Context,
+    command: &Command,
+    fields: &Fields<'_>,
+    message: &Message<'_>,
+    raw: Option<RawBody<'_>>,
+) -> Result<(Option<Pass<'a>>, Option<Charge>)> {
+    // A nested command is a part of an administrative one.
+    let is_nested = raw.is_none() && matches!(client.channel, Channel::Connection(_));
+    let RawBody { bytes, permit } = raw.unwrap_or_default();
+    if command.kind != Kind::Write || is_nested {
+        return Ok((None, memory::reserve_growth(service, bytes).await?));
+    }
+
+    let operations = count_operations(command, fields, message);
+    let applicant = Applicant {
+        db: fields.get("$db").and_then(RawBsonRef::as_str).unwrap_or_default(),
+        bytes: bytes.len(),
+        growth_bytes: memory::growth_bytes(bytes),
+        operations,
+        is_bulk: operations >= MIN_BULK_OPERATIONS && message.wants_reply && !bytes.is_empty(),
+        permit,
+    };
+    context.submitter.get_or_insert_with(|| client.submitter.clone());
+    let (pass, charge) = service.admit_write(context, applicant).await?;
+    Ok((pass, Some(charge)))
+}
+
+/// The documents or statements of a write.
+fn count_operations(command: &Command, fields: &Fields<'_>, message: &Message<'_>) -> usize {
+    let inline = command.options.first().and_then(|name| fields.get(name)?.as_array());
+    let sequences = message.sequences.iter().map(|(_, documents)| documents.len());
+    inline.map_or(sequences.sum(), |array| array.into_iter().take(MAX_DOCUMENTS).map_while(Result::ok).count())
 }
 
 /// Reports the end of `maxTimeMS` or of its default with the code that drivers do not retry.
-fn name_time_limit(context: &Context, error: Error) -> Error {
-    let is_late = context.has_timeout || context.work_deadline.is_some_and(|deadline| deadline <= Instant::now());
-    if !is_late || Cause::of(&error) != Cause::TIMEOUT {
+fn name_time_limit(service: &Service, context: &Context, error: Error) -> Error {
+    let has_expired = context.work_deadline.is_some_and(|deadline| deadline <= Instant::now());
+    let is_time_limit = match Cause::of(&error) {
+        Cause::TIMEOUT => context.has_timeout || has_expired,
+        // A driver would take this for a change of the leader.
+        Cause::NO_LEADER => error.code() == ErrorCode::NoLeader && has_expired && service.cluster.has_leader(),
+        _ => false,
+    };
+    if !is_time_limit {
         return error;
     }
 
@@ -220,11 +273,7 @@ fn name_time_limit(context: &Context, error: Error) -> Error {
 /// Calls the handler, and updates the counters.
 async fn run_counted(command: &Command, request: &Request<'_>) -> Result<Reply> {
     let (counters, fields) = (&request.server.counters, request.fields);
-    counters.count(command.name, || {
-        let inline = command.options.first().and_then(|name| fields.get(name)?.as_array());
-        let sequences = request.message.sequences.iter().map(|(_, documents)| documents.len());
-        inline.map_or(sequences.sum(), |array| array.into_iter().count())
-    });
+    counters.count(command.name, || count_operations(command, fields, request.message));
     let class = match command.kind {
         Kind::Read => Class::Read,
         Kind::Write => Class::Write,
@@ -290,7 +339,7 @@ fn context(
     let work_time = limit.or(default_limit).unwrap_or(max_work).min(max_work);
     let timeout = limit.map_or(config.request_timeout, |limit| limit.min(limits::TIMEOUT));
 
-    // The client's own limit includes the wait for memory.
+    // The client's own limit includes the wait for memory, but not the upload.
     let start = if limit.is_some() { *client.received.lock() } else { Instant::now() };
     let call = Call {
         principal: principal.name.clone(),
@@ -319,7 +368,7 @@ fn context(
         call,
         has_timeout: limit.is_some(),
         work_deadline: Some(start + work_time),
-        departure: None,
+        submitter: None,
         transaction: None,
         session: fields.document("lsid")?.map(session_id),
         read_options: Ok(read_options),
@@ -341,6 +390,7 @@ fn inherit(context: &mut Context, statement: &Context, command: &Command, fields
         return Err(fail(Cause::NOT_IN_TRANSACTION, format!("{} cannot run in a transaction", command.name)));
     }
     context.transaction.clone_from(&statement.transaction);
+    context.submitter.clone_from(&statement.submitter);
     context.idempotency_key = statement.key();
     context.call.id.clone_from(&statement.call.id);
     context.call.forward = statement.call.forward;

@@ -161,6 +161,10 @@ impl Cause {
         Cause::ALL.iter().find(|cause| cause.code == code).copied()
     }
 
+    pub fn code(self) -> i32 {
+        self.code
+    }
+
     pub fn name(self) -> &'static str {
         self.name
     }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
@@ -11,11 +11,12 @@ use super::frame::{HEADER_BYTES, Header};
 use super::server::Server;
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::Service;
 use crate::service::budgets::permit::{Payer, Permit, SMALL_RESPONSE_BYTES};
-use crate::service::budgets::upload::Upload;
+use crate::service::budgets::upload::{Received, Upload};
 use crate::sys::memory::{Charge, Class};
 
-/// Messages up to this size need neither a login nor a charge.
+/// Messages up to this size are read without a login or a charge.
 pub const SMALL_MESSAGE_BYTES: usize = 16 << 10;
 /// The charge of a message covers its JSON up to this multiple of its size.
 const COVERED_GROWTH: usize = 3;
@@ -23,13 +24,20 @@ const READ_BYTES: usize = 64 << 10;
 /// This much of a reply is copied after its header. A longer one is sent in chunks.
 const COPIED_REPLY_BYTES: usize = 128 << 10;
 
+/// The bytes of a message from a connection, and their charge.
+#[derive(Default)]
+pub struct RawBody<'a> {
+    pub bytes: &'a [u8],
+    pub permit: Option<&'a mut Permit>,
+}
+
 /// Reads the body of a message that is not small.
 pub async fn receive(
     server: &Server,
     client: &Client,
     header: &Header,
     stream: &mut (impl AsyncRead + Unpin + Send),
-) -> Result<(Bytes, Permit)> {
+) -> Result<Received> {
     let service = &server.service;
     let bytes = HEADER_BYTES + header.body_bytes;
     let limit = server.max_message_bytes();
@@ -83,13 +91,18 @@ pub async fn send(
     stream.flush().await
 }
 
-/// Reserves further memory for a message that may be much longer as JSON.
-pub async fn reserve_growth(server: &Server, body: &[u8]) -> Result<Option<Charge>> {
-    let bytes = if body.len() > SMALL_MESSAGE_BYTES { uncovered_bytes(body) } else { 0 };
+/// Reserves further memory for a message that may be much longer as JSON. For a write, the write queue does that.
+pub async fn reserve_growth(service: &Service, body: &[u8]) -> Result<Option<Charge>> {
+    let bytes = growth_bytes(body);
     if bytes == 0 {
         return Ok(None);
     }
-    server.service.memory().acquire(Class::Growth, bytes, limits::BODY).await.map(Some)
+    service.memory().acquire(Class::Decoded, bytes, limits::BODY).await.map(Some)
+}
+
+/// The amount by which a message may outgrow its charge as JSON.
+pub fn growth_bytes(body: &[u8]) -> usize {
+    if body.len() > SMALL_MESSAGE_BYTES { uncovered_bytes(body) } else { 0 }
 }
 
 /// A control character takes six bytes in JSON. Other bytes of that range are counted too, which saves parsing.

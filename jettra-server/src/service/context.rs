@@ -1,8 +1,11 @@
 //! The request context: the caller, and the options that apply to any operation.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::budgets::write_queue::Submitter;
 use super::sessions::SessionId;
 use crate::auth::Principal;
 use crate::cluster::{Call, Consistency};
@@ -39,8 +42,8 @@ pub struct Context {
     pub idempotency_key: Result<Option<RequestKey>>,
     /// For a client that receives documents as BSON: the size of the largest that it may write.
     pub max_bson_bytes: Option<usize>,
-    /// Canceled when the client disconnects, for a write that runs to its end nevertheless.
-    pub departure: Option<std::sync::Arc<tokio_util::sync::CancellationToken>>,
+    /// Set if the request may be a write whose client can disconnect.
+    pub submitter: Option<Arc<Submitter>>,
 }
 
 impl Context {

@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::activity::contention_log::Delay;
 use super::activity::tracker::{Tracked, Tracker};
-use super::budgets::overload::Gate;
 use super::budgets::query_slots::{QuerySlots, Slot};
+use super::budgets::write_queue::WriteQueue;
 use super::contention::registry::Attempts;
 use super::contention::shapes;
 use super::context::Context;
@@ -80,7 +80,7 @@ pub struct Service {
     pub(super) spill: Arc<SpillFile>,
     /// One permit per expression that is evaluated outside a query.
     pub(super) evaluations: Semaphore,
-    pub(super) overload: Gate,
+    pub(super) write_queue: WriteQueue,
     scans: Arc<QuerySlots>,
     query_pool: QueryPool,
     /// Runs the searches of updates and deletes, so that queries do not queue behind them.
@@ -109,6 +109,14 @@ impl Context {
     /// Excludes the duration of a search from the time that the request may wait for the cluster.
     pub(super) fn discount_search(&mut self, service: &Service, elapsed: Duration) {
         self.call.deadline = self.search_deadline(service).min(self.call.deadline + elapsed);
+    }
+
+    /// Excludes the wait for the start of a write from its default timeout.
+    pub(super) fn discount_wait(&mut self, waited: Duration) {
+        if !self.has_timeout {
+            let deadline = self.call.deadline + waited;
+            self.call.deadline = deadline.min(self.work_deadline.unwrap_or(deadline));
+        }
     }
 
     /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
@@ -147,7 +155,7 @@ impl Service {
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),
             spill,
             evaluations: Semaphore::new(2 * cores),
-            overload: Gate::new(cores, memory.limits().max_request_bytes()),
+            write_queue: WriteQueue::new(cores, memory.limits().shared),
             scans: QuerySlots::new(limits::SCANS, memory.clone()),
             query_pool: QueryPool::new(environment),
             search_pool: QueryPool::new(environment),
@@ -227,7 +235,12 @@ impl Service {
     /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
     pub(super) async fn propose(&self, context: &Context, op: Op) -> Result<Committed> {
         let command = Command { request: context.key()?, op };
-        let committed = self.cluster.write(&context.call, &command).await?;
+        let proposed = Instant::now();
+        let committed = self.cluster.write(&context.call, &command).await;
+        // A wait for a lease is no sign of load.
+        self.record_command(context, proposed + committed.as_ref().map_or(Duration::ZERO, |done| done.waited));
+
+        let committed = committed?;
         self.record_wait(context, &command.op, &committed);
         Ok(committed)
     }

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::access;
 use super::budgets::constants::{Constants, Probe};
+use super::budgets::write_queue::Applicant;
 use super::catalog::indexes;
 use super::context::Context;
 pub use super::execute::WriteSummary;
@@ -225,7 +226,15 @@ pub async fn run(
     let mut columns = None;
     let (value, warnings) = match parsed.value {
         Action::Operation(statement, settings) => {
-            let context = with_settings(context, written_database(&statement, &source.db), settings);
+            let mut context = with_settings(context, written_database(&statement, &source.db), settings);
+            // Only its parser can tell that a statement writes.
+            let mut _admitted = None;
+            if writes_documents(&statement) {
+                let applicant = Applicant { db: source.db.as_str(), operations: 1, ..Applicant::default() };
+                let admitted = service.admit_write(context.to_mut(), applicant).await;
+                _admitted = Some(admitted.map_err(|error| name_time_limit(error, settings.time_limit))?);
+            }
+
             let check = NameCheck {
                 service,
                 context: &context,
@@ -274,6 +283,20 @@ pub async fn columns(
         return Ok(None);
     };
     Ok(statement.columns())
+}
+
+/// The output of a pipeline is written by a job, which has its own pace.
+fn writes_documents(statement: &Statement) -> bool {
+    matches!(
+        statement,
+        Statement::Insert { .. }
+            | Statement::InsertSelect(_)
+            | Statement::Replace { .. }
+            | Statement::Returning(..)
+            | Statement::Modify { .. }
+            | Statement::FindAndModify { .. }
+            | Statement::Bulk { .. }
+    )
 }
 
 /// A pipeline may write to another database than its own.

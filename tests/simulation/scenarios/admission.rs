@@ -19,7 +19,11 @@ const BURST: u32 = 40;
 
 /// A cluster whose leader, the first node, has measured both statements in the databases `bulk` and `shop`.
 async fn start(world: &World) -> Cluster {
-    let cluster = Cluster::start(world, 3).await;
+    start_with(world, json!({})).await
+}
+
+async fn start_with(world: &World, settings: Value) -> Cluster {
+    let cluster = Cluster::start_with(world, 3, settings).await;
     let leader = &cluster.nodes[0];
     let login = leader.post("/api/login", json!({ "username": "admin", "password": ADMIN_PASSWORD })).await;
     world.set_token(login.ok()["token"].as_str().unwrap());
@@ -169,6 +173,28 @@ fn a_waiting_write_runs_after_its_client_disconnects() {
 
         sleep(SECOND).await;
         assert_eq!(applied(&cluster.nodes[0]).await, BURST + 2);
+    });
+}
+
+#[test]
+fn a_disconnect_does_not_free_the_memory_of_a_waiting_write() {
+    simulate(async |world| {
+        let cluster = start_with(&world, json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 })).await;
+        let leader = &cluster.nodes[0];
+        let document = json!({ "expensive": "x".repeat(200_000) });
+        let save = || leader.request("POST", "/api/doc?db=bulk&col=large").json(&document);
+        send(save()).await.unwrap().ok();
+
+        during_burst(leader, async {
+            for _ in 0..100 {
+                if let Ok(answer) = send(save().timeout(COST / 4)).await {
+                    answer.error("busy");
+                    return;
+                }
+            }
+            panic!("no write was rejected");
+        })
+        .await;
     });
 }
 

@@ -28,3 +28,4 @@ mod snapshots;
 mod stale_names;
 mod stale_reads;
 mod waiting_moves;
+mod write_queue;

@@ -15,7 +15,7 @@
 //! - `vector_filters`: the filter fields of a vector index
 //! - `released_keys`: unique keys that a transaction holds only between its statements
 //! - `leases`: transactions under contention; `job_claims`: queues whose index has keys after the sort
-//! - `admission`: writes that wait on the leader; `overload`: bulk writes of clients that disconnect
+//! - `admission`: writes that wait on the leader; `overload`: writes that wait in a node's queue, and time limits
 //! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
 //! - `large_jobs`: steps at limits, races and rejected documents

@@ -1,22 +1,23 @@
-//! Bulk writes of clients that disconnect before the reply.
+//! Writes that wait in a node's queue, some of whose clients disconnect; and the time that a limit covers.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bson::{Document, doc};
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::connect;
-use super::wire::{Message, Reply, code};
-use crate::common::{LIMIT, Node, eventually, free_ports};
+use super::wire::{Message, code};
+use crate::common::{Cluster, LIMIT, Node, eventually, free_ports};
 use crate::overload::stalls::Disks;
 
 const BATCH: usize = 200;
 const CLIENTS: usize = 32;
+const DROPPED: &str = r#"jettra_admission_rejected_total{reason="abandoned"}"#;
+const MAX_TIME_EXPIRED: i64 = 50;
 
-fn insert(collection: &str) -> Document {
-    let documents = vec![doc! { "text": "x".repeat(100) }; BATCH];
-    doc! { "insert": collection, "documents": documents }
+fn insert(collection: &str, count: usize) -> Document {
+    doc! { "insert": collection, "documents": vec![doc! { "text": "x".repeat(100) }; count] }
 }
 
 async fn count(node: &Node, collection: &str) -> usize {
@@ -24,47 +25,130 @@ async fn count(node: &Node, collection: &str) -> usize {
     reply["count"].as_u64().unwrap() as usize
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_backlog_of_abandoned_writes_is_kept_and_turns_waiting_clients_away() {
-    let settings = json!({ "MongoPort": free_ports(1), "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 });
+async fn start(mut settings: Value) -> (Node, Disks) {
+    settings["MongoPort"] = free_ports(1).into();
     let mut node = Node::standalone(settings).await;
     let disks = Disks::of(std::slice::from_mut(&mut node)).await;
     node.catch_up().await;
-    for collection in ["abandoned", "awaited"] {
-        connect(&node).await.run("shop", doc! { "create": collection }).await.ok();
-    }
+    connect(&node).await.run("shop", doc! { "create": "awaited" }).await.ok();
+    (node, disks)
+}
 
-    let abandon = async |_| {
-        // The node identifies a local client at its first command, which needs an open socket.
-        let mut connection = connect(&node).await;
-        connection.run("shop", doc! { "count": "other" }).await.ok();
-        connection.send(&Message::new("shop", insert("abandoned"))).await.unwrap();
-    };
-    let wait = async |_| connect(&node).await.run("shop", insert("awaited")).await;
+async fn send_and_close(node: &Node, message: &Message) {
+    // The node identifies a local client at its first command, which needs an open socket.
+    let mut connection = connect(node).await;
+    connection.run("shop", doc! { "count": "other" }).await.ok();
+    connection.send(message).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn disconnects_fail_no_patient_client_and_lose_only_abandoned_bulk_writes() {
+    let (node, disks) = start(json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 })).await;
+    let abandoned = [
+        Message::new("shop", insert("small", 31)),
+        Message::new("shop", insert("unacknowledged", BATCH)).more_to_come(),
+        Message::new("shop", insert("bulk", BATCH)),
+    ];
+    let wait = async |_| connect(&node).await.run("shop", insert("awaited", BATCH)).await.ok();
 
     let deadline = Instant::now() + LIMIT;
-    let mut abandoned = 0;
-    let mut replies = Vec::new();
-    while replies.iter().all(Reply::is_ok) {
-        assert!(Instant::now() < deadline, "no client was turned away");
+    let mut sent = 0;
+    while node.metric::<usize>(DROPPED).await.is_err() {
+        assert!(Instant::now() < deadline, "no write was dropped");
         let round = async {
-            join_all((0..CLIENTS).map(abandon)).await;
+            for message in &abandoned {
+                join_all((0..CLIENTS).map(|_| send_and_close(&node, message))).await;
+            }
             join_all((0..CLIENTS).map(wait)).await
         };
-        replies.extend(disks.stall_at_start_of(round).await);
-        abandoned += CLIENTS;
+        disks.stall_at_start_of(round).await;
+        sent += CLIENTS;
     }
 
-    let (accepted, rejected): (Vec<_>, Vec<_>) = replies.iter().partition(|reply| reply.is_ok());
-    for reply in rejected {
-        reply.error(code::TEMPORARILY_UNAVAILABLE);
-    }
-    eventually(LIMIT, "every abandoned write is applied", async || match count(&node, "abandoned").await {
-        stored if stored == abandoned * BATCH => Ok(()),
-        stored => Err(format!("{stored} of {} documents", abandoned * BATCH)),
+    eventually(LIMIT, "every write is applied or counted as dropped", async || {
+        let dropped = node.metric::<usize>(DROPPED).await?;
+        let mut stored = Vec::new();
+        for collection in ["awaited", "bulk", "small", "unacknowledged"] {
+            stored.push(count(&node, collection).await);
+        }
+        let expected = [sent * BATCH, (sent - dropped) * BATCH, sent * 31, sent * BATCH];
+        if stored == expected { Ok(()) } else { Err(format!("{stored:?} of {expected:?}")) }
     })
     .await;
-    assert_eq!(count(&node, "awaited").await, accepted.len() * BATCH);
+    assert!(node.log().contains("dropped writes whose clients had disconnected"));
+    assert_eq!(node.metric::<usize>("jettra_write_queue_waiting").await, Ok(0));
+}
 
-    assert!(join_all((0..CLIENTS).map(wait)).await.iter().all(Reply::is_ok));
+#[tokio::test(flavor = "multi_thread")]
+async fn an_early_rejection_applies_to_writes_of_any_size_and_writes_nothing() {
+    let (node, disks) = start(json!({ "RejectWritesEarly": true })).await;
+    let mut stored = 0;
+    for size in [1, BATCH] {
+        let deadline = Instant::now() + LIMIT;
+        let mut has_rejected = false;
+        while !has_rejected {
+            assert!(Instant::now() < deadline, "no write of {size} was rejected");
+            let write = async |_| connect(&node).await.run("shop", insert("awaited", size)).await;
+            for reply in disks.stall_at_start_of(join_all((0..8 * CLIENTS).map(write))).await {
+                if reply.is_ok() {
+                    stored += size;
+                } else {
+                    assert!(reply.error(code::TEMPORARILY_UNAVAILABLE).contains("RejectWritesEarly"));
+                    has_rejected = true;
+                }
+            }
+        }
+    }
+    assert_eq!(count(&node, "awaited").await, stored);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_time_limit_does_not_cover_the_upload() {
+    const TIME_LIMIT: Duration = Duration::from_secs(3);
+    let node = Node::with_mongo_port().await;
+    connect(&node).await.run("shop", insert("items", 1)).await.ok();
+
+    let upload = async |mut command: Document| {
+        command.insert("maxTimeMS", TIME_LIMIT.as_millis() as i64);
+        let bytes = Message::new("shop", command).encode(1);
+        let (start, rest) = bytes.split_at(bytes.len() / 2);
+
+        let mut connection = connect(&node).await;
+        connection.send_bytes(start).await.unwrap();
+        tokio::time::sleep(TIME_LIMIT).await;
+        connection.send_bytes(rest).await.unwrap();
+        connection.receive().await.unwrap().ok().get_i32("n").unwrap()
+    };
+    let query = |ids: i32| doc! { "count": "items", "query": { "_id": { "$nin": Vec::from_iter(0..ids) } } };
+    let commands = [query(1), query(5_000), insert("new", 1), insert("new", 500)];
+    assert_eq!(join_all(commands.map(upload)).await, [1, 1, 1, 500]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_that_times_out_behind_a_write_reports_no_change_of_the_leader() {
+    let cluster = Cluster::with_mongo_ports(3).await;
+    let mut writer = connect(&cluster.nodes[0]).await;
+    writer.run("shop", insert("items", 5_000)).await.ok();
+
+    let update = doc! { "update": "items", "updates": [{ "q": {}, "u": { "$inc": { "n": 1 } }, "multi": true }] };
+    let writes = async {
+        loop {
+            writer.run("shop", update.clone()).await.ok();
+        }
+    };
+    let reads = cluster.nodes.iter().map(async |node| {
+        let mut reader = connect(node).await;
+        let mut timeouts = 0;
+        while timeouts < 20 {
+            let reply = reader.run("shop", doc! { "find": "items", "limit": 1, "maxTimeMS": 1 }).await;
+            if !reply.is_ok() {
+                reply.error(MAX_TIME_EXPIRED);
+                timeouts += 1;
+            }
+        }
+    });
+    tokio::select! {
+        () = writes => {}
+        _ = join_all(reads) => {}
+    }
 }

@@ -4,10 +4,11 @@ use bson::doc;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load};
+use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load, statements};
 use super::small_cluster::SmallCluster;
 use crate::common::{Node, free_ports};
 use crate::mongodb::helpers::connect;
+use crate::mongodb::wire::Connection;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_atomic_write_gets_a_reservation_or_a_remedy() {
@@ -104,6 +105,33 @@ async fn small_requests_pass_while_large_loads_wait() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bulks_of_small_statements_are_decoded_one_at_a_time() {
+    let small = SmallCluster::start(1, 512).await;
+    let message = statements("delete", 100_000);
+    let delete = async |_| connect(small.node(0)).await.exchange(&message).await.unwrap().ok();
+    for reply in join_all((0..6).map(delete)).await {
+        assert_eq!((reply.get_i32("n").unwrap(), reply.get("writeErrors")), (0, None));
+    }
+    small.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_of_many_errors_keeps_its_position_and_its_code() {
+    const COUNT: i32 = 1_100;
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("shop", doc! { "create": "items", "validator": { "n": { "$gte": 0 } } }).await.ok();
+    connection.run("shop", doc! { "insert": "items", "documents": [{ "_id": 0, "n": 0 }] }).await.ok();
+
+    let documents: Vec<_> = (0..COUNT).map(|n| doc! { "_id": n % 2, "n": -(n % 2) }).collect();
+    let reply = connection.run("shop", doc! { "insert": "items", "documents": documents, "ordered": false }).await.ok();
+    let errors = reply.get_array("writeErrors").unwrap().iter().map(|error| error.as_document().unwrap());
+    let errors: Vec<_> =
+        errors.map(|error| [error.get_i32("index").unwrap(), error.get_i32("code").unwrap()]).collect();
+    assert_eq!(errors, Vec::from_iter((0..COUNT).map(|n| [n, if n % 2 == 0 { 11_000 } else { 121 }])));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn constants_are_computed_after_the_access_check_and_within_the_total() {
     let mut small = SmallCluster::start(1, 512).await;
     let node = &mut small.cluster.nodes[0];
@@ -138,6 +166,14 @@ async fn idle_scans_keep_only_their_position() {
         doc! { "sort": { "_id": -1 } },
         doc! { "sort": { "n": -1 }, "projection": { "_id": 0, "n": 1 } },
         doc! { "sort": { "name": 1 }, "collation": &collation },
+        doc! { "projection": { "pad": 1, "next": { "$add": ["$n", 1] } } },
+        doc! { "pipeline": [{ "$sort": { "n": -1 } }, { "$set": { "seen": 1 } }] },
+        doc! { "pipeline": [{ "$match": { "n": { "$gt": 9 } } }, { "$sort": { "n": 1 } }, { "$unset": "n" }, { "$skip": 7 }] },
+        doc! { "pipeline": [{ "$sort": { "n": 1 } }, { "$limit": 400 }, { "$replaceWith": { "text": "$pad", "k": "$n" } }] },
+        doc! {
+            "pipeline": [{ "$sort": { "name": 1 } }, { "$set": { "isFirst": { "$lt": ["$name", "b"] } } }],
+            "collation": &collation,
+        },
     ];
     let indexes = vec![
         doc! { "key": { "n": 1 }, "name": "n" },
@@ -147,36 +183,45 @@ async fn idle_scans_keep_only_their_position() {
     for db in ["shop", "plain"] {
         connection.run(db, doc! { "insert": "items", "documents": (0..600).map(item).collect::<Vec<_>>() }).await.ok();
         connection.run(db, doc! { "createIndexes": "items", "indexes": &indexes }).await.ok();
-        let mut find = async |options: &bson::Document, size: i32| {
+        let find = async |connection: &mut Connection, options: &bson::Document, size: i32| {
             let mut command = doc! { "find": "items", "batchSize": size };
+            if options.contains_key("pipeline") {
+                command = doc! { "aggregate": "items", "cursor": { "batchSize": size } };
+            }
             command.extend(options.clone());
             connection.run(db, command).await.batch()
         };
+        let read_on = async |connection: &mut Connection, (mut cursor, mut rows): (i64, Vec<bson::Document>)| {
+            while cursor != 0 {
+                let more = doc! { "getMore": cursor, "collection": "items", "batchSize": 41 };
+                let batch = connection.run(db, more).await.batch();
+                cursor = batch.0;
+                rows.extend(batch.1);
+            }
+            rows
+        };
+
         for _ in 0..150 {
-            find(&finds[0], 30).await;
+            find(&mut connection, &finds[0], 30).await;
         }
 
         let mut open = Vec::new();
         for options in &finds {
             let mut whole = options.clone();
-            whole.insert("singleBatch", true);
-            open.push((find(&whole, 1_000).await.1, find(options, 30).await));
+            if !options.contains_key("pipeline") {
+                whole.insert("singleBatch", true);
+            }
+            let first = find(&mut connection, &whole, 1_000).await;
+            open.push((read_on(&mut connection, first).await, find(&mut connection, options, 30).await));
         }
         connection
             .run(db, doc! { "delete": "items", "deletes": [{ "q": { "n": { "$lt": 300 } }, "limit": 0 }] })
             .await
             .ok();
 
-        for (expected, (mut cursor, mut rows)) in open {
-            while cursor != 0 {
-                let batch = connection
-                    .run(db, doc! { "getMore": cursor, "collection": "items", "batchSize": 41 })
-                    .await
-                    .batch();
-                cursor = batch.0;
-                rows.extend(batch.1);
-            }
-            assert!(expected.len() >= 200 && rows == expected);
+        for ((expected, first), options) in open.into_iter().zip(&finds) {
+            let rows = read_on(&mut connection, first).await;
+            assert!(expected.len() >= 200 && rows == expected, "{options}: {} of {}", rows.len(), expected.len());
         }
     }
     assert_eq!(node.metric::<u64>("jettra_query_spilled_bytes_total").await.unwrap_or(0), 0);

@@ -12,7 +12,9 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::consensus::term;
-use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load, stalled_download, stalled_upload};
+use super::requests::{
+    LARGE_BYTES, articles, large_constants, large_document, load, stalled_download, stalled_upload, statements,
+};
 use super::small_cluster::SmallCluster;
 use crate::common::{Answer, Http, Node};
 use crate::mongodb::helpers::connect;
@@ -24,6 +26,9 @@ const LIGHT_CLIENTS: u64 = 32;
 const STREAM_CLIENT: u64 = HEAVY_CLIENTS + LIGHT_CLIENTS;
 const LARGE_DOCUMENTS: u64 = 6;
 const STALL: Duration = Duration::from_secs(4);
+/// The clients of a burst. They disconnect if they have no reply after [`PATIENCE`].
+const BURST_CLIENTS: usize = 200;
+const PATIENCE: Duration = Duration::from_secs(2);
 const PRIMARY_STEPPED_DOWN: i64 = 189;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,9 +52,12 @@ enum Kind {
     DeleteMany,
     StalledReader,
     StalledUploader,
+    Statements,
+    Burst,
+    Disconnect,
 }
 
-const HEAVY: [Kind; 18] = [
+const HEAVY: [Kind; 21] = [
     Kind::Load,
     Kind::LoadTiny,
     Kind::Import,
@@ -68,6 +76,9 @@ const HEAVY: [Kind; 18] = [
     Kind::DeleteMany,
     Kind::StalledReader,
     Kind::StalledUploader,
+    Kind::Statements,
+    Kind::Burst,
+    Kind::Disconnect,
 ];
 
 /// `ok`, or the code of a clear error. Anything else is a failure of the run.
@@ -92,6 +103,13 @@ fn of_driver(reply: std::io::Result<Reply>) -> Outcome {
         Some(10334) => Ok("too_large".to_owned()),
         Some(_) => Err(reply.to_string()),
     }
+}
+
+/// Closes the connection if the reply takes longer than `patience`.
+async fn impatiently(node: &Node, message: &Message, patience: Duration) -> Outcome {
+    let mut connection = connect(node).await;
+    let reply = tokio::time::timeout(patience, connection.exchange(message)).await;
+    reply.map_or_else(|_| Ok("disconnected".to_owned()), of_driver)
 }
 
 /// The leader at the start of a run.
@@ -139,6 +157,9 @@ struct Bodies {
     http: Http,
     load: Message,
     tiny: Message,
+    /// Inserts, updates and deletes: of the sizes that clients send in bursts, and of the largest size.
+    shapes: Vec<Message>,
+    largest: [Message; 2],
     document: String,
     articles: [String; 2],
 }
@@ -198,6 +219,16 @@ impl Bodies {
             Kind::DeleteMany => {
                 command(doc! { "delete": "loaded", "deletes": [{ "q": { "n": { "$gte": 3_000 } }, "limit": 0 }] }).await
             }
+            Kind::Statements => of_driver(connect(node).await.exchange(&self.largest[choice as usize % 2]).await),
+            Kind::Burst => {
+                let message = &self.shapes[choice as usize % self.shapes.len()];
+                join_all((0..BURST_CLIENTS).map(|_| impatiently(node, message, PATIENCE)))
+                    .await
+                    .into_iter()
+                    .max()
+                    .unwrap()
+            }
+            Kind::Disconnect => impatiently(node, &self.load, Duration::from_millis(choice % 1_000)).await,
             Kind::StalledReader => {
                 let _connections: Vec<_> = (0..4).map(|_| stalled_download(node, &id)).collect();
                 tokio::time::sleep(STALL).await;
@@ -245,6 +276,11 @@ async fn run_mix(total_mib: u64) {
         http: Http::new(Duration::from_secs(300)),
         load: load("loaded", 15_000, LARGE_BYTES),
         tiny: load("tiny", 100_000, 100_000),
+        shapes: ["insert", "update", "delete"]
+            .iter()
+            .flat_map(|command| [1, 30, 100, 4_000].map(|count| statements(command, count)))
+            .collect(),
+        largest: ["update", "delete"].map(|command| statements(command, 100_000)),
         document: large_document(),
         articles: [articles(10_000, 25, 800), articles(2_000, 25, 800)],
     };

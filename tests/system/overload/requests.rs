@@ -20,6 +20,21 @@ pub fn load(collection: &str, count: usize, bytes: usize) -> Message {
     Message::new("shop", doc! { "insert": collection }).sequence("documents", &documents)
 }
 
+/// A command of `count` tiny inserts, updates by `_id` or deletes by `_id`, on `shop.counters`.
+pub fn statements(command: &str, count: i32) -> Message {
+    let mut encoded = Vec::new();
+    for id in 0..count {
+        let statement = match command {
+            "insert" => bson::rawdoc! { "n": id },
+            "update" => bson::rawdoc! { "q": { "_id": id }, "u": { "$inc": { "n": 1 } }, "upsert": true },
+            _ => bson::rawdoc! { "q": { "_id": id }, "limit": 1 },
+        };
+        encoded.extend(statement.as_bytes());
+    }
+    let field = if command == "insert" { "documents".to_owned() } else { format!("{command}s") };
+    Message::new("shop", doc! { command: "counters" }).sequence(&field, &encoded)
+}
+
 /// Lines of documents with `tags` index entries each, all of which contain the summary.
 pub fn articles(count: usize, tags: usize, summary_bytes: usize) -> String {
     let tags = format!("{:?}", (0..tags).collect::<Vec<_>>()).replace(' ', "");

@@ -163,6 +163,7 @@ impl Drop for QueuedWrite<'_> {
         let deadline = self.proposal.deadline;
 
         task::spawn(async move {
+            let _memory = ticket.charge_abandoned();
             if let Err(error) = proposer.resume(&consensus, ticket, &unstamped, deadline).await {
                 tracing::debug!(%error, "a write failed after its client had disconnected");
             }

@@ -18,13 +18,9 @@ use crate::http::route::{Access, Route, route};
 use crate::limits;
 use crate::service::access;
 use crate::service::access::{READ, WRITE};
-use crate::service::budgets::overload::{Applicant, Footprint};
 use crate::service::documents::{self, Lookup, Written};
 use crate::state::{Action, Version, Write};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
-
-/// A bulk save of this size waits under overload, before it is parsed.
-const MIN_HEAVY_BYTES: usize = 2 << 10;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/doc", Access::Role(WRITE), WriteOne, ["db", "col", "tx?"], save, BodyKind::Data),
@@ -114,23 +110,9 @@ async fn bulk(app: &Arc<App>, request: &Request) -> Result<Response> {
     access::check_write(&request.context.principal, &db, &col)?;
     let model = model_for_write(app, request).await;
     let max_bytes = app.service.config.max_body_bytes;
-    let bytes = request.body.len();
-    let parse = || {
-        off_runtime_if(bytes > MAX_WORKER_BYTES, || {
-            bulk_documents(&request.body, max_bytes, model, app.service.id_generator())
-        })
-    };
-
-    let mut _pass = None;
-    if bytes >= MIN_HEAVY_BYTES {
-        let footprint = &|| {
-            let documents = parse().unwrap_or_default();
-            Footprint::new(&col, Some(documents.iter().map(|document| &document.id)))
-        };
-        _pass = app.service.admit_bulk(&request.context, Applicant { db: &db, bytes, footprint }).await?;
-    }
-
-    let documents = parse()?;
+    let documents = off_runtime_if(request.body.len() > MAX_WORKER_BYTES, || {
+        bulk_documents(&request.body, max_bytes, model, app.service.id_generator())
+    })?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
     Ok(written.iter().fold(response, Response::written))

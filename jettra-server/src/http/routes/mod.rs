@@ -37,6 +37,8 @@ use super::route::{Access, Route, route};
 use crate::error::Result;
 
 pub(super) const BULK_SAVE: &str = "/api/docs";
+pub(super) const BATCH: &str = "/api/batch";
+pub(super) const COMMAND: &str = "/api/command";
 
 /// The route that describes the whole table.
 const DESCRIPTION: &[Route] = &[route!(GET "/api/openapi.json", Access::Public, Plain, [], describe)];

@@ -8,26 +8,27 @@ use super::arguments::{admit, parse_cost};
 use super::hint::hinted_index;
 use super::type_loss;
 use crate::dialect::command::{
-    Arguments, Parser, bypasses_validation, is_ordered, parse_delete, parse_find_and_modify, parse_update,
+    Arguments, Hint, Parser, bypasses_validation, is_ordered, parse_delete, parse_find_and_modify, parse_update,
     returning_document,
 };
 use crate::dialect::{BulkOperation, BulkOperations, Change, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::{Typed, id};
 use crate::document::value::compose::ObjectWriter;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
-use crate::mongo::failure::{write_brief_error, write_error};
+use crate::mongo::failure::{Cause, write_brief_error, write_error};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::service::budgets::parsing::{ParseCost, off_runtime};
 use crate::service::bulk::bulk_write::{BulkResult, MAX_INLINE_BYTES};
+use crate::service::catalog::indexes;
 use crate::service::execute::Outcome;
 use crate::service::{Namespace, access};
 
-/// Later errors of one reply have no message, so that the reply stays small.
-const MAX_ERROR_MESSAGES: usize = 1_000;
+/// Later errors of one reply have only their code, so that the reply stays small.
+const BRIEF_CODE: Option<fn(&Error) -> i32> = Some(|error| Cause::of(error).code());
 /// The fields of a statement of `update`.
 pub const UPDATE_FIELDS: &[&str] = &["q", "u", "upsert", "multi", "arrayFilters", "sort", "hint", "collation"];
 /// The fields of a statement of `delete`.
@@ -58,9 +59,11 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
         Ok(BulkOperation::Insert { generated_bytes: json.len() - sent_bytes, json: json.into() })
     };
     // Documents stay text, which needs no admission.
-    let bytes = documents.iter().map(|document| document.as_bytes().len()).sum();
-    let operations =
-        BulkOperations { costs: vec![ParseCost::default(); documents.len()], bytes, parse: Arc::new(parse) };
+    let operations = BulkOperations {
+        costs: vec![ParseCost::default(); documents.len()],
+        brief_code: BRIEF_CODE,
+        parse: Arc::new(parse),
+    };
     let (result, mut reply) = run(request, &namespace, parser.model, operations).await?;
     if !result.summary.inserted.is_empty() {
         type_loss::record(request, &namespace, parser.model, documents.iter().copied().map(RawBsonRef::Document));
@@ -71,13 +74,13 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn update(request: &Request<'_>) -> Result<Reply> {
-    let statements = statements(request, "updates", UPDATE_FIELDS)?;
-    let (namespace, parser) =
-        target(request, statements.iter().any(|(statement, _)| statement.is_set("upsert") == Ok(true))).await?;
+    let statements = Statements::check(request, "updates", UPDATE_FIELDS).await?;
+    let (namespace, parser) = target(request, statements.has_upsert).await?;
     let (BulkResult { summary, .. }, mut reply) =
         modify(request, &namespace, &parser, &statements, parse_update).await?;
     if summary.modified > 0 || !summary.upserted.is_empty() {
-        let stored = statements.iter().flat_map(|(statement, _)| type_loss::stored_parts(statement, "u", "q"));
+        let decoded = statements.documents.iter().filter_map(|statement| Fields::of(statement).ok());
+        let stored = decoded.flat_map(|statement| type_loss::stored_parts(&statement, "u", "q"));
         type_loss::record(request, &namespace, parser.model, stored);
     }
 
@@ -98,7 +101,7 @@ pub async fn update(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn delete(request: &Request<'_>) -> Result<Reply> {
-    let statements = statements(request, "deletes", DELETE_FIELDS)?;
+    let statements = Statements::check(request, "deletes", DELETE_FIELDS).await?;
     let (namespace, parser) = target(request, false).await?;
     let (result, mut reply) = modify(request, &namespace, &parser, &statements, parse_delete).await?;
     reply.body.count("n", result.summary.deleted);
@@ -136,13 +139,28 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<(Fields<'a>, &'a RawDocument)>> {
-    let parse = |statement: &'a RawDocument| {
-        let fields = Fields::of(statement)?;
-        fields.check_known(name, |field| options.contains(&field))?;
-        Ok((fields, statement))
-    };
-    request.documents(name)?.into_iter().map(parse).collect()
+/// The statements of `update` or `delete`. A decoded one takes many times its size, so each is decoded again in its turn.
+struct Statements<'a> {
+    documents: Vec<&'a RawDocument>,
+    has_upsert: bool,
+    /// Whether a hint names a secondary index.
+    needs_indexes: bool,
+}
+
+impl<'a> Statements<'a> {
+    /// Rejects the whole command if a statement has an unknown field.
+    async fn check(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Self> {
+        let mut statements =
+            Statements { documents: request.documents(name)?, has_upsert: false, needs_indexes: false };
+        for document in &statements.documents {
+            let fields = Fields::of(document)?;
+            fields.check_known(name, |field| options.contains(&field))?;
+            statements.has_upsert |= fields.is_set("upsert") == Ok(true);
+            statements.needs_indexes |= matches!(Hint::built_in(&fields), Ok(None));
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(statements)
+    }
 }
 
 /// Runs update or delete statements.
@@ -150,23 +168,33 @@ async fn modify(
     request: &Request<'_>,
     namespace: &Namespace,
     parser: &Parser,
-    statements: &[(Fields<'_>, &RawDocument)],
+    statements: &Statements<'_>,
     parse: fn(&Parser, &dyn Arguments) -> Result<Modification>,
 ) -> Result<(BulkResult, Reply)> {
-    let (mut hints, mut costs) = (Vec::new(), Vec::new());
-    for (statement, document) in statements {
-        hints.push(hinted_index(request, namespace, statement).await);
+    let mut indexes = None;
+    if statements.needs_indexes {
+        indexes = Some(indexes::for_hints(request.service, &request.context, namespace).await);
+    }
+    let mut costs = Vec::with_capacity(statements.documents.len());
+    for document in &statements.documents {
         costs.push(parse_cost(document));
         tokio::task::coop::consume_budget().await;
     }
+
     let parse = |n: usize| {
-        let (hint, mut modification) = (hints[n].clone()?, parse(parser, &statements[n].0)?);
+        let statement = Fields::of(statements.documents[n])?;
+        let hint = match (Hint::built_in(&statement)?, &indexes) {
+            (None, Some(indexes)) => Hint::secondary(&statement, indexes.as_ref().map_err(Clone::clone)?)?,
+            (hint, _) => hint.unwrap_or_default(),
+        };
+
+        let mut modification = parse(parser, &statement)?;
         hint.steer(&mut modification);
-        fill_replacement_timestamps(request, statements[n].0.get("u"), &mut modification)?;
+        fill_replacement_timestamps(request, statement.get("u"), &mut modification)?;
         Ok(BulkOperation::Modify(Box::new(modification)))
     };
-    let bytes = costs.iter().map(|cost| cost.bytes).sum();
-    run(request, namespace, parser.model, BulkOperations { costs, bytes, parse: Arc::new(parse) }).await
+    run(request, namespace, parser.model, BulkOperations { costs, brief_code: BRIEF_CODE, parse: Arc::new(parse) })
+        .await
 }
 
 /// Runs the statements of a command, and starts its reply with their errors.
@@ -191,7 +219,7 @@ async fn run(
         for (n, (index, error)) in result.errors.iter().enumerate() {
             out.document(n);
             out.count("index", *index as u64);
-            match n < MAX_ERROR_MESSAGES && out.bytes() < request.server.max_message_bytes() / 8 {
+            match n < BulkOperations::MAX_DESCRIBED_ERRORS && out.bytes() < request.server.max_message_bytes() / 8 {
                 true => write_error(out, error, &name),
                 false => write_brief_error(out, error),
             }

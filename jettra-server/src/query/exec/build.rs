@@ -33,14 +33,23 @@ pub fn run(plan: Plan, executor: &Executor) -> Result<Items<Bytes>> {
 
 /// Like [`run`]. With `has_metadata`, the results of a search keep their [`metadata`] for an enclosing plan.
 pub(in crate::query) fn results(plan: Plan, executor: &Executor, has_metadata: bool) -> Result<Items<Bytes>> {
-    let mut rows = Some(start(plan, executor)?);
-    Ok(Box::new(std::iter::from_fn(move || {
+    Ok(documents_of(start(plan, executor)?, has_metadata))
+}
+
+/// Like [`run`], for a plan and an executor from [`prepare`].
+pub(super) fn run_prepared(plan: Plan, executor: &Executor) -> Result<Items<Bytes>> {
+    Ok(documents_of(build(plan, executor)?, false))
+}
+
+fn documents_of(rows: Rows, has_metadata: bool) -> Items<Bytes> {
+    let mut rows = Some(rows);
+    Box::new(std::iter::from_fn(move || {
         let next = rows.as_mut()?.next();
         if !matches!(next, Some(Ok(_))) {
             rows = None;
         }
         Some(next?.map(|row| if has_metadata { row.into_document() } else { metadata::detach(row.into_document()) }))
-    })))
+    }))
 }
 
 /// Runs a pipeline on documents that are not stored, such as events. All collections appear empty.
@@ -226,18 +235,23 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
 /// A stage that computes one document from another.
 fn transform(stage: Stage, input: Rows, budget: Budget) -> Rows {
     let held = RowMemory::new(&budget);
-    let can_expand = match &stage.operator {
-        Operator::Shape(shape) => shape.can_expand(),
-        Operator::Replace(root) => root.can_expand(),
-        Operator::Project(projection, _) => projection.is_computed(),
-        _ => false,
-    };
+    let can_expand = can_expand(&stage);
 
     Box::new(input.map(move |row| {
         let document = row?.into_document();
         let compute = || stage.transform(document.clone());
         held.produce(|| if can_expand { budget.expand(compute) } else { compute() }, Bytes::len).map(Row::Document)
     }))
+}
+
+/// Whether a stage that transforms documents may need much more memory than its input.
+pub(super) fn can_expand(stage: &Stage) -> bool {
+    match &stage.operator {
+        Operator::Shape(shape) => shape.can_expand(),
+        Operator::Replace(root) => root.can_expand(),
+        Operator::Project(projection, _) => projection.is_computed(),
+        _ => false,
+    }
 }
 
 /// Runs one level of a recursion, on a new stack if the current one is nearly full.

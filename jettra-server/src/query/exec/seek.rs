@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::build::can_expand;
 use super::context::Executor;
+use crate::document::projection::metadata::Meta;
 use crate::error::Result;
 use crate::query::Cursor;
-use crate::query::logical::{Input, Operator, Pipeline, Plan, Scan};
+use crate::query::logical::{Demand, Input, Operator, Pipeline, Plan, Scan, Stage};
 use crate::query::memory::RowMemory;
 use crate::query::source::{Found, Items, Source};
 
@@ -18,6 +20,7 @@ pub(super) struct Seek {
     /// The rows that remain.
     scan: Scan,
     projection: Pipeline,
+    can_expand: bool,
     /// The scan of the current batch, with the memory of its latest row.
     batch: Option<(Peekable<Items<Found>>, RowMemory)>,
     /// The last document of the current batch.
@@ -25,22 +28,25 @@ pub(super) struct Seek {
 }
 
 impl Seek {
-    /// `None` unless the plan returns one row for each document of a stored collection, in an order that has positions.
+    /// `None` unless the prepared plan returns one row for each document of a stored collection, in an order that has positions.
     pub fn of(plan: &Plan, executor: &Executor, source: impl FnOnce(&str) -> Option<Arc<dyn Source>>) -> Option<Seek> {
         let Input::Scan(scan) = &plan.input else { return None };
-        let is_plain = |operator: &Operator| matches!(operator, Operator::Project(fields, _) if fields.is_plain());
+        let is_transform =
+            |stage: &Stage| matches!(stage.operator, Operator::Shape(_) | Operator::Replace(_) | Operator::Project(..));
         // An expression may be random, and then another run does not return the same rows.
         let is_repeatable = !scan.filter.has_expression();
         let has_positions = is_repeatable && scan.hint.is_none() && scan.bounds.is_none() && !scan.filter.has_search();
-        let adds_fields = scan.has_metadata || scan.has_index_keys;
-        if !has_positions || adds_fields || !plan.pipeline.stages.iter().all(|stage| is_plain(&stage.operator)) {
+        let adds_fields = scan.has_metadata || scan.has_index_keys || plan.pipeline.metadata.has(Meta::IndexKey);
+        if !has_positions || adds_fields || !plan.pipeline.stages.iter().all(is_transform) {
             return None;
         }
 
         Some(Seek {
             source: source(&scan.collection)?,
             executor: executor.clone(),
-            scan: Scan::clone(scan),
+            // A position needs the sort keys, which the stages may not.
+            scan: Scan { demand: Demand::Documents, ..Scan::clone(scan) },
+            can_expand: plan.pipeline.stages.iter().any(can_expand),
             projection: plan.pipeline.clone(),
             batch: None,
             last: None,
@@ -78,7 +84,10 @@ impl Seek {
         };
         let Some(found) = rows.next().transpose()? else { return Ok(None) };
 
-        let row = memory.produce(|| self.projection.transform(found.body.clone()), Bytes::len)?;
+        let transform = || self.projection.transform(found.body.clone());
+        let budget = &self.executor.budget;
+        let row =
+            memory.produce(|| if self.can_expand { budget.expand(transform) } else { transform() }, Bytes::len)?;
         self.scan.limit = self.scan.limit.map(|limit| limit - 1);
         self.last = Some(found);
         Ok(Some(row))

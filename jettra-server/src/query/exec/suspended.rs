@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::build::run;
+use super::build::{prepare, run_prepared};
 use super::context::Executor;
 use super::seek::Seek;
 use crate::error::{Error, Result};
@@ -42,16 +42,18 @@ enum Remaining {
 
 impl Resumable {
     /// Starts a plan. With its `database`, an idle scan may give up its read-ahead and read those documents again.
-    pub fn start(plan: Plan, executor: &Executor, database: Option<&Database>) -> Result<Resumable> {
+    pub fn start(mut plan: Plan, executor: &Executor, database: Option<&Database>) -> Result<Resumable> {
         let stored =
             |name: &str| database.filter(|database| !database.is_view(name)).map(|database| database.source(name));
         let plan_bytes = plan.memory();
+        // This moves the first filter, sort and limit of a pipeline into its scan.
+        let executor = &prepare(&mut plan, executor);
 
         // A position is of no use without its plan, whereas spilled rows are.
         let is_small = POSITION_BYTES + plan_bytes <= SMALL_CURSOR_BYTES;
         let seek = is_small.then(|| Seek::of(&plan, executor, stored)).flatten().map(Box::new);
 
-        let remaining = Remaining::Running { rows: run(plan, executor)?.peekable(), seek, returned: 0 };
+        let remaining = Remaining::Running { rows: run_prepared(plan, executor)?.peekable(), seek, returned: 0 };
         Ok(Resumable { remaining, budget: executor.budget.clone(), plan_bytes, is_suspended: false })
     }
 
@@ -72,7 +74,7 @@ impl Resumable {
     /// keeps only its position. Any other query runs to its end, and all of those rows are spilled.
     ///
     /// # Errors
-    /// As [`run`]; `busy` if not even such a cursor fits.
+    /// As [`run_prepared`]; `busy` if not even such a cursor fits.
     pub fn suspend(&mut self, buffered: &mut Vec<Bytes>, has_priority: bool) -> Result<()> {
         if let Remaining::Running { rows, seek, returned } = &mut self.remaining {
             let next = rows.peek().and_then(|row| row.as_ref().ok());

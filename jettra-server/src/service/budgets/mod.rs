@@ -5,13 +5,12 @@
 //! - [`permit`], [`quotas`]: a charge, and the part that one user may take
 //! - `query_slots`, `query_pool`, `inline`: the queries that may run, and their threads
 //! - [`monitor`]: the memory that grows without a charge
-//! - [`overload`]: the order of bulk writes while they arrive faster than they are applied
+//! - [`write_queue`]: the writes that wait before they are decoded
 
 pub(super) mod constants;
 pub(super) mod inline;
 pub mod monitor;
 pub mod outgoing;
-pub mod overload;
 pub mod parsing;
 pub mod permit;
 pub(super) mod query_pool;
@@ -19,3 +18,4 @@ pub(super) mod query_slots;
 pub mod quotas;
 pub mod upload;
 pub mod work;
+pub mod write_queue;

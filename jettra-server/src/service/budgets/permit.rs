@@ -16,13 +16,25 @@ pub const SMALL_RESPONSE_BYTES: usize = 16 << 10;
 /// Released on drop.
 #[derive(Debug)]
 pub struct Permit {
-    _charge: Charge,
+    charge: Charge,
     _quota: QuotaPermit,
 }
 
 impl From<Charge> for Permit {
     fn from(charge: Charge) -> Self {
-        Permit { _charge: charge, _quota: None }
+        Permit { charge, _quota: None }
+    }
+}
+
+impl Permit {
+    /// The memory that it covers.
+    pub fn bytes(&self) -> usize {
+        self.charge.bytes()
+    }
+
+    /// See [`Charge::reduce_to`].
+    pub fn reduce_to(&mut self, bytes: usize) {
+        self.charge.reduce_to(bytes);
     }
 }
 
@@ -40,7 +52,7 @@ impl Payer<'_> {
     pub fn try_reserve(&self, bytes: usize) -> Option<Permit> {
         let quota = self.quota.map(|(quota, name)| quota.try_acquire_for(name, bytes.div_ceil(1024)));
         let quota = quota.transpose().ok()?;
-        Some(Permit { _charge: self.service.memory().try_acquire(self.class, bytes)?, _quota: quota })
+        Some(Permit { charge: self.service.memory().try_acquire(self.class, bytes)?, _quota: quota })
     }
 
     /// Waits to charge `bytes`.
@@ -65,6 +77,6 @@ impl Payer<'_> {
             own = Some(quota.acquire_for(name, bytes.div_ceil(1024), timeout).await?);
         }
         let charge = memory.acquire(self.class, bytes, timeout.saturating_sub(started.elapsed())).await?;
-        Ok(Permit { _charge: charge, _quota: own })
+        Ok(Permit { charge, _quota: own })
     }
 }

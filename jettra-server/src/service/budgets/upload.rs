@@ -36,18 +36,34 @@ pub struct Upload<'a> {
     pub max_wait: Duration,
 }
 
+/// A body that has arrived.
+pub struct Received {
+    pub bytes: Bytes,
+    /// The request must hold it until its response.
+    pub permit: Permit,
+    /// The time in which the node waited for the client, which no time limit of the request covers.
+    pub upload_time: Duration,
+}
+
 /// The pieces of a body, with the limits on its size and its time.
 struct Pieces<S> {
     stream: S,
     received: usize,
     max_bytes: usize,
     deadline: Instant,
+    upload_time: Duration,
+    /// Set while a piece is awaited.
+    awaited_since: Option<Instant>,
 }
 
 impl<S: Stream<Item = Result<Bytes>> + Unpin> Pieces<S> {
     /// Cancel-safe.
     async fn next(&mut self) -> Result<Option<Bytes>> {
+        let since = *self.awaited_since.get_or_insert_with(Instant::now);
         let piece = tokio::time::timeout_at(self.deadline, self.stream.next()).await;
+        self.upload_time += since.elapsed();
+        self.awaited_since = None;
+
         let piece = piece.map_err(|_| Error::bad_request("the body did not arrive within 60 s"))?.transpose()?;
 
         self.received += piece.as_ref().map_or(0, Bytes::len);
@@ -62,26 +78,34 @@ pub fn too_large(limit: usize) -> Error {
 }
 
 impl Upload<'_> {
-    /// Returns the body, and the permit that the request must hold until its response.
+    /// Reads the whole body.
     ///
     /// # Errors
     /// Those of the stream; `too_large`; `busy`; `bad_request` if the body takes too long.
-    pub async fn receive(&self, stream: impl Stream<Item = Result<Bytes>> + Unpin + Send) -> Result<(Bytes, Permit)> {
-        let mut pieces =
-            Pieces { stream, received: 0, max_bytes: self.max_bytes, deadline: Instant::now() + limits::BODY };
+    pub async fn receive(&self, stream: impl Stream<Item = Result<Bytes>> + Unpin + Send) -> Result<Received> {
+        let mut pieces = Pieces {
+            stream,
+            received: 0,
+            max_bytes: self.max_bytes,
+            deadline: Instant::now() + limits::BODY,
+            upload_time: Duration::ZERO,
+            awaited_since: None,
+        };
         let first = pieces.next().await?.unwrap_or_default();
 
-        if Some(first.len()) == self.declared {
-            let permit = self.reserve(first.len()).await?;
-            return Ok((first, permit));
-        }
-        self.receive_pieces(BytesMut::from(&first[..]), pieces).boxed().await
+        let (permit, bytes) = if Some(first.len()) == self.declared {
+            (self.reserve(first.len()).await?, first)
+        } else {
+            let (bytes, permit) = self.receive_pieces(BytesMut::from(&first[..]), &mut pieces).boxed().await?;
+            (permit, bytes)
+        };
+        Ok(Received { bytes, permit, upload_time: pieces.upload_time })
     }
 
     async fn receive_pieces<S: Stream<Item = Result<Bytes>> + Unpin>(
         &self,
         mut body: BytesMut,
-        mut pieces: Pieces<S>,
+        pieces: &mut Pieces<S>,
     ) -> Result<(Bytes, Permit)> {
         let head_permit = self.reserve(self.declared.unwrap_or(self.max_bytes).min(HEAD_BYTES)).await?;
         while body.len() <= HEAD_BYTES {
@@ -124,7 +148,7 @@ impl Upload<'_> {
     async fn receive_on_disk<S: Stream<Item = Result<Bytes>> + Unpin>(
         &self,
         mut parked: RunWriter,
-        mut pieces: Pieces<S>,
+        pieces: &mut Pieces<S>,
     ) -> Result<(Bytes, Permit)> {
         metrics::counter!("jettra_bodies_parked_total", "kind" => "request").increment(1);
         while let Some(piece) = pieces.next().await? {

@@ -6,6 +6,9 @@
 //!
 //! Consecutive updates and deletes of single documents share a log entry (`update_sequence`).
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
@@ -18,8 +21,6 @@ use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::probes::probe;
-use crate::service::budgets::overload::{Applicant, Footprint};
-use crate::service::budgets::parsing::ParseCost;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::job::StepSize;
 use crate::service::updates::update_many;
@@ -30,8 +31,6 @@ use crate::service::{Context, Namespace, Service, access};
 use crate::state::is_operation_error;
 use crate::sys::blocking::off_runtime_if;
 
-/// A request of this many operations waits under overload, before it is parsed.
-const MIN_HEAVY_OPERATIONS: usize = 32;
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const MAX_STEP_BYTES: usize = 2 << 20;
 
@@ -72,7 +71,10 @@ pub struct BulkSummary {
 #[derive(Debug, Default)]
 pub struct BulkResult {
     pub summary: BulkSummary,
-    pub errors: Vec<(usize, Error)>,
+    pub errors: Vec<(usize, Arc<Error>)>,
+    /// See [`BulkOperations::brief_code`]. An error takes about 1 KB, so those of one code share the first.
+    brief_code: Option<fn(&Error) -> i32>,
+    brief_errors: BTreeMap<i32, Arc<Error>>,
 }
 
 /// Consecutive operations that have not been proposed yet: either inserts, or updates and deletes.
@@ -140,6 +142,10 @@ impl BulkResult {
         if !is_operation_error(&error) {
             return Err(error);
         }
+        let error = match self.brief_code.filter(|_| self.errors.len() >= BulkOperations::MAX_DESCRIBED_ERRORS) {
+            Some(code) => self.brief_errors.entry(code(&error)).or_insert_with(|| error.into()).clone(),
+            None => error.into(),
+        };
         self.errors.push((n, error));
         Ok(())
     }
@@ -164,8 +170,7 @@ impl BulkResult {
     /// The first failure, with all of them as the detail `errors` and the effect of the others as `result`.
     pub fn into_summary(self) -> Result<BulkSummary> {
         let Some((first, error)) = self.errors.first() else { return Ok(self.summary) };
-        let describe =
-            |(n, error): &(usize, Error)| json!({ "operation": n, "code": error.code(), "message": error.message() });
+        let describe = |(n, error): &(usize, Arc<Error>)| json!({ "operation": n, "code": error.code(), "message": error.message() });
         let written = self.summary.written();
         let message = format!(
             "operation {first}: {} (failed operations: {}; documents written by the others: {written})",
@@ -222,14 +227,8 @@ impl Bulk {
         operations: BulkOperations<'_>,
     ) -> Result<BulkResult> {
         access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
-        let mut _pass = None;
-        if operations.costs.len() >= MIN_HEAVY_OPERATIONS {
-            let footprint = &|| self.footprint(service, &operations);
-            let applicant = Applicant { db: &self.namespace.0, bytes: operations.bytes, footprint };
-            _pass = service.admit_bulk(context, applicant).await?;
-        }
 
-        let mut result = BulkResult::default();
+        let mut result = BulkResult { brief_code: operations.brief_code, ..BulkResult::default() };
         let done = self.apply(service, context, operations, &mut result).await;
         done.map_err(|error| result.summary.interrupted_by(error))?;
         if let Some((_, error)) = result.errors.first()
@@ -238,19 +237,6 @@ impl Bulk {
             service.check_models(context)?;
         }
         Ok(result)
-    }
-
-    /// The ids of the inserts, or else the whole collection.
-    fn footprint(&self, service: &Service, operations: &BulkOperations<'_>) -> Footprint {
-        let id_of = |(n, cost): (usize, &ParseCost)| {
-            let BulkOperation::Insert { json, .. } = cost.is_small().then(|| (operations.parse)(n))?.ok()? else {
-                return None;
-            };
-            Some(Document::parse_unlimited(&json, self.model).ok()?.with_own_id(service.id_generator()).ok()?.id)
-        };
-        let ids = || operations.costs.iter().enumerate().map(id_of).collect::<Option<Vec<_>>>();
-        let ids = off_runtime_if(operations.bytes > MAX_INLINE_BYTES, ids);
-        Footprint::new(&self.namespace.1, ids.as_ref().map(|ids| ids.iter()))
     }
 
     async fn apply(
@@ -394,7 +380,7 @@ impl Bulk {
         let Err(error) = done else { return Ok(()) };
         // Drivers show counts only with a write error. With a key, a retry completes the operation instead.
         if result.summary.written() > written && !is_in_doubt(&error) && context.key()?.is_none() {
-            result.errors.push((n, error));
+            result.errors.push((n, error.into()));
             return Ok(());
         }
         result.fail(n, error)

@@ -35,7 +35,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
     let (principal, call) = admit(service, caller).await?;
     let idempotency_key = idempotency_key.map(|key| key.map(Into::into));
     let context = &Context {
-        departure: None,
+        submitter: None,
         principal,
         call,
         has_timeout,

@@ -14,10 +14,14 @@ pub enum Class {
     ReadRequest,
     /// The body of any other request.
     Request,
+    /// A small write, or one that waits. The write queue limits these, so they never wait for memory.
+    SmallWrite,
+    /// A command that waits on the leader after its request has ended.
+    Abandoned,
     /// The body of a request that another node has admitted.
     Forwarded,
-    /// The amount by which a message grows unusually as JSON.
-    Growth,
+    /// The decoded form of a message, as far as the charge of its body does not cover it.
+    Decoded,
     /// Parsed filters, pipelines and patterns.
     Parsed,
     /// The values that a statement computes while it is parsed.
@@ -41,13 +45,15 @@ pub enum Class {
 }
 
 impl Class {
-    pub const ALL: [Class; 17] = [
+    pub const ALL: [Class; 19] = [
         Class::Login,
         Class::Control,
         Class::ReadRequest,
         Class::Request,
+        Class::SmallWrite,
+        Class::Abandoned,
         Class::Forwarded,
-        Class::Growth,
+        Class::Decoded,
         Class::Parsed,
         Class::Constants,
         Class::Work,
@@ -88,7 +94,8 @@ impl Class {
     pub fn holder(self) -> &'static str {
         match self {
             Class::Login | Class::Control | Class::ReadRequest | Class::Request | Class::Forwarded => "requests",
-            Class::Growth | Class::Parsed | Class::Constants | Class::Work => "requests",
+            Class::SmallWrite | Class::Abandoned => "requests",
+            Class::Decoded | Class::Parsed | Class::Constants | Class::Work => "requests",
             Class::Relayed | Class::Response | Class::Events => "responses",
             Class::LongQuery | Class::Queries => "queries",
             Class::Transactions => "transactions",

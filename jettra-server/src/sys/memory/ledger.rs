@@ -114,6 +114,14 @@ impl<T> Ledger<T> {
         grant
     }
 
+    pub fn reduce(&mut self, grant: Grant, cost: usize) -> Grant {
+        debug_assert!(cost <= grant.cost);
+        let reduced = Grant { cost, ..grant };
+        self.release(grant);
+        self.add(reduced);
+        reduced
+    }
+
     pub fn release(&mut self, grant: Grant) {
         let account = &mut self.accounts[grant.class as usize];
         if grant.is_reserved {

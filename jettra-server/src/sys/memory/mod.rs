@@ -67,17 +67,12 @@ impl Limits {
         limits::MIN_ENTRY_CAPACITY.max(bytes as u64)
     }
 
-    /// The most that the bodies of all writes can have together.
-    pub fn max_request_bytes(&self) -> usize {
-        self.requests.min(self.shared / Class::Request.weight())
-    }
-
     fn of(&self, class: Class) -> usize {
         match class {
             // It has only its reserve.
             Class::Login => 0,
             Class::ReadRequest => self.read_requests,
-            Class::Control | Class::Request | Class::Forwarded | Class::Growth => self.requests,
+            Class::Control | Class::Request | Class::Forwarded => self.requests,
             Class::Parsed => self.parsed,
             Class::Response => self.responses,
             Class::Events => MAX_EVENT_BYTES.min(self.shared / 4),
@@ -244,6 +239,13 @@ impl Charge {
     pub fn shrink_to(&mut self, bytes: usize) {
         if bytes * self.grant.class.weight() < self.grant.cost {
             self.resize(bytes);
+        }
+    }
+
+    /// Covers at most `bytes` of memory from now on, but counts as before against the limit of its class.
+    pub fn reduce_to(&mut self, bytes: usize) {
+        if bytes < self.grant.cost {
+            self.grant = self.memory.change(|ledger| ledger.reduce(self.grant, bytes));
         }
     }
 

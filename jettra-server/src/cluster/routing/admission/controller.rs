@@ -15,6 +15,7 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::{Attempt, wait_as_leader};
 use crate::error::{Cause, Error, Result};
 use crate::raft::Consensus;
+use crate::sys::memory::{self, Class};
 use crate::sys::task;
 
 /// The interval at which the commit latency is estimated while commands arrive.
@@ -22,6 +23,9 @@ const LATENCY_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest pause of large commands for a checkpoint, and the interval at which the write buffer is checked.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_INTERVAL: Duration = Duration::from_millis(2);
+
+/// The memory of an abandoned command's task.
+const TASK_BYTES: usize = 4 << 10;
 
 /// The write capacity of this node as the leader.
 pub struct Admission {
@@ -57,15 +61,14 @@ impl Shared {
 impl Admission {
     pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
         let now = Instant::now();
-        let queue = Queue::new(local.options().raft.in_flight_bytes);
-        let shared = Shared { queue, usage: Usage::new(now), latency_due: now };
+        let shared = Shared { queue: Queue::new(), usage: Usage::new(now), latency_due: now };
         Arc::new(Admission { local: local.clone(), shared: Mutex::new(shared) })
     }
 
     /// Admits or queues a command.
     ///
     /// # Errors
-    /// `busy` if the waiting commands use all of their memory.
+    /// `busy` if it would wait behind too many abandoned commands. Any other is limited by the charges of its request.
     pub fn request(self: &Arc<Self>, consensus: &Consensus, demand: Demand, deadline: Instant) -> Result<Ticket> {
         let now = Instant::now();
         let mut shared = self.shared.lock();
@@ -78,10 +81,11 @@ impl Admission {
             return Ok(Ticket { admission: self.clone(), demand, charge: Some(charge), waiting: None });
         }
 
-        let (handle, admitted) = oneshot::channel();
-        let Some(position) = shared.queue.push(Waiter { profile: demand.profile, since: now, deadline, handle }) else {
+        if self.local.memory.held_by(Class::Abandoned) > self.local.options().raft.in_flight_bytes {
             return Err(queue_full());
-        };
+        }
+        let (handle, admitted) = oneshot::channel();
+        let position = shared.queue.push(Waiter { profile: demand.profile, since: now, deadline, handle });
         metrics::gauge!("jettra_admission_waiting").increment(1.0);
         let waiting = Waiting { position, since: now, deadline, admitted };
         Ok(Ticket { admission: self.clone(), demand, charge: None, waiting: Some(Box::new(waiting)) })
@@ -172,6 +176,11 @@ impl Ticket {
         Ok(Ok(()))
     }
 
+    /// Charges a waiting command whose request has ended, and has freed its own charges.
+    pub fn charge_abandoned(&self) -> memory::Charge {
+        self.admission.local.memory.force(Class::Abandoned, TASK_BYTES + self.demand.profile.bytes)
+    }
+
     /// Records that the command was applied in `apply_time`.
     pub fn complete(mut self, apply_time: Duration) {
         let now = Instant::now();
@@ -239,6 +248,7 @@ pub fn queue_full() -> Error {
     Error::busy("too many bytes of writes are in flight: try again in a moment")
 }
 
-fn count_rejection(reason: &'static str) {
+/// Counts a write that was not admitted.
+pub fn count_rejection(reason: &'static str) {
     metrics::counter!("jettra_admission_rejected_total", "reason" => reason).increment(1);
 }

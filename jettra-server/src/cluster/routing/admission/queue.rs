@@ -16,7 +16,6 @@ use tokio::time::Instant;
 
 use super::costs::Costs;
 use super::demand::Profile;
-use crate::limits;
 
 /// The window while several clients write, without the commit latency.
 const SHARED_WINDOW: Duration = Duration::from_millis(5);
@@ -31,10 +30,6 @@ const MAX_SMALL_COST: Duration = Duration::from_micros(250);
 const MAX_MEDIUM_COST: Duration = Duration::from_millis(2);
 /// One flow may use this fraction of the window for passing commands.
 const PASSING_DIVISOR: u32 = 2;
-/// The least memory that a waiting command counts for, which limits their number.
-const MIN_WAITING_BYTES: usize = 1 << 10;
-/// Cheap commands may exceed the memory limit by this fraction, so that large ones cannot have them rejected.
-const RESERVE_DIVISOR: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
@@ -151,15 +146,13 @@ pub(super) struct Queue<T> {
     is_paused: bool,
     virtual_time: Duration,
     next_number: u64,
-    waiting_bytes: usize,
-    max_waiting_bytes: usize,
     /// The tenant of the latest command, and whether that was small.
     last_client: Option<(u64, bool)>,
     shared_until: Option<Instant>,
 }
 
 impl<T> Queue<T> {
-    pub fn new(max_waiting_bytes: usize) -> Self {
+    pub fn new() -> Self {
         Queue {
             costs: Costs::default(),
             commit_latency: Duration::ZERO,
@@ -172,8 +165,6 @@ impl<T> Queue<T> {
             is_paused: false,
             virtual_time: Duration::ZERO,
             next_number: 0,
-            waiting_bytes: 0,
-            max_waiting_bytes,
             last_client: None,
             shared_until: None,
         }
@@ -196,21 +187,15 @@ impl<T> Queue<T> {
         self.charge(self.costs.estimate(profile))
     }
 
-    /// Queues a command that was not admitted. Returns `None` if the waiting ones use all of their memory.
-    pub fn push(&mut self, waiter: Waiter<T>) -> Option<Position> {
+    /// Queues a command that was not admitted.
+    pub fn push(&mut self, waiter: Waiter<T>) -> Position {
         let cost = self.costs.estimate(&waiter.profile);
-        let bytes = self.memory_of(&waiter);
-        let reserve = if cost <= MAX_MEDIUM_COST { self.max_waiting_bytes / RESERVE_DIVISOR } else { 0 };
-        if self.waiting_bytes + bytes > self.max_waiting_bytes + reserve {
-            return None;
-        }
-        self.waiting_bytes += bytes;
         self.next_number += 1;
 
         let id = FlowId::new(&waiter.profile, cost);
         let finish = self.virtual_time + cost;
         let flow = self.flows.entry(id).or_insert_with(|| Flow::new(finish));
-        Some(Position { flow: id, turn: flow.insert(waiter, self.next_number) })
+        Position { flow: id, turn: flow.insert(waiter, self.next_number) }
     }
 
     /// Removes a command, if it is still waiting.
@@ -220,9 +205,6 @@ impl<T> Queue<T> {
         if flow.waiters.is_empty() {
             self.flows.remove(&position.flow);
         }
-
-        self.waiting_bytes -= self.memory_of(&waiter);
-        debug_assert_eq!(self.flows.is_empty(), self.waiting_bytes == 0);
         Some(waiter)
     }
 
@@ -340,9 +322,5 @@ impl<T> Queue<T> {
 
     fn is_shared(&self, now: Instant) -> bool {
         self.shared_until.is_some_and(|until| now < until)
-    }
-
-    fn memory_of(&self, waiter: &Waiter<T>) -> usize {
-        waiter.profile.bytes.max(MIN_WAITING_BYTES).min(limits::largest_share(self.max_waiting_bytes))
     }
 }

@@ -11,7 +11,6 @@ use crate::limits;
 
 const MS: Duration = Duration::from_millis(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
-const MAX_WAITING: usize = 1_000;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 struct Client {
@@ -42,7 +41,7 @@ struct Leader {
 
 impl Leader {
     fn new() -> Self {
-        Leader { queue: Queue::new(MAX_WAITING << 10), log: VecDeque::new(), now: Instant::now(), timeouts: 0 }
+        Leader { queue: Queue::new(), log: VecDeque::new(), now: Instant::now(), timeouts: 0 }
     }
 
     fn waiter(&self, client: Client) -> Waiter<Client> {
@@ -54,7 +53,7 @@ impl Leader {
         for _ in 0..count {
             match self.queue.try_admit(&client.profile(), self.now) {
                 Some(charge) => self.log.push_back((client, charge)),
-                None => assert!(self.queue.push(self.waiter(client)).is_some()),
+                None => _ = self.queue.push(self.waiter(client)),
             }
         }
     }
@@ -183,17 +182,14 @@ fn overload_is_predicted_only_for_a_tenant_that_has_missed_a_deadline() {
 }
 
 #[test]
-fn a_full_queue_rejects_only_large_commands() {
+fn a_withdrawn_command_is_not_applied() {
     let mut leader = Leader::new();
     leader.send(HEAVY, 3);
-    let positions: Vec<_> = std::iter::from_fn(|| leader.queue.push(leader.waiter(HEAVY))).collect();
-    assert_eq!(positions.len(), MAX_WAITING);
-    leader.send(LIGHT, 1);
+    let positions = [(); 3].map(|()| leader.queue.push(leader.waiter(HEAVY)));
 
-    assert!(leader.queue.withdraw(positions[7]).is_some());
-    assert!(leader.queue.withdraw(positions[7]).is_none());
-    leader.queue.withdraw(positions[8]);
-    leader.send(HEAVY, 1);
+    assert!(leader.queue.withdraw(positions[1]).is_some());
+    assert!(leader.queue.withdraw(positions[1]).is_none());
+    assert_eq!(std::iter::from_fn(|| leader.apply()).count(), 5);
 }
 
 #[test]

@@ -24,10 +24,12 @@ use super::forward::{Forwarder, Reached};
 use super::messages::{Forwarded, Work, wrong_answer};
 use super::permission::check_permission;
 use crate::cluster::local::node::LocalNode;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::planted::inject;
 use crate::raft::{Consensus, ServerState};
+
+const UNCONFIRMED: &str = "the leader could not be confirmed in time: try again";
 
 /// The freshness that a read requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,8 +77,8 @@ impl ReadBarrier {
     /// read is guaranteed to reflect.
     ///
     /// # Errors
-    /// `no_leader` if the leader is unreachable or this node does not catch up in time; `unavailable` if it lags too far;
-    /// `timeout` if `min_index` is not reached; `unauthorized` if the caller's permission has been revoked.
+    /// `no_leader` if the leader is unreachable; `unavailable` if this node lags too far; `timeout` if it does not
+    /// catch up or reach `min_index` in time; `unauthorized` if the caller's permission has been revoked.
     pub async fn ready_to_read(
         self: &Arc<Self>,
         call: &Call,
@@ -205,7 +207,13 @@ impl ReadBarrier {
             let state = consensus.state();
             state.index_of(state.applied().rev)
         } else {
-            tokio::time::timeout(call.left(), self.read_index(lease)).await.map_err(|_| unconfirmed())??
+            let limit = call.left();
+            let Ok(index) = tokio::time::timeout(limit, self.read_index(lease)).await else {
+                // Such a short wait is no evidence against the leader.
+                let is_short = limit < self.local.options().raft.election_min / 2;
+                return Err(if is_short { timed_out(consensus, UNCONFIRMED) } else { unconfirmed() });
+            };
+            index?
         };
         let confirmed = Instant::now();
         if wait_until_reflected(consensus, call, index, reach).await {
@@ -215,12 +223,12 @@ impl ReadBarrier {
             }
             return Ok(index);
         }
-        Err(Error::no_leader(format!(
-            "this node has applied index {} of {index} and did not catch up in time: try again, or use another \
-             node",
-            consensus.applied_index()
-        ))
-        .with("appliedIndex", consensus.applied_index()))
+
+        let applied = consensus.applied_index();
+        let message = format!(
+            "this node has applied index {applied} of {index} and did not catch up in time: try again, or use another node"
+        );
+        Err(timed_out(consensus, &message).with("appliedIndex", applied))
     }
 
     /// The commit index, confirmed by a majority or by the leader's lease after this call began.
@@ -263,5 +271,14 @@ fn check_populated(consensus: &Consensus) -> Result<()> {
 }
 
 fn unconfirmed() -> Error {
-    Error::no_leader("the leader could not be confirmed in time: try again")
+    Error::no_leader(UNCONFIRMED)
+}
+
+/// The error at a read's deadline, which reports a missing leader only if there is none.
+fn timed_out(consensus: &Consensus, message: &str) -> Error {
+    if consensus.standing().1.is_none() {
+        return Error::no_leader(message);
+    }
+    // A write that waits for this read has not been proposed.
+    Error::timeout(message).because(Cause::NotStarted, true)
 }

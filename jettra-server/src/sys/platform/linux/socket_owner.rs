@@ -36,9 +36,19 @@ pub fn far_end_uid(far: SocketAddr, near: SocketAddr) -> Option<u32> {
 /// every local process is trusted. Blocks.
 pub fn far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> bool {
     match far_end_uid(far, near) {
-        Some(uid) => uid == ROOT || (Some(uid) == own_uid() && !is_overflow(uid)),
+        Some(uid) => is_trusted(uid),
         None => !can_identify_owners(),
     }
+}
+
+/// Like [`far_end_is_trusted`], if the kernel can tell at once. Does not block.
+pub fn try_far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> Option<bool> {
+    let owner = indexed_owner(canonical(far), canonical(near), &OPEN_STATES).ok()??;
+    Some(is_trusted(owner.uid))
+}
+
+fn is_trusted(uid: u32) -> bool {
+    uid == ROOT || (Some(uid) == own_uid() && !is_overflow(uid))
 }
 
 /// Tests once, on a connection to this process, whether the system reveals the owners of sockets. Blocks.
@@ -103,18 +113,24 @@ struct Owner {
 /// The owner of the socket at `far` that is connected to `near`, if it is in one of `states`.
 fn owner(far: SocketAddr, near: SocketAddr, states: &[&str]) -> Option<Owner> {
     let (far, near) = (canonical(far), canonical(near));
-    if !far.ip().is_loopback() || !near.ip().is_loopback() {
-        return None;
-    }
-    if let Ok(found) = socket_table::find(far, near) {
-        let found = found.filter(|found| states.contains(&format!("{:02X}", found.state).as_str()) && found.inode != 0);
-        return found.map(|found| Owner { uid: found.uid, inode: found.inode });
+    if let Ok(found) = indexed_owner(far, near, states) {
+        return found;
     }
     ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().find_map(|table| {
         let text = std::fs::read_to_string(table).ok()?;
         // A socket that is not accepted yet, or already closed, appears as root's and has no inode.
         text.lines().skip(1).find_map(|line| owner_in(line, far, near, states)).filter(|owner| owner.inode != 0)
     })
+}
+
+/// Like [`owner`], for canonical addresses. Fails if the kernel does not support the lookup of one socket.
+fn indexed_owner(far: SocketAddr, near: SocketAddr, states: &[&str]) -> Result<Option<Owner>, ()> {
+    if !far.ip().is_loopback() || !near.ip().is_loopback() {
+        return Ok(None);
+    }
+    let found = socket_table::find(far, near)?;
+    let found = found.filter(|found| states.contains(&format!("{:02X}", found.state).as_str()) && found.inode != 0);
+    Ok(found.map(|found| Owner { uid: found.uid, inode: found.inode }))
 }
 
 /// Parses a line of `/proc/net/tcp` and returns its owner if it describes the wanted socket. The columns are

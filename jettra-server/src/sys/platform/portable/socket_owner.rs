@@ -39,6 +39,11 @@ pub fn far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> bool {
     all_holders(far, near, |holder| holder.uid.is_some_and(|uid| uid == ROOT || uid == geteuid().as_raw()))
 }
 
+/// Always `None`, because no lookup is quick enough for an async worker.
+pub fn try_far_end_is_trusted(_far: SocketAddr, _near: SocketAddr) -> Option<bool> {
+    None
+}
+
 /// The address and user id of each listener on `port` that is visible. Blocks.
 pub fn listeners_at(port: u16) -> Vec<(SocketAddr, u32)> {
     let listener = |holder: Holder| Some((holder.addresses.replace('*', "0.0.0.0").parse().ok()?, holder.uid?));

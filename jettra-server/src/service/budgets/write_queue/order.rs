@@ -1,0 +1,331 @@
+//! Decides which writes start, and which abandoned ones are dropped. It reads no clock and wakes no task.
+//!
+//! A write starts once its *window* has room. The tenant with the fewest started writes goes next, and normally with its
+//! oldest. While a tenant's bulk writes stand and some are given up, the newest goes first instead, because its client is the
+//! most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at Scale". A client that has outwaited
+//! those that gave up is evidently patient, and is passed no more.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// A write that has waited this long shows overload. Its client has also outlasted those that close right after sending.
+pub(super) const STANDING: Duration = Duration::from_millis(100);
+/// The starts that may pass a flow's oldest write before that one has its turn.
+pub(super) const MAX_PASSES: u32 = 15;
+/// A write that was given up shows for this long that clients are impatient.
+pub(super) const IMPATIENT_FOR: Duration = Duration::from_secs(2);
+/// A bulk write proceeds in steps, so a larger one occupies the cluster no more at any moment.
+pub(super) const MAX_WEIGHT: usize = 1_000;
+/// The weight beyond a window for flows that have no started write, so that none waits for the long writes of others.
+const SPARE_WEIGHT: usize = 8 * MAX_WEIGHT;
+/// The window of bulk writes shrinks no further.
+const MIN_LIMIT: usize = 128;
+/// Abandoned writes keep their connections, so only this many may wait.
+pub(super) const MAX_ABANDONED: usize = 256;
+
+/// The writes of one tenant and class form a *flow*.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Class {
+    /// It is never passed or dropped.
+    Ordered,
+    Bulk,
+    /// A bulk write of [`MAX_WEIGHT`], which may run for long.
+    LongBulk,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Write {
+    pub tenant: u64,
+    pub class: Class,
+    /// Its part of the window: about one for each operation and for each KiB.
+    pub weight: usize,
+}
+
+pub(super) struct Waiter<T> {
+    pub write: Write,
+    /// Hashes of its connection and its session. It does not pass a write that shares one.
+    pub sources: [Option<u64>; 2],
+    pub since: Instant,
+    pub handle: T,
+}
+
+/// A command of a bulk write that has just ended.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    pub weight: usize,
+    pub write_started: Instant,
+    pub started: Instant,
+    /// Whether the client has gone, or its deadline has passed.
+    pub is_given_up: bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Verdict<T> {
+    Start(T),
+    Drop(T),
+}
+
+#[derive(Default)]
+struct Window {
+    limit: usize,
+    weight: usize,
+    writes: usize,
+}
+
+#[derive(Default)]
+struct Flow {
+    waiting: BTreeSet<u64>,
+    started: usize,
+    /// When a waiting write was last given up, and the longest wait of those that were given up recently.
+    lost_at: Option<Instant>,
+    patience: Duration,
+    /// The starts since its oldest write had a turn.
+    passes: u32,
+    /// The time that its last finished write took from its start.
+    duration: Duration,
+}
+
+#[derive(Default)]
+struct Tenant {
+    flows: [Flow; 3],
+    abandoned: BTreeSet<u64>,
+    /// Every waiting write before this one has been passed.
+    newest_started: u64,
+    last_turn: u64,
+}
+
+pub(super) struct Order<T> {
+    /// Only those with waiting or started writes.
+    tenants: BTreeMap<u64, Tenant>,
+    /// By their numbers, which ascend.
+    waiters: BTreeMap<u64, Waiter<T>>,
+    /// The source and the number of each waiter.
+    sources: BTreeSet<(u64, u64)>,
+    abandoned: BTreeSet<u64>,
+    /// That of ordered writes, which is fixed, and that of bulk writes.
+    windows: [Window; 2],
+    /// So many writes always fit into a window, which keeps parsing, replication and `apply` busy together.
+    min_writes: usize,
+    /// When a started write was last found to be given up.
+    wasted_at: Option<Instant>,
+    /// Numbers arrivals and starts.
+    counter: u64,
+}
+
+impl Write {
+    fn window(self) -> usize {
+        usize::from(self.class != Class::Ordered)
+    }
+}
+
+fn is_recent(time: Option<Instant>, now: Instant) -> bool {
+    time.is_some_and(|time| now - time < IMPATIENT_FOR)
+}
+
+impl<T> Order<T> {
+    pub fn new(ordered_limit: usize, min_writes: usize) -> Self {
+        Order {
+            tenants: BTreeMap::new(),
+            waiters: BTreeMap::new(),
+            sources: BTreeSet::new(),
+            abandoned: BTreeSet::new(),
+            windows: [ordered_limit, MAX_WEIGHT].map(|limit| Window { limit, ..Window::default() }),
+            min_writes,
+            wasted_at: None,
+            counter: 0,
+        }
+    }
+
+    pub fn waiting(&self) -> usize {
+        self.waiters.len()
+    }
+
+    /// Starts a write if no other waits and its window has room.
+    pub fn try_start(&mut self, write: Write) -> bool {
+        let may_start = self.waiters.is_empty() && self.fits(write, false);
+        if may_start {
+            self.add_started(write);
+        }
+        may_start
+    }
+
+    /// Queues a write. Returns its number, and the time that it is expected to take once it has started.
+    pub fn push(&mut self, waiter: Waiter<T>) -> (u64, Duration) {
+        self.counter += 1;
+        let number = self.counter;
+        let flow = self.flow(waiter.write);
+        flow.waiting.insert(number);
+        let duration = flow.duration;
+
+        self.sources.extend(waiter.sources.into_iter().flatten().map(|source| (source, number)));
+        self.waiters.insert(number, waiter);
+        (number, duration)
+    }
+
+    /// Records that the client of a waiting bulk write has gone. Returns the write if it must be dropped.
+    pub fn abandon(&mut self, number: u64, now: Instant) -> Option<T> {
+        let write = self.waiters.get(&number)?.write;
+        debug_assert_ne!(write.class, Class::Ordered);
+        self.note_loss(number, now);
+        if self.tenants[&write.tenant].newest_started > number && self.has_stood(number, now) {
+            return self.withdraw(number);
+        }
+
+        self.tenants.get_mut(&write.tenant)?.abandoned.insert(number);
+        self.abandoned.insert(number);
+        None
+    }
+
+    /// Records that a waiting write is given up.
+    pub fn note_loss(&mut self, number: u64, now: Instant) {
+        let Some(&Waiter { write, since, .. }) = self.waiters.get(&number) else { return };
+        let flow = self.flow(write);
+        let earlier = if is_recent(flow.lost_at, now) { flow.patience } else { Duration::ZERO };
+        flow.patience = earlier.max(now - since);
+        flow.lost_at = Some(now);
+    }
+
+    /// Removes a write, if it is still waiting.
+    pub fn withdraw(&mut self, number: u64) -> Option<T> {
+        let Waiter { write, handle, .. } = self.remove(number)?;
+        self.forget_if_idle(write.tenant);
+        Some(handle)
+    }
+
+    /// Records the end of a started write.
+    pub fn finish(&mut self, write: Write, duration: Duration) {
+        let window = &mut self.windows[write.window()];
+        window.weight -= write.weight;
+        window.writes -= 1;
+        debug_assert_eq!(window.weight == 0, window.writes == 0);
+
+        let flow = self.flow(write);
+        flow.started -= 1;
+        flow.duration = duration;
+        self.forget_if_idle(write.tenant);
+    }
+
+    /// Adapts the window of bulk writes to the latency of a step. By Little's law, the window that meets `target`
+    /// is in proportion to their ratio. Each step corrects its write's part, and at most doubles it.
+    pub fn adapt(&mut self, step: Step, target: Duration, now: Instant) {
+        self.wasted_at = if step.is_given_up { Some(now) } else { self.wasted_at };
+        // A patient client does not mind how many steps its write takes.
+        let latency = now - if is_recent(self.wasted_at, now) { step.write_started } else { step.started };
+
+        let window = &mut self.windows[1];
+        let change = step.weight as f64 * (target.div_duration_f64(latency).min(2.0) - 1.0);
+        // A window that is not used says nothing about a larger one.
+        if change < 0.0 || 2 * window.weight >= window.limit {
+            window.limit = window.limit.saturating_add_signed(change.round() as isize).max(MIN_LIMIT);
+        }
+    }
+
+    /// The next write whose wait is over. Call this until it returns `None` after every change.
+    pub fn pop(&mut self, now: Instant, is_memory_short: impl Fn() -> bool) -> Option<Verdict<T>> {
+        self.waiters.first_key_value()?;
+        if let Some(&oldest) = self.abandoned.first()
+            && (self.abandoned.len() > MAX_ABANDONED || is_memory_short())
+        {
+            return self.withdraw(oldest).map(Verdict::Drop);
+        }
+
+        let flows = self.tenants.values().flat_map(|tenant| tenant.flows.iter().map(move |flow| (tenant, flow)));
+        let turns =
+            flows.filter_map(|(tenant, flow)| Some((flow.started, tenant.last_turn, self.next_of(tenant, flow, now)?)));
+        let (_, _, mut number) = turns.min()?;
+
+        // An abandoned write never runs after a later one, which its client may have sent over another connection.
+        while let Some(earlier) = self.predecessor(number) {
+            if self.abandoned.contains(&earlier) && self.has_stood(earlier, now) {
+                return self.withdraw(earlier).map(Verdict::Drop);
+            }
+            number = earlier;
+        }
+        self.start(number).map(Verdict::Start)
+    }
+
+    /// The write that a flow would start now.
+    fn next_of(&self, tenant: &Tenant, flow: &Flow, now: Instant) -> Option<u64> {
+        let first_ordered = tenant.flows[Class::Ordered as usize].waiting.first();
+        let eligible = flow.waiting.range(..=first_ordered.copied().unwrap_or(u64::MAX));
+        let oldest = *eligible.clone().next()?;
+        let Waiter { write, since, .. } = self.waiters[&oldest];
+        if !self.fits(write, flow.started == 0) {
+            return None;
+        }
+        let may_give_up = is_recent(flow.lost_at, now) && now - since <= flow.patience + flow.patience / 4;
+        if write.class == Class::Ordered || !may_give_up || flow.passes == MAX_PASSES {
+            return Some(oldest);
+        }
+
+        let is_awaited = |number: &u64| self.has_stood(*number, now) && !self.abandoned.contains(number);
+        Some(eligible.copied().rfind(is_awaited).unwrap_or(oldest))
+    }
+
+    /// A waiting write that `number` may not pass.
+    fn predecessor(&self, number: u64) -> Option<u64> {
+        let waiter = &self.waiters[&number];
+        let tenant = &self.tenants[&waiter.write.tenant];
+        let ordered = &tenant.flows[Class::Ordered as usize].waiting;
+        let of_tenant = tenant.abandoned.range(..number).chain(ordered.range(..number)).next();
+        let of_source = |source| self.sources.range((source, 0)..(source, number)).next().map(|(_, earlier)| *earlier);
+        of_tenant.copied().or_else(|| waiter.sources.into_iter().flatten().find_map(of_source))
+    }
+
+    fn fits(&self, write: Write, is_flow_idle: bool) -> bool {
+        let window = &self.windows[write.window()];
+        // A write leaves as much of the spare weight as it takes, so large ones never exclude small ones.
+        let fits_spare = is_flow_idle && window.weight + 2 * write.weight <= window.limit + SPARE_WEIGHT;
+        window.weight < window.limit || window.writes < self.min_writes || fits_spare
+    }
+
+    fn has_stood(&self, number: u64, now: Instant) -> bool {
+        now - self.waiters[&number].since >= STANDING
+    }
+
+    fn start(&mut self, number: u64) -> Option<T> {
+        let Waiter { write, handle, .. } = self.remove(number)?;
+        let flow = self.flow(write);
+        let has_passed = flow.waiting.first().is_some_and(|oldest| *oldest < number);
+        flow.passes = if has_passed { MAX_PASSES.min(flow.passes + 1) } else { 0 };
+
+        let tenant = self.add_started(write);
+        tenant.newest_started = tenant.newest_started.max(number);
+        Some(handle)
+    }
+
+    fn add_started(&mut self, write: Write) -> &mut Tenant {
+        let window = &mut self.windows[write.window()];
+        window.weight += write.weight;
+        window.writes += 1;
+
+        self.counter += 1;
+        let tenant = self.tenants.entry(write.tenant).or_default();
+        tenant.flows[write.class as usize].started += 1;
+        tenant.last_turn = self.counter;
+        tenant
+    }
+
+    fn remove(&mut self, number: u64) -> Option<Waiter<T>> {
+        let waiter = self.waiters.remove(&number)?;
+        for source in waiter.sources.into_iter().flatten() {
+            self.sources.remove(&(source, number));
+        }
+        self.abandoned.remove(&number);
+        self.flow(waiter.write).waiting.remove(&number);
+        self.tenants.get_mut(&waiter.write.tenant)?.abandoned.remove(&number);
+        Some(waiter)
+    }
+
+    fn flow(&mut self, write: Write) -> &mut Flow {
+        &mut self.tenants.entry(write.tenant).or_default().flows[write.class as usize]
+    }
+
+    fn forget_if_idle(&mut self, tenant: u64) {
+        if self.tenants[&tenant].flows.iter().all(|flow| flow.started == 0 && flow.waiting.is_empty()) {
+            self.tenants.remove(&tenant);
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Bulk saves that wait on the node that receives them, while they exceed the cluster's capacity.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::harness::{Cluster, Node, SECOND, send, simulate};
+use crate::world::{ADMIN_PASSWORD, World};
+
+/// The time that a bulk save takes to apply.
+const COST: Duration = Duration::from_millis(100);
+const DOCUMENTS: usize = 40;
+const PATIENT: Duration = Duration::from_secs(60);
+
+async fn start(world: &World) -> Cluster {
+    let cluster = Cluster::start(world, 3).await;
+    let leader = &cluster.nodes[0];
+    let login = leader.post("/api/login", json!({ "username": "admin", "password": ADMIN_PASSWORD })).await;
+    world.set_token(login.ok()["token"].as_str().unwrap());
+    cluster.nodes.iter().for_each(|node| node.machine.disk().set_slow_commands("expensive", COST));
+
+    assert!(save(leader, "first", PATIENT).await);
+    join_all(cluster.nodes.iter().map(Node::catch_up)).await;
+    cluster
+}
+
+/// Returns false if the client gives up after `patience`. Any reply must report success.
+async fn save(node: &Node, col: &str, patience: Duration) -> bool {
+    let mut documents = vec![json!({ "text": "x".repeat(50) }); DOCUMENTS];
+    documents[0]["expensive"] = true.into();
+    let request = node.request("POST", &format!("/api/docs?db=shop&col={col}")).json(&json!(documents));
+    send(request.timeout(patience)).await.map(|answer| answer.ok()).is_ok()
+}
+
+async fn stored_saves(node: &Node, col: &str) -> usize {
+    let count = node.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].as_u64().unwrap();
+    assert_eq!(count as usize % DOCUMENTS, 0);
+    count as usize / DOCUMENTS
+}
+
+#[test]
+fn patient_clients_outwait_their_default_timeout_and_the_disconnects_of_others() {
+    const CLIENTS: usize = 150;
+
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        for (node, col) in cluster.nodes.iter().zip(["at_leader", "at_follower"]) {
+            let patient = join_all((0..CLIENTS).map(|_| save(node, col, PATIENT)));
+            let impatient = async {
+                for _ in 0..10 {
+                    sleep(SECOND / 2).await;
+                    save(node, "abandoned", SECOND / 20).await;
+                }
+            };
+            assert_eq!(tokio::join!(patient, impatient).0, [true; CLIENTS]);
+            assert_eq!(stored_saves(node, col).await, CLIENTS);
+        }
+    });
+}
+
+#[test]
+fn abandoned_bulk_saves_run_while_no_client_waits_behind_them() {
+    const CLIENTS: usize = 60;
+
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        let follower = &cluster.nodes[1];
+        join_all((0..CLIENTS).map(|_| save(follower, "abandoned", SECOND / 2))).await;
+
+        sleep(2 * CLIENTS as u32 * COST).await;
+        assert_eq!(stored_saves(follower, "abandoned").await, CLIENTS);
+    });
+}
+
+#[test]
+fn a_burst_of_clients_that_time_out_and_retry_ends() {
+    const BURST: Duration = Duration::from_secs(5);
+    const RECOVERY: Duration = Duration::from_secs(10);
+
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        for node in &cluster.nodes[..2] {
+            // Three times the capacity, and then half of it.
+            let during = (0..150).map(|number| number * COST / 3);
+            let after = (0..75).map(|number| BURST + 2 * number * COST);
+
+            let requests = during.chain(after).map(async |start| {
+                sleep(start).await;
+                for _ in 0..3 {
+                    if save(node, "items", 2 * SECOND).await {
+                        return;
+                    }
+                    assert!(start < BURST + RECOVERY, "a request at {start:?} has timed out");
+                }
+            });
+            join_all(requests).await;
+        }
+    });
+}
+
+#[test]
+fn a_small_write_and_another_tenant_pass_waiting_bulk_saves() {
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        let leader = &cluster.nodes[0];
+        let light = async {
+            sleep(3 * SECOND).await;
+            let bulk = json!(vec![json!({ "text": "x".repeat(100) }); DOCUMENTS]);
+            for (path, body) in [("/api/doc?db=shop&col=items", json!({})), ("/api/docs?db=other&col=items", bulk)] {
+                tokio::time::timeout(5 * COST, leader.post(path, body)).await.unwrap().ok();
+            }
+        };
+        tokio::join!(join_all((0..80).map(|_| save(leader, "items", PATIENT))), light);
+    });
+}
+
+#[test]
+fn a_read_that_times_out_behind_a_write_reports_a_timeout() {
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        cluster.nodes.iter().for_each(|node| node.machine.disk().set_slow_commands("expensive", SECOND));
+        let reads = cluster.nodes.iter().map(async |node| {
+            sleep(SECOND / 2).await;
+            node.get("/api/count?db=shop&col=items&timeout=100ms").await.error("timeout");
+        });
+        tokio::join!(save(&cluster.nodes[0], "items", PATIENT), join_all(reads));
+    });
+}
