@@ -234,11 +234,14 @@ impl Service {
 
     /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
     pub(super) async fn propose(&self, context: &Context, op: Op) -> Result<Committed> {
+        if let Some(db) = op.replaced_database() {
+            self.overtake_waiting_writes(&context.principal.name, db.as_str());
+        }
+
         let command = Command { request: context.key()?, op };
-        let proposed = Instant::now();
+        let timer = self.time_step(context);
         let committed = self.cluster.write(&context.call, &command).await;
-        // A wait for a lease is no sign of load.
-        self.record_command(context, proposed + committed.as_ref().map_or(Duration::ZERO, |done| done.waited));
+        timer.stop(&committed);
 
         let committed = committed?;
         self.record_wait(context, &command.op, &committed);

@@ -209,6 +209,7 @@ pub async fn run(
     let sibling = cost.run(|| dialect::sibling_database(&text))?;
     let source = Source { db: sibling.unwrap_or(db), text, parameters, cost };
     if let Some(owner) = relay::owner(service, context) {
+        service.overtake_waiting_writes(&context.principal.name, source.db.as_str());
         return run_on_owner(service, context, &owner, source).boxed().await;
     }
 

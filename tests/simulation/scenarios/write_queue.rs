@@ -117,6 +117,69 @@ fn a_small_write_and_another_tenant_pass_waiting_bulk_saves() {
 }
 
 #[test]
+fn an_abandoned_bulk_save_never_follows_a_later_drop_or_transaction() {
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        let node = &cluster.nodes[1];
+        for is_drop in [true, false] {
+            let col = format!("abandoned_{is_drop}");
+            node.post(&format!("/api/doc?db=shop&col={col}"), json!({})).await.ok();
+
+            let later = async {
+                sleep(SECOND / 2).await;
+                assert!(!save(node, &col, SECOND / 2).await);
+                sleep(COST).await;
+                if is_drop {
+                    node.post("/api/command?db=shop", json!({ "command": format!("db.{col}.drop()") })).await.ok();
+                } else {
+                    let tx = node.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
+                    node.post(&format!("/api/doc?db=shop&col={col}&tx={tx}"), json!({})).await.ok();
+                    node.post(&format!("/api/tx/commit?txID={tx}"), json!({})).await.ok();
+                }
+            };
+            // They outlast the abandoned one's wait, so none of them passes it.
+            tokio::join!(join_all((0..60).map(|_| save(node, "items", PATIENT))), later);
+
+            sleep(2 * SECOND).await;
+            let count = node.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].clone();
+            assert_eq!(count, if is_drop { 0 } else { 2 });
+        }
+    });
+}
+
+#[test]
+fn waiting_bulk_saves_outlast_an_election_but_not_the_loss_of_the_majority() {
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        let node = &cluster.nodes[1];
+        let documents = {
+            let mut documents = vec![json!({ "text": "x".repeat(50) }); DOCUMENTS];
+            documents[0]["expensive"] = true.into();
+            json!(documents)
+        };
+        let save_with_key = async |key: usize| {
+            let request =
+                node.request("POST", "/api/docs?db=shop&col=items").header("Idempotency-Key", key.to_string());
+            send(request.json(&documents).timeout(PATIENT)).await.unwrap()
+        };
+        let crash = async |index: usize, after: Duration| {
+            sleep(after).await;
+            cluster.nodes[index].kill().await;
+        };
+
+        // The election spans the end of their default timeout.
+        let (answers, ()) = tokio::join!(join_all((0..150).map(save_with_key)), crash(0, 9 * SECOND));
+        answers.into_iter().for_each(|answer| drop(answer.ok()));
+        assert_eq!(stored_saves(node, "items").await, 150);
+
+        let started = tokio::time::Instant::now();
+        let (answers, ()) = tokio::join!(join_all((150..300).map(save_with_key)), crash(2, SECOND));
+        assert!(answers.iter().filter(|answer| answer.status >= 503).count() > 100);
+        assert!(started.elapsed() < 15 * SECOND, "{:?}", started.elapsed());
+    });
+}
+
+#[test]
 fn a_read_that_times_out_behind_a_write_reports_a_timeout() {
     simulate(async |world| {
         let cluster = start(&world).await;

@@ -35,9 +35,9 @@ async fn start(mut settings: Value) -> (Node, Disks) {
 }
 
 async fn send_and_close(node: &Node, message: &Message) {
-    // The node identifies a local client at its first command, which needs an open socket.
+    // The node identifies a local client at its handshake, while the socket is open.
     let mut connection = connect(node).await;
-    connection.run("shop", doc! { "count": "other" }).await.ok();
+    connection.run("admin", doc! { "hello": 1 }).await.ok();
     connection.send(message).await.unwrap();
 }
 
@@ -100,6 +100,30 @@ async fn an_early_rejection_applies_to_writes_of_any_size_and_writes_nothing() {
         }
     }
     assert_eq!(count(&node, "awaited").await, stored);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bulk_updates_that_search_for_long_keep_no_other_bulk_write_out() {
+    const SEARCHERS: usize = 12;
+    let node = Node::with_mongo_port().await;
+    connect(&node).await.run("shop", insert("items", 20_000)).await.ok();
+
+    // Each of these scans 400 million documents, and proposes nothing.
+    let statement = doc! { "q": { "missing": 1 }, "u": { "$set": { "n": 1 } }, "multi": true };
+    let search = Message::new("shop", doc! { "update": "items", "updates": vec![statement; 20_000] });
+    let mut searchers = Vec::new();
+    for _ in 0..SEARCHERS {
+        let mut connection = connect(&node).await;
+        connection.send(&search).await.unwrap();
+        searchers.push(connection);
+    }
+    eventually(LIMIT, "a bulk write has had to wait", async || {
+        node.metric::<usize>("jettra_write_queue_waiting").await
+    })
+    .await;
+
+    let reply = connect(&node).await.run("shop", insert("other", 2_000)).await.ok();
+    assert_eq!(reply.get_i32("n").unwrap(), 2_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -124,8 +124,8 @@ async fn each_of_many_errors_keeps_its_position_and_its_code() {
     connection.run("shop", doc! { "insert": "items", "documents": [{ "_id": 0, "n": 0 }] }).await.ok();
 
     let documents: Vec<_> = (0..COUNT).map(|n| doc! { "_id": n % 2, "n": -(n % 2) }).collect();
-    let reply = connection.run("shop", doc! { "insert": "items", "documents": documents, "ordered": false }).await.ok();
-    let errors = reply.get_array("writeErrors").unwrap().iter().map(|error| error.as_document().unwrap());
+    let reply = connection.run("shop", doc! { "insert": "items", "documents": documents, "ordered": false }).await;
+    let errors = reply.body.get_array("writeErrors").unwrap().iter().map(|error| error.as_document().unwrap());
     let errors: Vec<_> =
         errors.map(|error| [error.get_i32("index").unwrap(), error.get_i32("code").unwrap()]).collect();
     assert_eq!(errors, Vec::from_iter((0..COUNT).map(|n| [n, if n % 2 == 0 { 11_000 } else { 121 }])));

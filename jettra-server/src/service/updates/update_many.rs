@@ -303,7 +303,11 @@ async fn attempt(
     let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
     let command = Command { request: key, op };
 
-    let done = retries.propose(&context.call, &command).await?;
+    let timer = service.time_step(context);
+    let done = retries.propose(&context.call, &command).await;
+    timer.stop(&done);
+
+    let done = done?;
     operation.add_delay(Delay { conflicts: 0, waited: done.waited });
     if done.outcome.result.is_err() && spec.has_stable_targets(matched) {
         retries.expect_same_targets(&command);

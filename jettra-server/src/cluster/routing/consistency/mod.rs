@@ -77,8 +77,8 @@ impl ReadBarrier {
     /// read is guaranteed to reflect.
     ///
     /// # Errors
-    /// `no_leader` if the leader is unreachable; `unavailable` if this node lags too far; `timeout` if it does not
-    /// catch up or reach `min_index` in time; `unauthorized` if the caller's permission has been revoked.
+    /// `no_leader` if the leader is unreachable or this follower falls behind it; `unavailable` if this node lags too far;
+    /// `timeout` if it does not catch up or reach `min_index` in time; `unauthorized` if the caller's permission has been revoked.
     pub async fn ready_to_read(
         self: &Arc<Self>,
         call: &Call,
@@ -228,7 +228,11 @@ impl ReadBarrier {
         let message = format!(
             "this node has applied index {applied} of {index} and did not catch up in time: try again, or use another node"
         );
-        Err(timed_out(consensus, &message).with("appliedIndex", applied))
+        // Clients avoid a node that reports no leader, which is right for a follower that lags for this long.
+        let is_lagging = consensus.standing().0 != ServerState::Leader
+            && confirmed.elapsed() >= self.local.options().raft.election_min;
+        let error = if is_lagging { Error::no_leader(message) } else { timed_out(consensus, &message) };
+        Err(error.with("appliedIndex", applied))
     }
 
     /// The commit index, confirmed by a majority or by the leader's lease after this call began.

@@ -4,6 +4,9 @@
 //! oldest. While a tenant's bulk writes stand and some are given up, the newest goes first instead, because its client is the
 //! most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at Scale". A client that has outwaited
 //! those that gave up is evidently patient, and is passed no more.
+//!
+//! The client of an abandoned write may have sent the tenant's next write over another connection. So an abandoned write either
+//! goes first, or is dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,6 +25,10 @@ pub(super) const MAX_WEIGHT: usize = 1_000;
 const SPARE_WEIGHT: usize = 8 * MAX_WEIGHT;
 /// The window of bulk writes shrinks no further.
 const MIN_LIMIT: usize = 128;
+/// Bulk writes that have proposed nothing for this long are busy with something else, such as a search.
+pub(super) const IDLE_AFTER: Duration = Duration::from_millis(200);
+/// Later writes of its tenant wait for at most this long for the end of an abandoned write that has started.
+pub(super) const HEAD_START: Duration = Duration::from_secs(1);
 /// Abandoned writes keep their connections, so only this many may wait.
 pub(super) const MAX_ABANDONED: usize = 256;
 
@@ -91,6 +98,8 @@ struct Flow {
 struct Tenant {
     flows: [Flow; 3],
     abandoned: BTreeSet<u64>,
+    /// The abandoned writes that have started, with the end of their [`HEAD_START`].
+    head_starts: BTreeMap<u64, Instant>,
     /// Every waiting write before this one has been passed.
     newest_started: u64,
     last_turn: u64,
@@ -110,6 +119,9 @@ pub(super) struct Order<T> {
     min_writes: usize,
     /// When a started write was last found to be given up.
     wasted_at: Option<Instant>,
+    /// The commands of bulk writes that are in flight, and when the window last had one, was empty or was widened.
+    commands: usize,
+    idle_since: Instant,
     /// Numbers arrivals and starts.
     counter: u64,
 }
@@ -125,7 +137,7 @@ fn is_recent(time: Option<Instant>, now: Instant) -> bool {
 }
 
 impl<T> Order<T> {
-    pub fn new(ordered_limit: usize, min_writes: usize) -> Self {
+    pub fn new(ordered_limit: usize, min_writes: usize, now: Instant) -> Self {
         Order {
             tenants: BTreeMap::new(),
             waiters: BTreeMap::new(),
@@ -134,6 +146,8 @@ impl<T> Order<T> {
             windows: [ordered_limit, MAX_WEIGHT].map(|limit| Window { limit, ..Window::default() }),
             min_writes,
             wasted_at: None,
+            commands: 0,
+            idle_since: now,
             counter: 0,
         }
     }
@@ -143,12 +157,22 @@ impl<T> Order<T> {
     }
 
     /// Starts a write if no other waits and its window has room.
-    pub fn try_start(&mut self, write: Write) -> bool {
-        let may_start = self.waiters.is_empty() && self.fits(write, false);
+    pub fn try_start(&mut self, write: Write, now: Instant) -> bool {
+        let may_start = self.waiters.is_empty()
+            && self.fits(write, false)
+            && self.tenants.get(&write.tenant).is_none_or(|tenant| tenant.head_starts.is_empty());
         if may_start {
-            self.add_started(write);
+            self.add_started(write, now);
         }
         may_start
+    }
+
+    /// Records that a write which does not wait here passes the waiting ones of its tenant.
+    pub fn overtake(&mut self, tenant: u64) {
+        if let Some(tenant) = self.tenants.get_mut(&tenant) {
+            self.counter += 1;
+            tenant.newest_started = self.counter;
+        }
     }
 
     /// Queues a write. Returns its number, and the time that it is expected to take once it has started.
@@ -164,18 +188,14 @@ impl<T> Order<T> {
         (number, duration)
     }
 
-    /// Records that the client of a waiting bulk write has gone. Returns the write if it must be dropped.
-    pub fn abandon(&mut self, number: u64, now: Instant) -> Option<T> {
-        let write = self.waiters.get(&number)?.write;
+    /// Records that the client of a waiting bulk write has gone.
+    pub fn abandon(&mut self, number: u64, now: Instant) {
+        let Some(&Waiter { write, .. }) = self.waiters.get(&number) else { return };
         debug_assert_ne!(write.class, Class::Ordered);
-        self.note_loss(number, now);
-        if self.tenants[&write.tenant].newest_started > number && self.has_stood(number, now) {
-            return self.withdraw(number);
-        }
 
-        self.tenants.get_mut(&write.tenant)?.abandoned.insert(number);
+        self.note_loss(number, now);
+        self.tenant(write).abandoned.insert(number);
         self.abandoned.insert(number);
-        None
     }
 
     /// Records that a waiting write is given up.
@@ -194,8 +214,12 @@ impl<T> Order<T> {
         Some(handle)
     }
 
-    /// Records the end of a started write.
-    pub fn finish(&mut self, write: Write, duration: Duration) {
+    /// Records the end of a started write, which has a `number` if it has waited.
+    pub fn finish(&mut self, write: Write, number: Option<u64>, duration: Duration) {
+        if let Some(number) = number {
+            self.tenant(write).head_starts.remove(&number);
+        }
+
         let window = &mut self.windows[write.window()];
         window.weight -= write.weight;
         window.writes -= 1;
@@ -207,9 +231,17 @@ impl<T> Order<T> {
         self.forget_if_idle(write.tenant);
     }
 
+    /// Records that a bulk write proposes a command.
+    pub fn begin_step(&mut self) {
+        self.commands += 1;
+    }
+
     /// Adapts the window of bulk writes to the latency of a step. By Little's law, the window that meets `target`
     /// is in proportion to their ratio. Each step corrects its write's part, and at most doubles it.
-    pub fn adapt(&mut self, step: Step, target: Duration, now: Instant) {
+    pub fn end_step(&mut self, step: Step, target: Duration, now: Instant) {
+        self.commands -= 1;
+        self.idle_since = now;
+
         self.wasted_at = if step.is_given_up { Some(now) } else { self.wasted_at };
         // A patient client does not mind how many steps its write takes.
         let latency = now - if is_recent(self.wasted_at, now) { step.write_started } else { step.started };
@@ -222,7 +254,7 @@ impl<T> Order<T> {
         }
     }
 
-    /// The next write whose wait is over. Call this until it returns `None` after every change.
+    /// The next write whose wait is over. Call this until it returns `None` after every change, and as time passes.
     pub fn pop(&mut self, now: Instant, is_memory_short: impl Fn() -> bool) -> Option<Verdict<T>> {
         self.waiters.first_key_value()?;
         if let Some(&oldest) = self.abandoned.first()
@@ -231,19 +263,40 @@ impl<T> Order<T> {
             return self.withdraw(oldest).map(Verdict::Drop);
         }
 
-        let flows = self.tenants.values().flat_map(|tenant| tenant.flows.iter().map(move |flow| (tenant, flow)));
-        let turns =
-            flows.filter_map(|(tenant, flow)| Some((flow.started, tenant.last_turn, self.next_of(tenant, flow, now)?)));
-        let (_, _, mut number) = turns.min()?;
+        self.widen_if_idle(now);
 
-        // An abandoned write never runs after a later one, which its client may have sent over another connection.
-        while let Some(earlier) = self.predecessor(number) {
-            if self.abandoned.contains(&earlier) && self.has_stood(earlier, now) {
-                return self.withdraw(earlier).map(Verdict::Drop);
-            }
-            number = earlier;
+        let passed = self.tenants.values().find_map(|tenant| tenant.abandoned.range(..tenant.newest_started).next());
+        let number = match passed {
+            Some(&number) if self.has_stood(number, now) => return self.withdraw(number).map(Verdict::Drop),
+            // Its client has closed right after sending, so it cannot have been seen to leave before the later write started.
+            Some(&number) => number,
+            None => self.next_turn(now)?,
+        };
+
+        let first = self.first_of(number);
+        if first != number && self.abandoned.contains(&first) && self.has_stood(first, now) {
+            return self.withdraw(first).map(Verdict::Drop);
         }
-        self.start(number).map(Verdict::Start)
+        self.start(first, now).map(Verdict::Start)
+    }
+
+    /// Doubles the window of bulk writes if those that fill it leave the log unused.
+    fn widen_if_idle(&mut self, now: Instant) {
+        if self.commands == 0 && now - self.idle_since >= IDLE_AFTER {
+            let window = &mut self.windows[1];
+            window.limit = window.limit.max(2 * window.weight);
+            self.idle_since = now;
+        }
+    }
+
+    /// The write whose turn it is, among those of all flows.
+    fn next_turn(&self, now: Instant) -> Option<u64> {
+        let flows = self.tenants.values().flat_map(|tenant| tenant.flows.iter().map(move |flow| (tenant, flow)));
+        let turns = flows.filter_map(|(tenant, flow)| {
+            let number = self.next_of(tenant, flow, now)?;
+            (!self.is_held(self.first_of(number), now)).then_some((flow.started, tenant.last_turn, number))
+        });
+        turns.min().map(|(_, _, number)| number)
     }
 
     /// The write that a flow would start now.
@@ -262,6 +315,20 @@ impl<T> Order<T> {
 
         let is_awaited = |number: &u64| self.has_stood(*number, now) && !self.abandoned.contains(number);
         Some(eligible.copied().rfind(is_awaited).unwrap_or(oldest))
+    }
+
+    /// The write that must start or be dropped next, so that `number` can start.
+    fn first_of(&self, mut number: u64) -> u64 {
+        while let Some(earlier) = self.predecessor(number) {
+            number = earlier;
+        }
+        number
+    }
+
+    /// Whether a write waits for the end of an abandoned one.
+    fn is_held(&self, number: u64, now: Instant) -> bool {
+        let tenant = &self.tenants[&self.waiters[&number].write.tenant];
+        !self.abandoned.contains(&number) && tenant.head_starts.range(..number).any(|(_, end)| now < *end)
     }
 
     /// A waiting write that `number` may not pass.
@@ -285,19 +352,26 @@ impl<T> Order<T> {
         now - self.waiters[&number].since >= STANDING
     }
 
-    fn start(&mut self, number: u64) -> Option<T> {
+    fn start(&mut self, number: u64, now: Instant) -> Option<T> {
+        let is_abandoned = self.abandoned.contains(&number);
         let Waiter { write, handle, .. } = self.remove(number)?;
         let flow = self.flow(write);
         let has_passed = flow.waiting.first().is_some_and(|oldest| *oldest < number);
         flow.passes = if has_passed { MAX_PASSES.min(flow.passes + 1) } else { 0 };
 
-        let tenant = self.add_started(write);
+        let tenant = self.add_started(write, now);
         tenant.newest_started = tenant.newest_started.max(number);
+        if is_abandoned {
+            tenant.head_starts.insert(number, now + HEAD_START);
+        }
         Some(handle)
     }
 
-    fn add_started(&mut self, write: Write) -> &mut Tenant {
+    fn add_started(&mut self, write: Write, now: Instant) -> &mut Tenant {
         let window = &mut self.windows[write.window()];
+        if window.writes == 0 && write.class != Class::Ordered {
+            self.idle_since = now;
+        }
         window.weight += write.weight;
         window.writes += 1;
 
@@ -319,8 +393,12 @@ impl<T> Order<T> {
         Some(waiter)
     }
 
+    fn tenant(&mut self, write: Write) -> &mut Tenant {
+        self.tenants.entry(write.tenant).or_default()
+    }
+
     fn flow(&mut self, write: Write) -> &mut Flow {
-        &mut self.tenants.entry(write.tenant).or_default().flows[write.class as usize]
+        &mut self.tenant(write).flows[write.class as usize]
     }
 
     fn forget_if_idle(&mut self, tenant: u64) {

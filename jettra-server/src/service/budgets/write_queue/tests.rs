@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use tokio::time::Instant;
 
 use super::order::{
-    Class, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, Order, STANDING, Step, Verdict, Waiter, Write,
+    Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, Order, STANDING, Step,
+    Verdict, Waiter, Write,
 };
 
 const MIN_WRITES: usize = 2;
@@ -26,9 +27,13 @@ struct Node {
 
 impl Node {
     fn new() -> Self {
+        let now = Instant::now();
+        let mut order = Order::new(10 * SMALL.weight, MIN_WRITES, now);
+        // The writes keep the log busy.
+        order.begin_step();
         Node {
-            order: Order::new(10 * SMALL.weight, MIN_WRITES),
-            now: Instant::now(),
+            order,
+            now,
             is_memory_short: false,
             writes: Vec::new(),
             running: VecDeque::new(),
@@ -65,16 +70,27 @@ impl Node {
     }
 
     fn disconnect(&mut self, write: usize) {
-        self.dropped.extend(self.order.abandon(self.writes[write].1, self.now));
+        self.order.abandon(self.writes[write].1, self.now);
         self.dispatch();
     }
 
     fn finish(&mut self, count: usize) {
         for _ in 0..count {
             let Some(write) = self.running.pop_front() else { return };
-            self.order.finish(self.writes[write].0, Duration::ZERO);
+            let (write, number) = self.writes[write];
+            self.order.finish(write, Some(number), Duration::ZERO);
             self.dispatch();
         }
+    }
+
+    fn step(&mut self, step: Step, end: Instant) {
+        self.order.begin_step();
+        self.order.end_step(step, STANDING, end);
+    }
+
+    fn wait(&mut self, time: Duration) {
+        self.now += time;
+        self.dispatch();
     }
 
     fn dispatch(&mut self) {
@@ -148,7 +164,57 @@ fn a_small_write_follows_a_recently_abandoned_one_and_drops_one_that_has_stood()
     node.disconnect(recent);
     let small = node.send(SMALL);
     assert_eq!(node.dropped, [2]);
+    assert_eq!(node.started, [recent]);
+
+    node.finish(MIN_WRITES);
+    assert_eq!(node.started, [recent]);
+    node.finish(1);
     assert_eq!(node.started, [recent, small]);
+}
+
+#[test]
+fn the_head_start_of_an_abandoned_write_is_limited_and_concerns_only_its_tenant() {
+    let mut node = Node::overloaded(0);
+    let abandoned = node.send(BULK);
+    node.disconnect(abandoned);
+    let small = node.send(SMALL);
+    let other = node.send(Write { tenant: 2, ..SMALL });
+    assert_eq!(node.started, [abandoned, other]);
+    assert!(!node.order.try_start(SMALL, node.now));
+
+    node.wait(HEAD_START);
+    assert_eq!(node.started, [abandoned, other, small]);
+}
+
+#[test]
+fn a_write_outside_the_queue_ends_the_wait_of_its_tenants_abandoned_ones() {
+    let mut node = Node::overloaded(2);
+    let recent = node.send(BULK);
+    node.disconnect(2);
+    node.disconnect(recent);
+    node.order.overtake(2);
+    node.dispatch();
+    assert!(node.started.is_empty() && node.dropped.is_empty());
+
+    node.order.overtake(BULK.tenant);
+    node.dispatch();
+    node.disconnect(3);
+    assert_eq!(node.dropped, [2, 3]);
+    assert_eq!(node.started, [recent]);
+}
+
+#[test]
+fn writes_that_leave_the_log_unused_do_not_fill_the_window() {
+    let mut node = Node::overloaded(6);
+    node.wait(10 * IDLE_AFTER);
+    assert!(node.started.is_empty());
+
+    let step = Step { weight: 0, write_started: node.now, started: node.now, is_given_up: false };
+    node.order.end_step(step, STANDING, node.now);
+    node.wait(IDLE_AFTER);
+    assert_eq!(node.started, [2, 3]);
+    node.wait(IDLE_AFTER);
+    assert_eq!(node.started, Vec::from_iter(2..8));
 }
 
 #[test]
@@ -199,7 +265,7 @@ fn the_window_follows_the_latency_of_commands() {
         for _ in 0..1_000 {
             let latency = Duration::from_millis(round_trip_ms.max(cost_ms * node.running.len() as u64));
             let step = Step { weight: write.weight, write_started: node.now, started: node.now, is_given_up: false };
-            node.order.adapt(step, STANDING, node.now + latency);
+            node.step(step, node.now + latency);
             node.finish(1);
             node.send(write);
         }
@@ -215,7 +281,7 @@ fn the_window_follows_whole_writes_only_while_clients_give_up() {
         for _ in 0..20 {
             let now = node.now + 30 * STANDING;
             let step = Step { weight: BULK.weight, write_started: node.now, started: now - STANDING / 2, is_given_up };
-            node.order.adapt(step, STANDING, now);
+            node.step(step, now);
             node.finish(1);
             node.send(BULK);
         }

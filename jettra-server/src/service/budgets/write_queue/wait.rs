@@ -1,0 +1,163 @@
+//! The wait of one write for its turn, and the limits on that wait.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::order::{Class, STANDING, Waiter, Write};
+use super::{Applicant, Pass, hash};
+use crate::cluster::{count_rejection, missed_deadline, queue_full};
+use crate::error::{Cause, Error, Result};
+use crate::limits;
+use crate::service::{Context, Service};
+use crate::state::RequestKey;
+use crate::sys::memory;
+
+/// The memory of a waiting request without its body. One that has lost its HTTP connection has no other limit.
+const WAITER_BYTES: usize = 8 << 10;
+/// The memory of a waiting operation beside its text.
+const WAITING_OPERATION_BYTES: usize = 16;
+/// A waiter looks for progress this many times within `RequestTimeoutMs`.
+const PROGRESS_CHECKS: u32 = 8;
+
+/// The last time at which this node was seen to have applied new entries.
+///
+/// The default timeout limits the wait for a leader or a majority. It does not limit the wait behind writes that proceed.
+struct Progress {
+    applied: Option<u64>,
+    seen: Instant,
+}
+
+impl Progress {
+    fn new(service: &Service) -> Self {
+        Progress { applied: Self::applied_index(service), seen: Instant::now() }
+    }
+
+    fn applied_index(service: &Service) -> Option<u64> {
+        service.cluster.running().map(|consensus| consensus.applied_index())
+    }
+
+    fn update(&mut self, service: &Service) {
+        if Self::applied_index(service) > self.applied {
+            *self = Progress::new(service);
+        }
+    }
+}
+
+impl Service {
+    pub(super) async fn wait_for_turn(
+        &self,
+        context: &mut Context,
+        applicant: &mut Applicant<'_>,
+        write: Write,
+    ) -> Result<Pass<'_>> {
+        if self.write_queue.order.lock().waiting() >= self.memory().limits().shared / 2 / WAITER_BYTES {
+            return Err(queue_full());
+        }
+        let submitter = context.submitter.clone().unwrap_or_default();
+        let session = match &context.idempotency_key {
+            Ok(Some(RequestKey::Session { session, .. })) if context.session.is_none() => Some(hash(session)),
+            _ => context.session.map(hash),
+        };
+        let sources = [submitter.connection.map(hash), session.map(|id| hash((&context.principal.name, id)))];
+
+        let since = Instant::now();
+        let (handle, receiver) = oneshot::channel();
+        let (number, duration) = self.change_order(|order| order.push(Waiter { write, sources, since, handle }));
+        let mut pass = Pass { service: self, write, since, number: Some(number), start: None };
+        let start = pass.start.insert(receiver);
+        if start.try_recv().is_ok() {
+            pass.start = None;
+            return Ok(pass);
+        }
+
+        submitter.must_finish.store(true, Relaxed);
+        let mut raw_bytes = WAITER_BYTES + applicant.bytes + applicant.operations * WAITING_OPERATION_BYTES;
+        if let Some(permit) = &mut applicant.permit {
+            permit.reduce_to(raw_bytes);
+            raw_bytes -= permit.bytes();
+        }
+        let _raw = self.memory().force(memory::Class::SmallWrite, raw_bytes);
+
+        let departure = async {
+            submitter.departure.cancelled().await;
+            self.change_order(|order| order.abandon(number, Instant::now()));
+            std::future::pending().await
+        };
+        let mut progress = Progress::new(self);
+        let is_started = tokio::select! {
+            biased;
+            started = start => started.is_ok(),
+            never = departure, if write.class != Class::Ordered => never,
+            never = self.tick() => match never {},
+            error = self.end_of_patience(context, duration, &mut progress) => return Err(error),
+        };
+        if !is_started {
+            return Err(self.report_drop());
+        }
+
+        pass.start = None;
+        pass.since = Instant::now();
+        progress.update(self);
+        context.discount_wait(progress.seen - since);
+        Ok(pass)
+    }
+
+    /// Lets the order decide again while no write arrives or ends. One waiter at a time does that for all.
+    async fn tick(&self) -> std::convert::Infallible {
+        let _ticker = self.write_queue.ticker.lock().await;
+        loop {
+            tokio::time::sleep(STANDING).await;
+            self.change_order(|_| ());
+        }
+    }
+
+    /// Completes when a write that takes `duration` should wait no longer.
+    async fn end_of_patience(&self, context: &Context, duration: Duration, progress: &mut Progress) -> Error {
+        let left = context.call.left();
+        let patience =
+            if context.has_timeout { left - (2 * duration).min(left / 2) } else { self.max_queue_wait(context) };
+        let early = self.early_rejection().filter(|wait| *wait < patience);
+
+        let timeout = self.config.request_timeout;
+        let end = Instant::now() + early.unwrap_or(patience);
+        while Instant::now() < end {
+            tokio::time::sleep_until(end.min(Instant::now() + timeout / PROGRESS_CHECKS)).await;
+            progress.update(self);
+            if !context.has_timeout && progress.seen.elapsed() >= timeout {
+                break;
+            }
+        }
+
+        if early.is_some() {
+            count_rejection("early");
+            return Error::busy(
+                "this node has more writes than it can start soon, and RejectWritesEarly is set: try again later",
+            );
+        }
+        if self.cluster.has_leader() { missed_deadline() } else { Error::no_leader_in_time("no leader is known") }
+    }
+
+    /// The wait after which `RejectWritesEarly` rejects a write, if that is set.
+    pub(super) fn early_rejection(&self) -> Option<Duration> {
+        self.config.reject_writes_early.then(|| self.target_latency())
+    }
+
+    /// The longest wait of a write without a deadline of its own. A configured `RequestTimeoutMs` applies to it.
+    pub(super) fn max_queue_wait(&self, context: &Context) -> Duration {
+        let timeout = self.config.request_timeout;
+        let limit = if timeout == limits::REQUEST_TIMEOUT { limits::TIMEOUT } else { timeout };
+        context.work_deadline.map_or(limit, |deadline| limit.min(deadline - Instant::now()))
+    }
+
+    fn report_drop(&self) -> Error {
+        count_rejection("abandoned");
+        self.write_queue.drops.log(|times| {
+            tracing::warn!(times, "dropped writes whose clients had disconnected while this node was overloaded");
+        });
+        Error::timeout("the write was dropped, because its connection closed while it waited: try again")
+            .because(Cause::NotStarted, true)
+    }
+}
