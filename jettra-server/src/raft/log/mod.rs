@@ -420,6 +420,10 @@ impl LogStore {
 
         // The sync has also covered all remaining entries.
         self.shared.durable.send_modify(|durable| durable.last = durable.last.max(last));
+        debug_assert!(
+            self.shared.durable.borrow().last.is_none_or(|durable| durable.index < next),
+            "a removed entry counts as durable, so the watermark could pass the end of the log"
+        );
         Ok(())
     }
 
