@@ -111,7 +111,8 @@ pub async fn with_stable_leader<T>(world: &World, faults: usize, phase: impl Fut
 /// Checks a cluster whose faults remain, but leave a sound and connected majority.
 pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]) {
     let end = world.now() + if world.rng("observation").percent(10) { LONG_OBSERVATION } else { OBSERVATION };
-    let outages = join_all(machines.iter().map(|(machine, _)| find_outage(world, machine, end))).await;
+    let outages = join_all(machines.iter().map(|(machine, _)| find_outage(world, machine, end)));
+ let (outages, _) = tokio::join!(outages, request_unsafe_change(world, machines));
 
     // Liveness comes first: an outage of the majority also explains the failures of the other nodes.
     for ((_, condition), outage) in machines.iter().zip(&outages) {
@@ -135,6 +136,34 @@ pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]
     check_large_write(world, &sound, if is_impaired { Promptness::Eventually } else { Promptness::AtOnce }).await;
 }
 
+/// Asks for the removal of a voter that the majority needs. The cluster must reject it, or it would stop serving.
+async fn request_unsafe_change(world: &World, machines: &[(Machine, Condition)]) -> Option<()> {
+ let rng = world.rng("unsafe change");
+ sleep(rng.millis(3_000..=8_000)).await;
+
+ let voters = operator::voters(world).await?;
+ let voters_in = |wanted: Condition| -> Vec<&Machine> {
+ let matching = machines.iter().filter(|(_, condition)| *condition == wanted).map(|(machine, _)| machine);
+ matching.filter(|machine| voters.iter().any(|voter| voter.id() == machine.id())).collect()
+ };
+ let sound = voters_in(Condition::Sound);
+ let broken = voters_in(Condition::Broken).len();
+
+ // The autopilot could make the change safe meanwhile, unless it has no choice of voters.
+ let is_fixed = !world.settings().autopilot || machines.len() == 3;
+ if !is_fixed || broken == 0 || 2 * broken + 1 != voters.len() {
+ return None;
+ }
+
+ let call = *rng.pick(&["demote", "deregister", "stop"]);
+ let target = json!({ "node": rng.pick(&sound).node_id() });
+ if operator::change(world, rng.pick(&sound), call, target.clone()).await {
+ world.fail("no change costs the majority", format!("{call} of {target} succeeded while {broken} voters are down"));
+ }
+ world.trace().count("unsafe-change-requested");
+ Some(())
+}
+
 /// How soon a write must succeed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Promptness {
@@ -153,11 +182,17 @@ pub async fn check_large_write(world: &World, machines: &[Machine], promptness: 
 
     let machine = world.rng("large write").pick(machines);
     let url = format!("{}/api/doc?db=probe&col=large", machine.url());
-    let time_write = async |bytes: u64| {
+    // An attempt that lacks memory must not use up the key.
+ let is_keyed = world.rng("large write key").percent(50);
+ let time_write = async |bytes: u64| {
         let document = json!({ "_id": format!("of-{bytes}"), "text": "x".repeat(bytes as usize) });
         let write = async || {
             let started = world.now();
-            let response = world.http().request("POST", &url).json(&document).timeout(MAX_OUTAGE).send().await;
+            let mut request = world.http().request("POST", &url).json(&document).timeout(MAX_OUTAGE);
+ if is_keyed {
+ request = request.header("Idempotency-Key", format!("large-{bytes}-{}", started.as_millis()));
+ }
+ let response = request.send().await;
             response.is_ok_and(|response| response.status < 300).then(|| world.now() - started)
         };
         world.until(&format!("a write of {bytes} bytes succeeds on {}", machine.name()), MAX_OUTAGE, write).await

@@ -80,6 +80,23 @@ fn soak_explore() {
 }
 
 #[test]
+#[ignore = "runs until a seed fails"]
+fn manual_search() {
+    let first: u64 = knobs::get("SEED").unwrap_or(1);
+    let mut totals = Totals::default();
+
+    for seed in first..first + knobs::get("SEEDS").unwrap_or(MAX_CAMPAIGN_SEEDS) {
+        let run = Run::from_knobs(seed);
+        let outcome = totals.measure(|| run.execute());
+        println!("seed {seed}: so far {}", totals.summary());
+        if let Some(failure) = outcome.failure() {
+            panic!("{}", summarize_failure(&run, failure));
+        }
+    }
+    println!("{totals}");
+}
+
+#[test]
 #[ignore = "replays the run that JETTRA_SIM_SEED names"]
 fn manual_replay() {
     let run = Run::from_knobs(knobs::get("SEED").expect("set JETTRA_SIM_SEED"));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::faults::{Fault, Injector, Phase, Selection, plan};
 use crate::liveness::Promptness;
 use crate::runner::{self, Outcome};
-use crate::world::{Rng, Settings, World};
+use crate::world::{DRIVER_HOST, Rng, Settings, World};
 use crate::{clients, knobs, liveness, operator, safety};
 
 const DEFAULT_SECONDS: u64 = 50;
@@ -97,6 +97,8 @@ impl Run {
 async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     let enter = |phase: &str| world.trace().record(None, "phase", phase);
     let injector = Injector::new(world, plan);
+    // The checks must reach a node at the moment at which they aim.
+    world.network().set_near(DRIVER_HOST);
     world.ledger().start();
     tokio::task::spawn_local(safety::forbid_fences(world.clone()));
     form(world, &injector).await;
@@ -105,6 +107,7 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     let clients = clients::start(world).await;
     tokio::task::spawn_local(safety::forbid_overlapping_leases(world.clone()));
     enter("transient faults");
+    let reads = tokio::task::spawn_local(safety::forbid_stale_reads(world.clone()));
     let background = injector.start(Phase::Background);
     let transient = injector.start(Phase::Transient);
     tokio::time::sleep(length).await;
@@ -112,6 +115,7 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
 
     enter("recovery");
     recover(world).await;
+    reads.abort();
     let history = liveness::with_stable_leader(world, 0, clients.stop()).await;
     liveness::check_large_write(world, &world.members(), Promptness::Eventually).await;
 

@@ -79,6 +79,11 @@ fn late_messages_and_resets_repeat_no_write() {
 }
 
 #[test]
+fn a_stalled_leader_rejects_no_write_that_it_has_replicated() {
+    survives("stalled-leader", 1, 8);
+}
+
+#[test]
 fn a_corrupt_state_is_replaced() {
     survives("corrupt-state", 1, 4);
 }

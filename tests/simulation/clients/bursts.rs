@@ -27,11 +27,13 @@ pub struct Bursts {
     workloads: Vec<(&'static str, watch::Sender<Burst>)>,
     /// The workloads that start at each event of a kind.
     cued: Vec<(&'static str, watch::Sender<Burst>)>,
+    /// The workloads that take a step at an interval.
+    steady: Vec<(Duration, watch::Sender<Burst>)>,
 }
 
 impl Bursts {
     pub fn new(world: &World, rng: Rng) -> Self {
-        Bursts { world: world.clone(), rng, workloads: Vec::new(), cued: Vec::new() }
+        Bursts { world: world.clone(), rng, workloads: Vec::new(), cued: Vec::new(), steady: Vec::new() }
     }
 
     /// Adds a workload with one of these weights. The channel closes when the bursts end.
@@ -48,10 +50,23 @@ impl Bursts {
         receiver
     }
 
+    /// Adds a workload that needs no race with others. It takes a step at one of these intervals, in milliseconds.
+    pub fn add_steady(&mut self, intervals: &[u64]) -> watch::Receiver<Burst> {
+        let (sender, receiver) = watch::channel(Burst::default());
+        self.steady.push((Duration::from_millis(*self.rng.pick(intervals)), sender));
+        receiver
+    }
+
     /// Starts bursts until it is canceled.
     pub async fn run(self) {
         let cued = self.cued.iter().map(|(event, clients)| self.follow(event, clients));
-        tokio::join!(join_all(cued), self.draw());
+        let steady = self.steady.iter().map(async |(interval, clients)| {
+            loop {
+                clients.send_replace(Burst { steps: 1, spread: Duration::ZERO, target: None });
+                tokio::time::sleep(*interval).await;
+            }
+        });
+        tokio::join!(join_all(cued), join_all(steady), self.draw());
     }
 
     async fn follow(&self, event: &'static str, clients: &watch::Sender<Burst>) {

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::bursts::{Burst, Bursts};
 use super::expiry::Expiry;
 use super::tallies::{self, Tallies};
-use super::{indexes, stale_reads, tickets};
+use super::{indexes, stale_reads, tickets, twins};
 use crate::workload::Work;
 use crate::workload::clients::counter::Counter;
 use crate::workload::clients::keyed::Keyed;
@@ -101,6 +101,24 @@ pub fn start(
     for event in ["leader-cut", "leader-cut", "clock-ahead"] {
         let mut client = tallies::Client::new(world, tallies, SendMode::Plain, 0);
         team.spawn(&bursts.add_cued(event), async move |desk| client.write_blindly(desk).await);
+    }
+
+    for way in [SendMode::Plain, SendMode::Plain, SendMode::Keyed] {
+        let mut client = tallies::Client::new(world, tallies, way, 0);
+        team.spawn(&bursts.add_cued("fault-due"), async move |desk| client.write_blindly(desk).await);
+    }
+    for event in ["fault-due", "leader-cut"] {
+        let mut client = tallies::Client::new(world, tallies, SendMode::Plain, 0);
+        team.spawn(&bursts.add_cued(event), async move |desk| client.commit_prepared(desk).await.unwrap_or(()));
+    }
+
+    let mut session = tallies::Session::new(tallies);
+    team.spawn(&bursts.add_steady(&[300, 1_000]), async move |desk| session.step(desk).await.unwrap_or(()));
+
+    let rounds = bursts.add_steady(&[400, 2_000]);
+    for _ in 0..2 {
+        let mut client = twins::Client::new(world);
+        team.spawn(&rounds, async move |desk| client.step(desk).await.unwrap_or(()));
     }
 
     let disputes = bursts.add_cued("owner-cut");

@@ -4,15 +4,18 @@
 //!
 //! - `bursts`: when each workload is active
 //! - `mix`: the clients of each workload
-//! - `expiry`, `indexes`, `stale_reads`, `tallies`, `tickets`: the workloads that only the simulator has
+//! - `deadlines`: the time limits of their requests
+//! - `expiry`, `indexes`, `stale_reads`, `tallies`, `tickets`, `twins`: the workloads that only the simulator has
 
 mod bursts;
+mod deadlines;
 pub mod expiry;
 pub mod indexes;
 mod mix;
 mod stale_reads;
 mod tallies;
 pub mod tickets;
+mod twins;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -56,6 +59,9 @@ pub struct History {
 /// Creates the databases and starts the clients. The cluster must be healthy.
 pub async fn start(world: &World) -> Clients {
     let rng = world.rng("clients");
+    if world.settings().has_near_clients {
+        world.network().set_near(HOST);
+    }
     let directory = discover(world);
     let options = Options {
         hot: 1,

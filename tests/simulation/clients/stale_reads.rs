@@ -14,6 +14,10 @@ pub fn lagging_node(world: &World, desk: &mut ClientContext) -> Option<Target> {
     if desk.seed.chance(60) { node_of_last(world, desk, "fault") } else { desk.node() }
 }
 
+pub fn recent_leader(world: &World, desk: &ClientContext) -> Option<Target> {
+    node_of_last(world, desk, "election")
+}
+
 fn node_of_last(world: &World, desk: &ClientContext, event: &str) -> Option<Target> {
     desk.work.directory.find(&machine_name(world.trace().last(event)?))
 }
@@ -23,7 +27,7 @@ pub async fn step(world: &World, desk: &mut ClientContext) {
     let Some(reader) = lagging_node(world, desk) else { return };
 
     // The leader acknowledges a write first.
-    let leader = node_of_last(world, desk, "election").filter(|leader| *leader != reader);
+    let leader = recent_leader(world, desk).filter(|leader| *leader != reader);
     let Some(writer) = leader.or_else(|| desk.node_after(&reader.name)) else { return };
 
     // A read that starts before the write commits makes the node ask for an index, which the later read must not use.

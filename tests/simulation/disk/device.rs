@@ -14,8 +14,9 @@ use nix::errno::Errno;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::watch;
 
+use super::restart;
 use super::volume::{Inode, Node, Volume};
-use crate::world::{Hardware, Rng};
+use crate::world::{Failure, Hardware, Rng};
 
 pub const TOTAL_BYTES: u64 = 100 << 30;
 /// The share of computations whose thread is scheduled late, so that other tasks overtake them.
@@ -91,6 +92,8 @@ impl Handle {
     /// The volume, for one write that needs no space.
     pub fn update(&self) -> Access<'_> {
         let mut state = self.state()?;
+        self.check(|| restart::check(&state.volume));
+
         if state.writes_left == Some(0) {
             state.has_failed = true;
             return Err(Errno::EIO.into());
@@ -141,6 +144,15 @@ impl Handle {
     /// The machine, unless its history is not the cluster's.
     pub fn member(&self) -> Option<&Hardware> {
         Some(&self.device.hardware).filter(|hardware| !hardware.trace.is_diverged(hardware.id))
+    }
+
+    /// Fails the run if `verdict` is an error. Scenarios and finales may damage a disk, so only runs with a ledger are checked.
+    pub fn check(&self, verdict: impl FnOnce() -> Result<(), Failure>) {
+        if let Some(member) = self.member().filter(|member| member.ledger.is_started())
+            && let Err(violation) = verdict()
+        {
+            member.trace.fail(violation.check, format!("{}: {}", member.name, violation.message));
+        }
     }
 
     pub fn hardware(&self) -> &Hardware {

@@ -13,6 +13,7 @@ use jettra_server::environment::{
 use parking_lot::MappedMutexGuard;
 
 use super::device::Handle;
+use super::restart;
 use super::volume::{Inode, Node, Tree, Volume};
 
 impl Backend for Handle {
@@ -77,6 +78,10 @@ impl Engine for OpenTree {
     }
 
     fn write(&self, batch: &Batch) -> Result<(), StorageError> {
+        if let Ok(volume) = self.handle.cached() {
+            self.handle.check(|| restart::check_checkpoint(&volume, self.inode));
+        }
+
         let mut tree = self.tree(self.handle.allocate())?;
         tree.bytes += batch.size() as u64;
         self.handle.record("checkpoint", format_args!("{} keys", batch.len()));

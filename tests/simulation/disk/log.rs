@@ -14,7 +14,6 @@ use tokio::sync::Notify;
 use super::device::Handle;
 use super::records::{LogContent, LogFile};
 use super::volume::{Inode, Node, Volume};
-use crate::world::{Failure, Hardware};
 
 /// Writes near the end of a chunk take the node's queue. Small chunks make that frequent.
 const CHUNK_BYTES: [u64; 3] = [16 << 10, 64 << 10, 8 << 20];
@@ -62,7 +61,7 @@ impl OpenLog {
     fn check_append(&self, previous: Option<LogId>, entry: &Entry) {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.newest_term();
-        report(member, member.ledger.check_append(&member.name, previous, entry));
+        self.writer.handle.check(|| member.ledger.check_append(&member.name, previous, entry));
 
         if member.ledger.newest_term() > term_before {
             self.writer.handle.record("term-begun", entry.log_id);
@@ -73,17 +72,11 @@ impl OpenLog {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.committed_term();
         let entries = self.content.entries.range(indexes.start..indexes.end.max(indexes.start)).map(|(_, entry)| entry);
-        report(member, member.ledger.check_commit(&member.name, entries));
+        self.writer.handle.check(|| member.ledger.check_commit(&member.name, entries));
 
         if member.ledger.committed_term() > term_before {
             self.writer.handle.record("term-committed", indexes.end - 1);
         }
-    }
-}
-
-fn report(member: &Hardware, verdict: Result<(), Failure>) {
-    if let Err(violation) = verdict {
-        member.trace.fail(violation.check, format!("{}: {}", member.name, violation.message));
     }
 }
 

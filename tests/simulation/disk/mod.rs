@@ -9,6 +9,7 @@
 //! - `records`, `volume`: the content of a log and of the file system, and the effect of a crash on each
 //! - `device`: latency, errors, and the access of one process
 //! - `files`, `log`, `engine`, `host`: the node's interfaces
+//! - `restart`: the check that the node could start after a power loss
 
 mod device;
 mod engine;
@@ -16,6 +17,7 @@ mod files;
 mod host;
 mod log;
 mod records;
+mod restart;
 mod tests;
 mod volume;
 

@@ -60,7 +60,7 @@ impl LogContent {
     }
 
     /// The end of the log after a truncation at `index`, if that index is within the log.
-    fn id_before(&self, index: u64) -> Option<Option<LogId>> {
+    pub fn id_before(&self, index: u64) -> Option<Option<LogId>> {
         if index == next_index(self.state.purged) {
             return Some(self.state.purged);
         }
@@ -87,6 +87,10 @@ pub struct LogFile {
 impl LogFile {
     pub fn push(&mut self, record: WalRecord) {
         self.unsynced.push_back(record);
+    }
+
+    pub fn unsynced(&self) -> impl Iterator<Item = &WalRecord> {
+        self.unsynced.iter()
     }
 
     /// The number of records so far.

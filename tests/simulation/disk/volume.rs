@@ -56,6 +56,10 @@ impl Volume {
         &mut self.nodes[inode]
     }
 
+    pub fn get(&self, inode: Inode) -> &Node {
+        &self.nodes[inode]
+    }
+
     pub fn find(&self, path: &Path) -> io::Result<Inode> {
         let Some(parent) = path.parent() else { return Ok(ROOT) };
         match &self.nodes[self.find(parent)?] {
@@ -150,6 +154,11 @@ impl Volume {
 }
 
 impl Directory {
+    /// The nodes that `name` may refer to after a power loss.
+    pub fn versions(&self, name: &str) -> [Option<&Inode>; 2] {
+        [self.entries.get(name), self.durable.get(name)]
+    }
+
     /// Each unsynced entry is kept or reverted independently of the others.
     fn lose_power(&mut self, rng: &Rng) {
         let names: BTreeSet<String> = self.entries.keys().chain(self.durable.keys()).cloned().collect();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::injection::{Injection, names};
+use super::injection::{Injection, Resource, names};
 use super::links::{LinkGuard, impair};
 use crate::network::LinkFault;
 use crate::world::Machine;
@@ -15,6 +15,8 @@ const MAX_ELECTION: Duration = Duration::from_secs(4);
 /// With an election, this stays below the timeout of a request.
 const MAX_PURGE_WAIT: Duration = Duration::from_millis(1_500);
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
+/// A node takes 4 s to notice a stall, and then hands over.
+const STALL_MS: u64 = 6_500;
 
 /// The leader is cut off while clients write to it, and returns soon after another one has committed. Up to two
 /// successors in between are cut off at their first entries, as in figure 8 of the Raft paper.
@@ -94,6 +96,25 @@ pub async fn false_exit(cx: &Injection) -> Option<()> {
     wait_for(cx, "term-committed").await;
     cx.pause(cx.rng.millis(10..=200)).await;
     drop(outbound);
+    Some(())
+}
+
+/// The leader's disk or its `apply` stalls while clients write to it, until another node has taken over. It has replicated
+/// their entries, but cannot tell their outcome.
+pub async fn stalled_leader(cx: &Injection) -> Option<()> {
+    let leader = replaceable_leader(cx)?;
+    let _disk = cx.claim(Resource::Disk(leader.id()))?;
+    let is_disk_hung = cx.rng.percent(30);
+
+    leader.disk().set_hung(is_disk_hung);
+    leader.disk().set_apply_delay((!is_disk_hung).then_some(STALL_MS..=STALL_MS));
+    cx.world.trace().record(Some(leader.id()), "leader-cut", "");
+    cx.announce(format!("the {} of {}", if is_disk_hung { "disk" } else { "apply" }, leader.name()));
+
+    // A batch that has begun remains delayed.
+    cx.pause(Duration::from_millis(if is_disk_hung { STALL_MS } else { STALL_MS / 10 })).await;
+    leader.disk().set_hung(false);
+    leader.disk().set_apply_delay(None);
     Some(())
 }
 

@@ -150,7 +150,18 @@ impl Injector {
                 return machine;
             }
         }
-        self.choose(fault.target, rng)
+
+        // Most faults do harm only to requests that are in flight.
+        let victim = self.choose(fault.target, rng);
+        if fault.kind.phase == Phase::Transient && fault.target.is_role() && rng.percent(70) {
+            self.world.trace().signal(Some(victim.id()), "fault-due");
+            sleep(rng.millis(1..=2 * self.world.settings().commit_ms())).await;
+
+            if victim.is_retired() {
+                return self.choose(fault.target, rng);
+            }
+        }
+        victim
     }
 
     /// A member in the target's role, or any member if none has it.
@@ -231,6 +242,7 @@ async fn inject(injection: Injection) {
         Effect::InterruptedSwap => processes::interrupted_swap(cx).await,
         Effect::DivergentTail => failovers::divergent_tail(cx).await,
         Effect::LateLeader => failovers::late_leader(cx).await,
+        Effect::StalledLeader => failovers::stalled_leader(cx).await,
         Effect::FalseExit => failovers::false_exit(cx).await,
         Effect::Operator(action) => operate(cx, action).await,
     };

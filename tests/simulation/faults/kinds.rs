@@ -18,6 +18,7 @@ pub enum Effect {
     DivergentTail,
     LateLeader,
     FalseExit,
+    StalledLeader,
     Freeze,
     Starvation,
     BusyHost,
@@ -71,6 +72,7 @@ impl Effect {
             self,
             Effect::ClockJump
                 | Effect::LeaderAhead
+                | Effect::StalledLeader
                 | Effect::UnreachableOwner
                 | Effect::Emptied
                 | Effect::CorruptState
@@ -149,6 +151,7 @@ const FAULTS: &[Kind] = &[
     transient("divergent-tail", Effect::DivergentTail, 12),
     transient("late-leader", Effect::LateLeader, 8),
     transient("false-exit", Effect::FalseExit, 6),
+    transient("stalled-leader", Effect::StalledLeader, 6),
     transient("freeze", Effect::Freeze, 5),
     transient("starvation", Effect::Starvation, 4),
     transient("clock-skew", Effect::ClockSkew, 3),

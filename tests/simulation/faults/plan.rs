@@ -46,6 +46,13 @@ pub enum Target {
     LeaderAfter(&'static str),
 }
 
+impl Target {
+    /// Whether the fault waits for no event.
+    pub fn is_role(self) -> bool {
+        matches!(self, Target::Any | Target::Leader | Target::Follower)
+    }
+}
+
 /// An entry of the plan.
 #[derive(Debug, Clone, Copy)]
 pub struct Fault {

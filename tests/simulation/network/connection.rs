@@ -321,6 +321,10 @@ impl Connection {
     }
 
     fn latency(&mut self, side: Side, conditions: Conditions<'_>) -> Duration {
+        if conditions.topology.is_near(self.endpoints[CLIENT].host) {
+            return self.link(conditions).extra_latency;
+        }
+
         let random = &mut self.ends[side].random;
         *random = xxh3_64_with_seed(&random.to_le_bytes(), 0);
 

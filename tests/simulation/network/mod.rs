@@ -72,6 +72,11 @@ impl SimNetwork {
         self.0.lock().topology.latency = min..=max;
     }
 
+    /// Removes the delay from the connections that `host` opens.
+    pub fn set_near(&self, host: &str) {
+        self.0.lock().topology.set_near(host);
+    }
+
     /// Starts a fault. Faults may overlap.
     pub fn inject(&self, from: &str, to: &str, fault: LinkFault) -> FaultId {
         self.0.lock().topology.inject(from, to, fault)

@@ -59,6 +59,8 @@ struct Host {
     name: String,
     address: IpAddr,
     is_on: bool,
+    /// Whether its connections have no latency.
+    is_near: bool,
 }
 
 #[derive(Debug)]
@@ -99,7 +101,7 @@ impl Topology {
 
         let id = self.hosts.len();
         let address = self.allocate_address(id);
-        self.hosts.push(Host { name: name.to_owned(), address, is_on: true });
+        self.hosts.push(Host { name: name.to_owned(), address, is_on: true, is_near: false });
         id
     }
 
@@ -139,6 +141,15 @@ impl Topology {
     pub fn set_power(&mut self, host: &str, is_on: bool) {
         let host = self.host(host);
         self.hosts[host].is_on = is_on;
+    }
+
+    pub fn set_near(&mut self, host: &str) {
+        let host = self.host(host);
+        self.hosts[host].is_near = true;
+    }
+
+    pub fn is_near(&self, host: HostId) -> bool {
+        self.hosts[host].is_near
     }
 
     pub fn resolve(&self, name: &str) -> Option<HostId> {

@@ -12,7 +12,7 @@ mod formation;
 mod settling;
 
 pub use self::actions::{Action, perform};
-pub use self::api::{is_removed, leader, tolerated_zones, voters};
+pub use self::api::{change, is_removed, leader, tolerated_zones, voters};
 pub use self::autopilot::{disable_autopilot, enable_autopilot, enable_rebalancing, set};
 pub use self::formation::{form, update_peers};
 pub use self::settling::settle;

@@ -63,7 +63,9 @@ fn execute_with_watchdog(
         capture::start(run_trace.clone());
         let world = World::new(seed, settings, run_time, run_trace);
         let driver_world = world.clone();
-        let driver = Process::new(world.rng("driver").u64(), async move { script(driver_world).await });
+        let driver = Process::with_slack(world.rng("driver").u64(), world.settings().timer_slack, async move {
+            script(driver_world).await
+        });
         sender.send(run_to_end(&world, driver)).ok();
     };
     std::thread::Builder::new().name(format!("seed {seed}")).stack_size(STACK_BYTES).spawn(run).unwrap();

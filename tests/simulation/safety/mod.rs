@@ -2,10 +2,12 @@
 
 mod digests;
 mod elections;
+mod freshness;
 mod leases;
 
 use std::time::Duration;
 
+pub use self::freshness::forbid_stale_reads;
 pub use self::leases::forbid_overlapping_leases;
 use crate::clients::expiry::Expiry;
 use crate::clients::{History, indexes, tickets};

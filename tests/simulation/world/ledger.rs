@@ -29,6 +29,8 @@ struct Records {
     synced: BTreeMap<String, BTreeMap<u64, u64>>,
     /// The highest term of a vote that each machine has ever synced.
     voted: BTreeMap<String, u64>,
+    /// The commit index that each machine has last recorded.
+    commit_indexes: BTreeMap<String, u64>,
     /// The highest term of an entry in any log.
     newest_term: u64,
     /// The machine that first appended an entry of each term.
@@ -52,6 +54,10 @@ impl Ledger {
     /// Ends the checks, before a fault that Raft cannot survive.
     pub fn stop(&self) {
         *self.0.lock() = None;
+    }
+
+    pub fn is_started(&self) -> bool {
+        self.0.lock().is_some()
     }
 
     /// Checks an entry that `machine` appends after `previous`.
@@ -88,6 +94,22 @@ impl Ledger {
     /// The highest term whose leader has committed an entry.
     pub fn committed_term(&self) -> Option<u64> {
         self.0.lock().as_ref()?.last_committed().map(term)
+    }
+
+    /// The highest index that any node has committed.
+    pub fn committed_index(&self) -> u64 {
+        self.0.lock().as_ref().and_then(Records::last_committed).map_or(0, |id| id.index)
+    }
+
+    /// The commit index that `machine` has last recorded.
+    pub fn committed_index_of(&self, machine: &str) -> u64 {
+        self.0.lock().as_ref().and_then(|records| records.commit_indexes.get(machine).copied()).unwrap_or(0)
+    }
+
+    /// Whether the committed configuration has more than one voter.
+    pub fn has_several_voters(&self) -> bool {
+        let records = self.0.lock();
+        records.iter().filter_map(|records| records.configuration.as_ref()).flatten().any(|voters| voters.len() > 1)
     }
 
     /// The term of the committed entry at `index`.
@@ -127,6 +149,7 @@ impl Ledger {
     ) -> Result<(), Failure> {
         let Some(records) = &mut *self.0.lock() else { return Ok(()) };
         let Some(last) = entries.clone().last().map(|entry| entry.log_id) else { return Ok(()) };
+        records.commit_indexes.insert(machine.to_owned(), last.index);
 
         let is_leader = records.leaders.get(&term(last)).is_some_and(|leader| leader == machine);
         let is_unchecked = !records.committed.contains_key(&last.index) || (is_leader && records.doubted == Some(last));

@@ -66,6 +66,7 @@ struct Shared {
     config: RefCell<Map<String, Value>>,
     feature_level: Cell<u64>,
     tunables: Tunables,
+    timer_slack: Duration,
     clock_offset_ms: Arc<AtomicI64>,
     max_clock_offset_ms: Cell<i64>,
 
@@ -103,6 +104,7 @@ impl Machine {
             network,
             config: RefCell::new(config),
             tunables,
+            timer_slack: settings.timer_slack,
             hardware,
             feature_level: Cell::new(settings.feature_level),
             clock_offset_ms: Arc::default(),
@@ -356,7 +358,7 @@ impl Machine {
 
         let (shutdown, signal) = oneshot::channel();
         let main = node::run_in(self.config(), environment, mount.backend, signal.map(drop));
-        shared.process.replace(Some(Process::new(shared.hardware.rng.u64(), main)));
+        shared.process.replace(Some(Process::with_slack(shared.hardware.rng.u64(), shared.timer_slack, main)));
         shared.shutdown.set(Some(shutdown));
         shared.expects_exit.set(false);
         shared.restart_at.set(None);

@@ -10,6 +10,7 @@ mod process;
 mod rng;
 mod settings;
 mod sizes;
+mod slack;
 mod time;
 mod trace;
 
@@ -29,6 +30,9 @@ pub use self::settings::*;
 pub use self::time::Time;
 pub use self::trace::{Event, Failure, MachineId, Recording, Trace, machine_name};
 use crate::network::{HttpClient, SimNetwork};
+
+/// The machine from which the operator, the faults and the checks send their requests.
+pub const DRIVER_HOST: &str = "driver";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -61,7 +65,7 @@ impl World {
         let latency = &settings.latency;
         network.set_latency(Duration::from_millis(*latency.start()), Duration::from_millis(*latency.end()));
 
-        let http = HttpClient::new(network.attach("driver"));
+        let http = HttpClient::new(network.attach(DRIVER_HOST));
         let authorization = RefCell::new(password_authorization());
 
         let machines = RefCell::default();

@@ -8,8 +8,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeMetrics};
 
+use super::slack::Slack;
 use super::time::TICK;
 
 /// Dropping a process cancels all of its tasks. It must be created, stepped and dropped outside any runtime.
@@ -21,6 +22,8 @@ pub struct Process<T> {
     output: Rc<Cell<Option<T>>>,
     /// The time for which the process has not been scheduled.
     missed: Duration,
+    slack: Option<Slack>,
+    metrics: Option<RuntimeMetrics>,
 }
 
 impl<T: 'static> Process<T> {
@@ -39,11 +42,29 @@ impl<T: 'static> Process<T> {
             Ok(())
         });
 
-        Process { sim: Some(sim), runtime, output, missed: Duration::ZERO }
+        Process { sim: Some(sim), runtime, output, missed: Duration::ZERO, slack: None, metrics: None }
+    }
+
+    /// A process whose timers may fire late by `max_slack`, which makes its idle time cheap.
+    pub fn with_slack(seed: u64, max_slack: Duration, main: impl Future<Output = T> + 'static) -> Self {
+        if max_slack.is_zero() {
+            return Process::new(seed, main);
+        }
+
+        let slack = Slack::new(max_slack);
+        let mut process = Process::new(seed, slack.observe(main.boxed_local()));
+        process.slack = Some(slack);
+        process
     }
 
     /// Runs the process for one tick, and returns its output if it has ended.
     pub fn step(&mut self) -> Option<T> {
+        if let (Some(slack), Some(runtime)) = (&mut self.slack, self.runtime.get())
+            && slack.may_skip(self.metrics.get_or_insert_with(|| runtime.metrics()), self.missed)
+        {
+            self.skip();
+            return None;
+        }
         if !self.missed.is_zero() {
             self.catch_up();
         }
@@ -89,4 +110,25 @@ fn a_starved_process_wakes_late_and_sees_the_true_time() {
         process.skip();
     }
     assert_eq!(process.step(), Some(100 * TICK));
+}
+
+#[test]
+fn slack_delays_a_timer_within_its_limit_and_a_wake_not_at_all() {
+    let max_slack = 10 * TICK;
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let mut process = Process::with_slack(1, max_slack, async {
+        let start = tokio::time::Instant::now();
+        tokio::time::sleep(100 * TICK).await;
+        let slept = start.elapsed();
+        tokio::task::spawn_local(receiver).await.unwrap().unwrap();
+        (slept, start.elapsed())
+    });
+
+    for _ in 0..200 {
+        assert_eq!(process.step(), None);
+    }
+    sender.send(()).unwrap();
+    let (slept, waited) = process.step().unwrap();
+    assert!(slept > 100 * TICK && slept <= 100 * TICK + max_slack, "{slept:?}");
+    assert_eq!(waited, 200 * TICK);
 }

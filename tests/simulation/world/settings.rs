@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use jettra_server::environment::SharedTunables;
 use jettra_server::feature;
@@ -33,6 +34,10 @@ pub struct Settings {
     pub latency: RangeInclusive<u64>,
     /// The duration of an fsync in milliseconds.
     pub sync_latency: RangeInclusive<u64>,
+    /// How late the timers of an idle process may fire.
+    pub timer_slack: Duration,
+    /// Whether the clients reach each node within a tick, so that their requests overtake the messages between nodes.
+    pub has_near_clients: bool,
     pub limits: SharedTunables,
     /// Whether each machine draws its own memory and its other limits.
     pub has_mixed_sizes: bool,
@@ -51,6 +56,8 @@ impl Settings {
             feature_level: feature::LEVEL,
             latency: 1..=2,
             sync_latency: 1..=3,
+            timer_slack: Duration::ZERO,
+            has_near_clients: false,
             limits: SharedTunables::default(),
             has_mixed_sizes: false,
             config: Map::new(),
@@ -85,6 +92,8 @@ impl Settings {
             sync_latency: 1..=max_sync_latency,
             limits: sizes::draw_shared(&rng.fork("limits")),
             has_mixed_sizes: true,
+            timer_slack: Duration::from_millis(crate::knobs::get("SLACK").unwrap_or(heartbeat_ms / 5)),
+            has_near_clients: rng.fork("clients").percent(70),
             ..Settings::new(nodes)
         };
         settings.autopilot = nodes > 1 && settings.feature_level == feature::LEVEL && rng.fork("autopilot").percent(65);
@@ -106,7 +115,7 @@ impl Display for Settings {
             (false, false) => "bootstrap",
         };
         write!(formatter, "{nodes} nodes ({formation}), level {feature_level}, autopilot {autopilot}, ")?;
-        write!(formatter, "{limits:?}, ")?;
+        write!(formatter, "{limits:?}, near clients {}, ", self.has_near_clients)?;
         write!(formatter, "latency {latency:?} ms, fsync {sync_latency:?} ms, {}", Value::from(self.config.clone()))
     }
 }

@@ -3,12 +3,11 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::ClientContext;
-use super::wire::{self, LIMIT, Sent};
+use super::wire::{self, LIMIT_TIME, Sent};
 use crate::workload::directory::Target;
 use crate::workload::history::SendMode;
 use crate::workload::updates::{Reply, Request};
@@ -110,7 +109,7 @@ impl Commands {
             SendMode::Session => Some(("Jettra-Session", format!("{client};{sequence};{acknowledged}"))),
             _ => Some(("Idempotency-Key", format!("{client}-{sequence}"))),
         };
-        Command { header, body: body_of(text), may_conflict: false, failing_operation: None }
+        Command { header, body: body_of(text), may_conflict: false, failing_operation: None, first_limit: None }
     }
 }
 
@@ -120,6 +119,8 @@ pub struct Command {
     body: String,
     may_conflict: bool,
     failing_operation: Option<usize>,
+    /// The time limit of the first attempt, unless it is the usual one.
+    first_limit: Option<Duration>,
 }
 
 fn body_of(text: &str) -> String {
@@ -128,6 +129,23 @@ fn body_of(text: &str) -> String {
 
 #[allow(dead_code, reason = "only the simulator uses them")]
 impl Command {
+    /// A command with this `Jettra-Session` header.
+    pub fn in_session(header: String, text: &str) -> Self {
+        Command {
+            header: Some(("Jettra-Session", header)),
+            body: body_of(text),
+            may_conflict: false,
+            failing_operation: None,
+            first_limit: None,
+        }
+    }
+
+    /// Sets the time limit of the first attempt.
+    #[must_use]
+    pub fn first_within(self, limit: Duration) -> Self {
+        Command { first_limit: Some(limit), ..self }
+    }
+
     /// Marks a command that runs like a transaction, and so may fail under contention.
     #[must_use]
     pub fn that_may_conflict(self) -> Self {
@@ -149,8 +167,9 @@ impl Command {
 
 impl Retryable for Command {
     async fn attempt(&mut self, desk: &ClientContext, target: &Target) -> Reply<Value> {
-        let url = format!("{}/api/command?db={DATABASE}&{LIMIT}", target.url);
-        let mut request = desk.http.request(&desk.work.directory, Method::POST, &url);
+        let url = format!("{}/api/command?db={DATABASE}", target.url);
+        let limit = self.first_limit.take().unwrap_or(LIMIT_TIME);
+        let mut request = desk.http.post_within(&desk.work.directory, &url, limit);
         if let Some((name, value)) = self.header.clone() {
             request = request.header(name, value);
         }

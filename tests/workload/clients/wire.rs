@@ -48,6 +48,12 @@ impl Http {
             None => request,
         }
     }
+
+    /// A POST to `url`, which has a query already, with `limit` in place of [`LIMIT`].
+    pub fn post_within(&self, directory: &Directory, url: &str, limit: Duration) -> RequestBuilder {
+        let url = format!("{url}&timeout={}ms", limit.as_millis());
+        self.request(directory, Method::POST, &url).timeout(limit + PATIENCE - LIMIT_TIME)
+    }
 }
 
 /// Sends a request.

@@ -1,16 +1,18 @@
 //! Sends writes, reads them back on other nodes, and later repeats some of them.
 
-use std::collections::VecDeque;
 use std::rc::Rc;
+use std::time::Duration;
 
 use serde_json::Value;
 
 use super::Tallies;
 use super::transactions::{self, Ended};
 use super::write::{Form, Write, id};
+use crate::clients::deadlines;
 use crate::clients::stale_reads::lagging_node;
 use crate::workload::clients::ClientContext;
 use crate::workload::clients::retry::{self, Command, Commands, DATABASE, Retryable as _};
+use crate::workload::clients::transactions::http::Transaction;
 use crate::workload::clients::wire::LIMIT;
 use crate::workload::history::{End, SendMode};
 use crate::workload::updates::Reply;
@@ -32,15 +34,16 @@ pub struct Client {
     tallies: Rc<Tallies>,
     way: SendMode,
     commands: Commands,
-    /// The newest one is last.
-    completed: VecDeque<(Write, Completed)>,
+    completed: Vec<(Write, Completed)>,
+    /// A transaction that only lacks its commit.
+    prepared: Option<(Write, Transaction)>,
 }
 
 impl Client {
     /// A session leaves its latest `unacknowledged` results stored.
     pub fn new(world: &World, tallies: &Rc<Tallies>, way: SendMode, unacknowledged: u64) -> Self {
         let commands = Commands::new(way).leaving_unacknowledged(unacknowledged);
-        Client { world: world.clone(), tallies: tallies.clone(), way, commands, completed: VecDeque::new() }
+        Client { world: world.clone(), tallies: tallies.clone(), way, commands, completed: Vec::new(), prepared: None }
     }
 
     pub async fn step(&mut self, desk: &mut ClientContext) {
@@ -51,7 +54,10 @@ impl Client {
         let form = *desk.seed.pick(&Form::ALL);
         let write = Write::draw(desk, form);
         let applied = match write.statement() {
-            Some(text) => self.send(desk, write, &text).await,
+            Some(_) => {
+                let limit = deadlines::draw(&self.world, desk);
+                self.send(desk, write, limit).await
+            }
             None => self.transact(desk, write).await,
         };
         if let Some(write) = applied.filter(|_| desk.seed.chance(60)) {
@@ -62,8 +68,26 @@ impl Client {
     /// Sends a write that takes one log entry and no read, so that even a leader without a majority proposes it.
     pub async fn write_blindly(&mut self, desk: &mut ClientContext) {
         let write = Write::draw(desk, Form::UpdateById);
-        let text = write.statement().unwrap();
-        self.send(desk, write, &text).await;
+        let limit = if desk.seed.chance(40) { deadlines::LONG } else { deadlines::draw(&self.world, desk) };
+        self.send(desk, write, limit).await;
+    }
+
+    /// Commits the transaction that the previous call has prepared, so that a fault meets the commit and not a statement.
+    pub async fn commit_prepared(&mut self, desk: &mut ClientContext) -> Option<()> {
+        desk.next_node = None;
+        if let Some((write, transaction)) = self.prepared.take() {
+            let ended = transactions::commit_hastily(&self.world, desk, transaction).await?;
+            ended.outcomes.iter().for_each(|outcome| self.tallies.record(&write, reply_of(*outcome)));
+            self.keep(desk, &write, Completed::Transaction(ended));
+        }
+        if desk.seed.chance(25) {
+            self.revisit(desk).await;
+        }
+
+        let write = Write::draw(desk, Form::UpdateById);
+        let transaction = transactions::prepare(desk, &write).await?;
+        self.prepared = Some((write, transaction));
+        Some(())
     }
 
     /// Asks two nodes at once to end a transaction.
@@ -75,8 +99,9 @@ impl Client {
     }
 
     /// Returns the write if it was acknowledged.
-    async fn send(&mut self, desk: &mut ClientContext, write: Write, text: &str) -> Option<Write> {
-        let mut command = self.commands.command(desk, text).that_may_conflict().that_fails_at(write.duplicate);
+    async fn send(&mut self, desk: &mut ClientContext, write: Write, first_limit: Duration) -> Option<Write> {
+        let command = self.commands.command(desk, &write.statement()?).first_within(first_limit);
+        let mut command = command.that_may_conflict().that_fails_at(write.duplicate);
         let reply = match self.way {
             SendMode::Plain => {
                 let target = desk.node()?;
@@ -90,7 +115,7 @@ impl Client {
 
         // The results of older requests may be evicted.
         if self.way != SendMode::Plain && desk.work.options.repeats_old_requests {
-            self.keep(&write, Completed::Command { command, response });
+            self.keep(desk, &write, Completed::Command { command, response });
         }
         Some(write)
     }
@@ -104,7 +129,7 @@ impl Client {
                 return None;
             };
             ended.outcomes.iter().for_each(|outcome| self.tallies.record(&write, reply_of(*outcome)));
-            self.keep(&write, Completed::Transaction(ended.clone()));
+            self.keep(desk, &write, Completed::Transaction(ended.clone()));
 
             if ended.is_committed() {
                 self.tallies.record_commit(&write, ended.transaction);
@@ -119,11 +144,12 @@ impl Client {
         None
     }
 
-    fn keep(&mut self, write: &Write, completed: Completed) {
+    /// Forgets a random request, so that some are repeated much later.
+    fn keep(&mut self, desk: &mut ClientContext, write: &Write, completed: Completed) {
         if self.completed.len() == MAX_COMPLETED {
-            self.completed.pop_front();
+            self.completed.swap_remove(desk.seed.below(MAX_COMPLETED));
         }
-        self.completed.push_back((write.clone(), completed));
+        self.completed.push((write.clone(), completed));
     }
 
     /// Sends a completed request again to any node, or another write under its key.
@@ -182,7 +208,7 @@ impl Client {
 }
 
 /// The outcome of `write`, which is invalid if its response has a wrong count.
-fn counted(write: &Write, reply: Reply<Value>) -> Reply<()> {
+pub(super) fn counted(write: &Write, reply: Reply<Value>) -> Reply<()> {
     match reply {
         Reply::Done(response) if write.is_counted_by(&response) => Reply::Done(()),
         Reply::Done(response) => Reply::Invalid(response.to_string()),

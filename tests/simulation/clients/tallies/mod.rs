@@ -6,10 +6,12 @@
 //!
 //! - `write`: the forms of a write, and the effects that each outcome allows
 //! - `client`: sends writes, reads them back, and later repeats some
+//! - `sessions`: the requests of a session, out of order and late
 //! - `statements`: statements of a transaction that are retried or fail
 //! - `transactions`: the statements of a transaction, and the ways to end it
 
 mod client;
+mod sessions;
 mod statements;
 mod transactions;
 mod write;
@@ -21,6 +23,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 pub(super) use self::client::Client;
+pub(super) use self::sessions::Session;
 use self::write::{FIELDS, TAKEN_ID, TALLIES, Write, id};
 use crate::workload::checks::Verdict;
 use crate::workload::clients::retry::DATABASE;

@@ -8,6 +8,7 @@ use tokio::time::sleep;
 
 use super::write::{Write, id};
 use super::{number, statements};
+use crate::clients::deadlines;
 use crate::workload::clients::ClientContext;
 use crate::workload::clients::retry::DATABASE;
 use crate::workload::clients::transactions::Transport as _;
@@ -46,6 +47,10 @@ pub async fn run(
         }
     }
 
+    if desk.seed.chance(25) {
+        return commit_hastily(world, desk, transaction).await;
+    }
+
     let other_url = desk.node()?.url;
     let outcomes = match desk.seed.below(10) {
         0 => vec![transaction.roll_back(desk, &other_url).await, transaction.try_commit(desk, &url).await],
@@ -68,6 +73,28 @@ pub async fn run(
         _ => vec![transaction.commit(desk, COMMIT_ATTEMPTS).await],
     };
     Some(Ended { transaction, outcomes })
+}
+
+/// Begins a transaction on any node, and runs the statement of `write` in it.
+pub async fn prepare(desk: &mut ClientContext, write: &Write) -> Option<Transaction> {
+    let url = desk.node()?.url;
+    let transaction = Transaction::begin(desk, url, DATABASE).await?;
+    transaction.command(desk, &write.statement()?).await?;
+    Some(transaction)
+}
+
+/// Commits with any time limit. If that leaves the outcome unknown, asks any node at once, while the commit may be in flight.
+pub async fn commit_hastily(world: &World, desk: &mut ClientContext, transaction: Transaction) -> Option<Ended> {
+    let limit = deadlines::draw(world, desk);
+    let gives_up = desk.trusts_rejection();
+    let url = desk.node()?.url;
+
+    let outcome = match transaction.commit_within(desk, limit, gives_up).await {
+        End::Unknown if desk.seed.chance(50) => transaction.roll_back(desk, &url).await,
+        End::Unknown => transaction.try_commit(desk, &url).await,
+        outcome => outcome,
+    };
+    Some(Ended { transaction, outcomes: vec![outcome] })
 }
 
 /// Runs the inserts of `write`, which cannot conflict, as a transaction. Another node is asked to end it within about one

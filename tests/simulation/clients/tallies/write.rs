@@ -40,7 +40,7 @@ impl Form {
         Form::Transaction,
     ];
 
-    fn is_atomic(self) -> bool {
+    pub fn is_atomic(self) -> bool {
         !matches!(self, Form::BulkInsert | Form::BulkUpdate)
     }
 

@@ -132,6 +132,16 @@ impl Transaction {
         }
     }
 
+    /// Sends the first commit to the owner, with a time limit. If the client then gives up, any definite error is final.
+    pub async fn commit_within(&self, desk: &ClientContext, limit: Duration, gives_up: bool) -> End {
+        let url = format!("{}/api/tx/commit?txID={}", self.url, self.id);
+        match result_of(desk.http.post_within(&desk.work.directory, &url, limit)).await {
+            Ok(answer) => End::Committed(answer["rev"].as_u64().unwrap()),
+            Err(error) if is_final(&error) || (gives_up && is_definite(&error)) => End::Not,
+            Err(_) => End::Unknown,
+        }
+    }
+
     /// Sends one rollback to `url`. It reports the revision if the transaction has committed.
     pub async fn roll_back(&self, desk: &ClientContext, url: &str) -> End {
         match ask(desk, url, Method::POST, &format!("/api/tx/rollback?txID={}", self.id), String::new()).await {
