@@ -193,8 +193,8 @@ pub mod values;
 #[cfg(feature = "client")]
 pub use api::{
     AuditQuery, BatchOperation, BulkOperation, Change, Changes, Collection, CommandOutput, Database, Download, Find,
-    FindAndModifyOptions, Found, ResultColumn, RowStream, Scored, StatementOutput, TypedChange, Upserted, VectorCounts,
-    VectorIndexStatus, Watch,
+    FindAndModifyOptions, Found, ResultColumn, RowStream, Scored, StatementOutput, Steps, TypedChange, Upserted,
+    VectorCounts, VectorIndexStatus, Watch,
 };
 #[cfg(all(feature = "bson", feature = "client"))]
 pub use api::{BsonChange, BsonCollection, BsonWatch};

@@ -30,6 +30,8 @@ pub enum Failure {
     RolledBack(Box<Failure>),
     /// A failure after `count` documents were stored, which `effect` describes.
     Partial { cause: Box<Failure>, count: u64, effect: String },
+    /// The failure of a statement in steps, which continues with `token`.
+    Resumable { cause: Box<Failure>, token: String, statement: String },
 }
 
 /// The place of a statement in a script.
@@ -138,6 +140,7 @@ impl Failure {
             Failure::Located(cause, _)
             | Failure::InScript(cause, _)
             | Failure::RolledBack(cause)
+            | Failure::Resumable { cause, .. }
             | Failure::Partial { cause, .. } => Some(&**cause),
             _ => None,
         })
@@ -193,7 +196,10 @@ impl std::fmt::Display for Failure {
             Failure::Output(error) => format!("cannot write the output: {error}"),
             Failure::Io(error) => error.to_string(),
             Failure::Partial { cause, effect, .. } => format!("{cause} ({effect})"),
-            Failure::Located(cause, _) | Failure::InScript(cause, _) | Failure::RolledBack(cause) => {
+            Failure::Located(cause, _)
+            | Failure::InScript(cause, _)
+            | Failure::RolledBack(cause)
+            | Failure::Resumable { cause, .. } => {
                 return cause.fmt(f);
             }
         };

@@ -11,6 +11,7 @@ use super::collection::Collection;
 use super::database::Database;
 use super::find::Find;
 use super::find_and_modify::FindAndModifyOptions;
+use super::steps::Steps;
 use super::upsert::Upserted;
 use super::watch::BsonWatch;
 use crate::client::JettraClient;
@@ -162,6 +163,16 @@ impl<T> BsonCollection<T> {
     /// See [`Collection::delete_many`].
     pub async fn delete_many(&self, filter: Document) -> Result<CommandAnswer> {
         self.0.delete_many(json(filter)).await
+    }
+
+    /// See [`Collection::update_many_in_steps`].
+    pub fn update_many_in_steps(&self, filter: Document, update: impl Into<Bson>) -> Steps {
+        self.0.update_many_in_steps(json(filter), json(update))
+    }
+
+    /// See [`Collection::delete_many_in_steps`].
+    pub fn delete_many_in_steps(&self, filter: Document) -> Steps {
+        self.0.delete_many_in_steps(json(filter))
     }
 
     /// Deletes the document with this `_id`, if it exists.

@@ -57,9 +57,9 @@ use crate::wire::{BulkSaved, CommandAnswer, IndexDetails, IndexReport, IndexView
 /// ```
 pub struct Collection<T> {
     pub(super) client: JettraClient,
-    database: String,
-    name: String,
-    read: ReadOptions,
+    pub(super) database: String,
+    pub(super) name: String,
+    pub(super) read: ReadOptions,
     pub(super) collation: Option<String>,
     pub(super) codec: Codec,
     documents: PhantomData<fn() -> T>,

@@ -177,10 +177,7 @@ impl JettraClient {
         arguments: &[&str],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
-        let checked =
-            arguments.iter().map(|argument| Ok(checked(&format!("an argument of {method}"), argument)?.get()));
-        let arguments = checked.collect::<Result<Vec<&str>>>()?.join(", ");
-        self.method_with(place, (method, &arguments), &[], options).await
+        self.method_with(place, (method, &json_arguments(method, arguments)?), &[], options).await
     }
 
     /// Calls a method whose arguments are mongosh text, in which each `?` stands for one of `params`.
@@ -191,12 +188,24 @@ impl JettraClient {
         params: &[&RawValue],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
-        // Dot notation is safe only for a plain identifier; any other name needs `db["name"]`.
-        let is_word = collection.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-        let place = if is_word { format!(".{collection}") } else { format!("[{}]", Value::from(collection)) };
-        let request = command_request(database, &format!("db{place}.{method}({arguments})"), params, options)?;
+        let request = command_request(database, &method_call(collection, method, arguments), params, options)?;
         self.call_for_output(Request { collection: Some(collection.to_owned()), ..request.operation(method) }).await
     }
+}
+
+/// The list of a method's arguments, each of which must be one JSON value.
+pub(super) fn json_arguments(method: &str, arguments: &[impl AsRef<str>]) -> Result<String> {
+    let what = format!("an argument of {method}");
+    let checked = arguments.iter().map(|argument| Ok(checked(&what, argument.as_ref())?.get()));
+    Ok(checked.collect::<Result<Vec<&str>>>()?.join(", "))
+}
+
+/// The text that calls a mongosh method of a collection.
+pub(super) fn method_call(collection: &str, method: &str, arguments: &str) -> String {
+    // Dot notation is safe only for a plain identifier; any other name needs `db["name"]`.
+    let is_word = collection.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    let place = if is_word { format!(".{collection}") } else { format!("[{}]", Value::from(collection)) };
+    format!("db{place}.{method}({arguments})")
 }
 
 pub(super) fn command_request<P: Serialize>(

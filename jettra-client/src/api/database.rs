@@ -31,7 +31,7 @@ use crate::wire::ValueModel;
 pub struct Database {
     client: JettraClient,
     name: String,
-    read: ReadOptions,
+    pub(super) read: ReadOptions,
 }
 
 impl JettraClient {

@@ -381,6 +381,11 @@ impl Condition {
         !self.ambiguities.is_empty()
     }
 
+    /// Keeps the usual reading of its ambiguous words, which an earlier run of [`Condition::check_names`] has confirmed.
+    pub fn accept_names(&mut self) {
+        self.ambiguities.clear();
+    }
+
     /// The `WHERE` clause before it is lowered, if the condition is SQL.
     pub(super) fn sql(&self) -> Option<&Scalar> {
         self.exact.as_ref()

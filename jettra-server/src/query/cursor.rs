@@ -91,6 +91,11 @@ impl Cursor {
         Cursor { values: Values::Whole(Vec::new()), id, inserted: None }
     }
 
+    /// The id of its document.
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
     pub(super) fn position(&self) -> Option<u64> {
         if let Values::Position(bytes) = self.values { Some(u64::from_be_bytes(bytes)) } else { None }
     }

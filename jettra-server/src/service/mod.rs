@@ -9,6 +9,7 @@
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - [`relay`]: operations of a transaction that another node owns; [`sessions`]: the sessions of drivers
 //! - `job`: the steps of a write that takes many commands; [`output`]: `$out` and `$merge`
+//! - [`steps`]: an update or a delete whose client requests each step
 //! - [`catalog`], [`describe`]: databases, collections, indexes and rules, and the fields of a collection
 //! - [`watch`]: the change feed; [`backups`], [`restore`]: backups, restores and undo
 //! - [`admin`], [`activity`]: administration, and running operations; `quarantine`: collections that differ from the majority
@@ -39,6 +40,7 @@ pub mod sessions;
 mod shared;
 mod sql_names;
 pub mod statements;
+pub mod steps;
 pub mod stream;
 pub mod transactions;
 pub mod updates;

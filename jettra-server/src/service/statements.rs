@@ -94,11 +94,13 @@ fn needs_rows() -> Error {
 }
 
 /// A statement that has not been parsed.
-struct Source {
-    db: DatabaseName,
-    text: String,
-    parameters: Vec<Box<RawValue>>,
-    cost: ParseCost,
+pub(super) struct Source {
+    pub db: DatabaseName,
+    pub text: String,
+    pub parameters: Vec<Box<RawValue>>,
+    pub cost: ParseCost,
+    /// The time of the statement, if it is not the present.
+    pub now_ms: Option<u64>,
 }
 
 /// What the parser has requested about the database.
@@ -109,6 +111,13 @@ struct Facts<'a> {
 }
 
 impl Source {
+    /// A statement in `db`, unless it selects another database.
+    pub fn new(db: DatabaseName, text: String, parameters: Vec<Box<RawValue>>) -> Result<Source> {
+        let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
+        let sibling = cost.run(|| dialect::sibling_database(&text))?;
+        Ok(Source { db: sibling.unwrap_or(db), text, parameters, cost, now_ms: None })
+    }
+
     /// Parses the statement. The charge covers its constants.
     async fn parse(
         &self,
@@ -159,7 +168,7 @@ impl Source {
     ) -> Result<Parsed> {
         let has_exact_arithmetic = service.config.sql_exact_arithmetic;
         let environment = Environment {
-            now_ms: service.cluster.time_ms(),
+            now_ms: self.now_ms.unwrap_or_else(|| service.cluster.time_ms()),
             model,
             has_exact_arithmetic,
             notations: service.notations(),
@@ -169,7 +178,7 @@ impl Source {
     }
 
     /// Parses the statement, and again with each fact that the parser requests. The parser limits its requests.
-    async fn resolve(
+    pub async fn resolve(
         &self,
         service: &Service,
         context: &Context,
@@ -204,9 +213,8 @@ pub async fn run(
     parameters: Vec<Box<RawValue>>,
     options: Options,
 ) -> Result<Execution> {
-    let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
-    let sibling = cost.run(|| dialect::sibling_database(&text))?;
-    let source = Source { db: sibling.unwrap_or(db), text, parameters, cost };
+    let source = Source::new(db, text, parameters)?;
+    let cost = source.cost;
     if let Some(owner) = relay::owner(service, context) {
         return run_on_owner(service, context, &owner, source).boxed().await;
     }
@@ -214,11 +222,7 @@ pub async fn run(
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(cost, context.call.left()).await?;
     let (mut parsed, _constants) = source.resolve(service, context, model).await?;
-    let level = match options.strictness {
-        Strictness::Off if service.config.sql_case_guard => GuardLevel::Case,
-        Strictness::Off => GuardLevel::Sources,
-        strictness => GuardLevel::Strict(strictness),
-    };
+    let level = guard_level(service, options.strictness);
     let may_sample = warnings::may_sample(context, &source.db, &parsed.references);
     let types = parsed.add_guard(level, may_sample);
 
@@ -266,7 +270,7 @@ pub async fn columns(
 ) -> Result<Option<Vec<ResultColumn>>> {
     context.principal.check(access::INSPECT, db.as_str())?;
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
-    let source = Source { db, text, parameters, cost };
+    let source = Source { db, text, parameters, cost, now_ms: None };
 
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(cost, context.call.left()).await?;
@@ -276,13 +280,21 @@ pub async fn columns(
     Ok(statement.columns())
 }
 
+pub(super) fn guard_level(service: &Service, strictness: Strictness) -> GuardLevel {
+    match strictness {
+        Strictness::Off if service.config.sql_case_guard => GuardLevel::Case,
+        Strictness::Off => GuardLevel::Sources,
+        strictness => GuardLevel::Strict(strictness),
+    }
+}
+
 /// A pipeline may write to another database than its own.
 fn written_database<'a>(statement: &'a Statement, own: &'a DatabaseName) -> &'a DatabaseName {
     let Statement::Aggregate { pipeline, .. } = statement else { return own };
     pipeline.target.as_ref().and_then(|target| target.db.as_ref()).unwrap_or(own)
 }
 
-fn with_settings<'a>(context: &'a Context, db: &DatabaseName, settings: Settings) -> Cow<'a, Context> {
+pub(super) fn with_settings<'a>(context: &'a Context, db: &DatabaseName, settings: Settings) -> Cow<'a, Context> {
     let mut context = Cow::Borrowed(context);
     if let Some(limit) = settings.time_limit {
         context.to_mut().set_deadline(Instant::now() + limit.min(limits::TIMEOUT));

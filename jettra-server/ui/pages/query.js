@@ -3,7 +3,7 @@
 //   language     what a text is, where an error lies in it;     run        asks the node
 //   editor       the field;    complete                         what may follow at the caret
 //   result, csv  the rows;     plan                             how they are found
-//   history      what was asked before
+//   history      what was asked before;                         steps      an update of any size
 
 import { api, session } from "../api.js";
 import { button, confirm, failure } from "../dialog.js";
@@ -21,6 +21,7 @@ import { missingNotices } from "./query/missing.js";
 import { planView } from "./query/plan.js";
 import { resultView } from "./query/result.js";
 import { explain, run } from "./query/run.js";
+import { runInSteps, unfinished, unfinishedView } from "./query/steps.js";
 
 const EXAMPLES = [
   ["{\"total\": {\"$gte\": 10}, \"customer\": \"ann\"}", "find documents in the selected collection"],
@@ -64,11 +65,13 @@ export function queryPage(main, { route }) {
   const [begin, explaining] = [h("button", { type: "submit", class: "primary" }, "Run"), button("Explain", () => start(true))];
   const stop = button("Stop", () => running?.abort("stopped"), "danger");
   const past = button("History", () => before(), "ghost");
+  const inSteps = h("input", { type: "checkbox", id: "query-steps" });
+  const stepsOption = h("label", { class: "row", title: "Run an update or a delete of any size. It is not atomic." }, inSteps, "In steps");
   const transaction = h("span", { class: "row", id: "query-transaction" });
   const form = h("form", { onsubmit: (event) => {
     event.preventDefault();
     start(false);
-  } }, editor.element, options, h("div", { class: "row query-actions" }, begin, explaining, stop, past, transaction,
+  } }, editor.element, options, h("div", { class: "row query-actions" }, begin, explaining, stop, past, stepsOption, transaction,
     h("span", { class: "muted small-text", id: "query-keys" }, "Ctrl + Enter to run, Ctrl + Space for suggestions")));
   const result = h("section", { class: "panel query-result", id: "result", "aria-label": "Result" });
   fill(main, h("div", { class: "stack query" }, h("section", { class: "panel", "aria-labelledby": "query-title" },
@@ -95,7 +98,10 @@ export function queryPage(main, { route }) {
     fill(db.field, known.map(choice));
     db.field.value = kept.db ?? "";
     offer();
-    if (!result.firstChild) before();
+    if (!result.firstChild) {
+      before();
+      offerToContinue();
+    }
   }
 
   function go([database, collection]) {
@@ -110,6 +116,8 @@ export function queryPage(main, { route }) {
     // A command names its collections itself.
     col.element.hidden = now !== "filter" && now !== "pipeline";
     options.hidden = now !== "filter";
+    const code = codeOf(kept.text);
+    stepsOption.hidden = !isCommand({ kind: now }) || !(UPDATES.test(code) || DESTROYS.test(code));
   }
 
   // --- what is run between begin and commit is seen by nobody else until then
@@ -139,12 +147,28 @@ export function queryPage(main, { route }) {
   // --- asking
   async function start(isExplained, here = kept.tx ? { tx: kept.tx } : {}) {
     if (running) return;
-    const asked = { ...kept, kind: kindOf(kept.text), here };
+    const asked = { ...kept, kind: kindOf(kept.text), here, inSteps: inSteps.checked && !stepsOption.hidden };
     const code = codeOf(asked.text);
     const warning = DESTROYS.test(code) ? "This statement deletes data." : UPDATES.test(code) ? "This statement modifies the documents that it matches." : null;
     if (!isExplained && isCommand(asked) && warning
-      && !await confirm({ title: "Run this statement?", text: warning, content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run", danger: true })) return;
+      && !await confirm({ title: "Run this statement?", text: warning + stepsWarning(asked), content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run", danger: true })) return;
     await send({ ...asked, isStrict: asked.kind === "sql" && SQL_WRITES.test(code) }, isExplained);
+  }
+
+  function stepsWarning(asked) {
+    if (!asked.inSteps) return "";
+    const earlier = unfinished() ? " An earlier run is unfinished: this one starts from the first document, and that one can then no longer be continued." : "";
+    return ` It runs in steps, and is not atomic.${earlier}`;
+  }
+
+  function offerToContinue() {
+    const view = unfinishedView((run) => send({ ...run, kind: kindOf(run.text), here: {}, inSteps: true }, false));
+    if (view) result.prepend(view);
+  }
+
+  function offerSteps(asked) {
+    const stepped = { ...asked, inSteps: true };
+    result.append(h("p", { class: "row" }, button("Run in steps", () => send(stepped, false), "danger"), h("span", { class: "muted" }, stepsWarning(stepped))));
   }
 
   async function send(asked, isExplained) {
@@ -157,12 +181,14 @@ export function queryPage(main, { route }) {
     remember(asked);
     const began = performance.now();
     const waiting = h("span");
-    const tell = () => setText(waiting, ` Running: ${duration(performance.now() - began)}`);
+    let done = "";
+    const onProgress = ({ count }) => { done = `, ${counted(count, "document")} done`; };
+    const tell = () => setText(waiting, ` Running: ${duration(performance.now() - began)}${done}`);
     const ticking = setInterval(tell, 100);
     // What is quick does not flicker.
     const showing = setTimeout(() => fill(result, h("p", { class: "empty" }, h("span", { class: "spinner" }), waiting)), 150);
     try {
-      const answer = await (isExplained ? explain : run)(asked, { signal: mine.signal });
+      const answer = await (isExplained ? explain : asked.inSteps ? runInSteps : run)(asked, { signal: mine.signal, onProgress });
       clearTimeout(showing);
       show(asked, answer, performance.now() - began);
       const warnings = (answer.warning?.split(" | ") ?? []).map((text) => h("p", { class: "callout warn" }, text));
@@ -173,7 +199,9 @@ export function queryPage(main, { route }) {
       if (mine.signal.aborted) fill(result, h("p", { class: "callout" }, "Stopped."));
       else if (asked.isStrict && error.details?.warnings) offerToRun(asked, error.details.warnings);
       else refused(asked, error, () => start(isExplained, LOCAL));
-      if ((mine.signal.aborted || error.isUnreachable) && isCommand(asked) && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
+      if (error.details?.steps) offerSteps(asked);
+      if (asked.inSteps) offerToContinue();
+      else if ((mine.signal.aborted || error.isUnreachable) && isCommand(asked) && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
       if (here.tx && error.code === "not_found" && error.details.txID !== undefined) {
         kept.tx = null;
         drawTransaction();

@@ -96,6 +96,7 @@ pub const TABLE: &[Command] = &[
     query::explain::COMMAND,
     query::aggregate::COMMAND,
     query::sql::COMMAND,
+    query::steps::COMMAND,
     query::it::COMMAND,
     documents::get::COMMAND,
     query::count::COMMAND,

@@ -31,6 +31,10 @@ pub fn print_failure(failure: &Failure, format: Format, codes: ExitCodes) {
             Failure::RolledBack(_) => {
                 lines.push("note: the transaction was rolled back, so nothing was written".into())
             }
+            Failure::Resumable { token, statement, .. } => lines.push(format!(
+                "note: to do the rest without changing a document twice, run this with the same user, database and \
+                 parameters:\nsteps --continue {token} {statement}"
+            )),
             _ => {}
         }
     }
@@ -58,6 +62,7 @@ fn error_object(failure: &Failure, codes: ExitCodes) -> Map<String, Value> {
         match layer {
             Failure::Client(Error::Server { details, .. }) => error.extend(details.clone()),
             Failure::InScript(_, location) => drop(error.insert("script".into(), json!(location))),
+            Failure::Resumable { token, .. } => drop(error.insert("continue".into(), json!(token))),
             Failure::Partial { count, .. } => drop(error.insert("count".into(), json!(count))),
             _ => {}
         }

@@ -11,6 +11,7 @@
 //! | `reader` | which statements of the input are complete |
 //! | `command` | the words of a shell command |
 //! | `repeat_prefix` | where the statement after `repeat` starts |
+//! | `steps_prefix` | where the query after `steps` starts |
 //! | `query_start` | whether a statement is a query or a shell command |
 //! | `query_state` | whether a query could end after its tokens so far |
 //! | `query_end` | where a query ends |
@@ -22,6 +23,7 @@ mod query_state;
 mod reader;
 mod repeat_prefix;
 mod statement;
+mod steps_prefix;
 #[cfg(test)]
 mod tests;
 

@@ -7,6 +7,7 @@ use jettra_client::syntax::{self, Kind, Language, Lexer, Token};
 use super::query_start::{NeedsMoreInput, Piece, Pieces, query_start};
 use super::query_state::{Alias, QueryState, is_inner_keyword};
 use super::statement::{Stop, opener};
+use super::steps_prefix;
 use crate::commands::{self, TABLE};
 
 /// The flag that answers the shell's question in advance. It looks like a comment, but a `;` after it ends the query.
@@ -220,6 +221,9 @@ fn starts_command(text: &str, is_final: bool) -> Result<bool, NeedsMoreInput> {
             return Ok(false);
         }
         return Ok(name.text == "recursive" || pieces.next()?.is_any(&["as", "("]));
+    }
+    if first.text == "steps" {
+        return steps_prefix::starts_command(text, is_final);
     }
     if first.is_any(&["alter", "truncate", "merge"]) {
         return pieces.next().map(|next| next.is_name() && !next.is_any(&PREDICATES));

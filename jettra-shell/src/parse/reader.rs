@@ -7,6 +7,7 @@ use super::query_end::QueryScan;
 use super::query_start::{NeedsMoreInput, query_start};
 use super::repeat_prefix;
 use super::statement::{Kind, Statement, Stop, Word};
+use super::steps_prefix;
 
 /// An input that has been split into statements.
 #[derive(Debug, Default)]
@@ -90,7 +91,7 @@ pub struct Reader {
     line_feeds: u64,
     counted: usize,
     scan: Option<Scan>,
-    /// `repeat` and its options, if they precede the current statement.
+    /// `repeat` or `steps` with its options, if they precede the current statement.
     prefix: Statement,
     /// The statements that have ended and were not taken yet.
     whole: Vec<Statement>,
@@ -165,7 +166,7 @@ impl Reader {
             }
             let text = &self.buffer[self.start..limit];
             if self.scan.is_none()
-                && let Some((words, length)) = repeat_prefix::split(text)
+                && let Some((words, length)) = repeat_prefix::split(text).or_else(|| steps_prefix::split(text))
             {
                 let words = self.placed(words);
                 self.prefix.extend(words);

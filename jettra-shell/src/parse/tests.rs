@@ -19,6 +19,22 @@ fn statements_end_at_semicolons_and_lines() {
 }
 
 #[test]
+fn steps_is_a_command_before_a_write_and_otherwise_a_name() {
+    let delete = "DELETE FROM c\nWHERE TRUE";
+    assert_eq!(words(&format!("steps {delete}")), [["steps", "sql", delete]]);
+    assert_eq!(
+        words("SELECT * FROM c\nsteps --continue 1.a-b db.c.remove({})"),
+        [vec!["sql", "SELECT * FROM c"], vec!["steps", "--continue", "1.a-b", "sql", "db.c.remove({})"]]
+    );
+
+    for rest in ["steps", "steps WHERE steps.n > 1", "steps -- alias\nWHERE TRUE", "steps JOIN d ON TRUE", "steps\n, d"]
+    {
+        let query = format!("SELECT * FROM c\n{rest}");
+        assert_eq!(words(&query), [["sql", &query]]);
+    }
+}
+
+#[test]
 fn a_comment_does_not_end_a_text() {
     for comment in ["-- and; not paying", "/* and\n not paying */", "// so", "# so\n\n  -- and so"] {
         let text = format!("DELETE FROM users WHERE active = false\n{comment}\nAND plan = 'free'");

@@ -44,8 +44,7 @@ pub(super) async fn attempt(shell: &mut Shell, statement: &Statement, keep_going
         return Ok(0);
     }
 
-    if kind == Kind::Source {
-        // The statements of the file handle signals.
+    if kind == Kind::Handler {
         return execute(shell, statement, keep_going).await;
     }
 
@@ -61,7 +60,7 @@ pub(super) async fn attempt(shell: &mut Shell, statement: &Statement, keep_going
     match kind {
         Kind::Watch | Kind::Repetition => Ok(0),
         Kind::Query => Err(Failure::Message("cancelled".into())),
-        Kind::Source | Kind::Other => {
+        Kind::Handler | Kind::Other => {
             Err(Failure::Message("cancelled; a write in progress may still have been applied".into()))
         }
     }
@@ -114,7 +113,8 @@ enum Kind {
     Repetition,
     /// It changes nothing.
     Query,
-    Source,
+    /// It handles signals itself, or the statements of its file do.
+    Handler,
     Other,
 }
 
@@ -125,7 +125,7 @@ impl Kind {
         match command.name {
             "watch" | "tail" | "show changes" => Kind::Watch,
             "cluster status" if argument == "--watch" => Kind::Watch,
-            "source" => Kind::Source,
+            "source" | "steps" => Kind::Handler,
             "repeat" => Kind::Repetition,
             "sql" if inspect::is_select(argument) || inspect::methods(argument).contains(&"find") => Kind::Query,
             "find" | "get" | "count" | "it" | "describe" | "explain" | "export" | "cluster report" => Kind::Query,

@@ -8,6 +8,8 @@ mod parameters;
 mod pipes;
 mod results;
 mod signals;
+mod step_gate;
+mod steps;
 
 use std::ffi::OsStr;
 use std::os::unix::process::ExitStatusExt;

@@ -39,6 +39,7 @@ mod sql_reports;
 mod sql_scopes;
 mod sql_windows;
 mod statements;
+mod steps;
 mod transactions;
 mod type_loss;
 mod validation;

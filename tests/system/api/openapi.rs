@@ -248,6 +248,9 @@ async fn queries(api: &mut Api, node: &Node) {
         let response = api.send(node, "runCommand", with("strict", &text(&level))).await;
         assert_eq!(response.status, 200, "{level}");
     }
+    let update = json!({"command": "DELETE FROM users WHERE _id = 'nobody'"}).to_string();
+    let started = api.call(node, "runCommand", with("steps", "start").body(update.clone())).await;
+    api.call(node, "runCommand", with("steps", started["next"].as_str().unwrap()).body(update)).await;
     let two_rows = json!({"command": "db.aggregate([{$documents: [{}, {}]}])"});
     let first = node.post("/api/command?db=shop&batch_rows=1", two_rows).await;
     api.call(node, "readCursor", with("cursor", &first.header("x-jettra-cursor").unwrap())).await;

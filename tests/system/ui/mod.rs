@@ -16,6 +16,7 @@ mod plans;
 mod query;
 mod roles;
 mod sql_names;
+mod steps;
 mod storage;
 mod traffic;
 mod type_loss;

@@ -60,6 +60,12 @@ impl<'s> Survey<'s> {
         });
     }
 
+    /// Whether a write that has shown it `observed` matches must look for another one.
+    pub fn needs_match(&self, observed: usize) -> bool {
+        let is_enforced = self.statement.is_some_and(|statement| statement.is_enforced);
+        !self.tallies.is_empty() && (is_enforced || observed < MIN_SEARCHED)
+    }
+
     /// Whether the documents so far may lead to a warning.
     pub fn has_suspects(&self) -> bool {
         self.tallies.iter().any(Tally::is_suspect)

@@ -61,7 +61,7 @@ fn documents(call: &mut Call) -> Result<Vec<Vec<u8>>> {
 /// The updates, replacements and deletes that return a summary.
 pub(super) fn modify(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
     let statement = statement(call, COMMAND_OPTIONS)?;
-    let parser = Parser::new(call.mode(), &statement)?;
+    let parser = call.parser(&statement)?;
     let modification = Box::new(modification(&parser, statement, target)?);
     Ok(Statement::Modify { collection: target.collection.clone(), modification }.into())
 }

@@ -7,7 +7,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::cursors;
+use super::{command_steps, cursors};
 use crate::dialect::diagnostics::Strictness;
 use crate::dialect::{DatabaseCommand, ResultColumn};
 use crate::document::DatabaseName;
@@ -27,12 +27,13 @@ use crate::service::bulk::bulk_write::BulkSummary;
 use crate::service::catalog::indexes::{CreationStatus, IndexCreation};
 use crate::service::relay::Owner;
 use crate::service::statements::{self, Execution, Layout, Options, StatementResult, WriteSummary};
+use crate::service::steps::Text;
 use crate::service::stream::{Chunk, Output};
 use crate::service::updates::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "strict?", "format?", "raw?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
+    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "strict?", "format?", "raw?", "steps?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
     route!(POST "/api/parse", Access::Role(READ), Read, ["db"], parse, BodyKind::strict::<ParseRequest>()),
 ];
 
@@ -53,6 +54,10 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
 
     let batch = cursors::batch_size(request)?;
     let options = options(request, batch)?;
+    if let Some(token) = request.query.get("steps") {
+        return command_steps::run(app, request, Text { db, text, parameters: params.0 }, options, token).boxed().await;
+    }
+
     let needs_owner =
         options.strictness != Strictness::Off || options.wants_columns || matches!(options.layout, Layout::Csv { .. });
     if let Some(owner) = other_owner(app, request).filter(|_| needs_owner) {
@@ -163,13 +168,13 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
 }
 
 /// The warning is a header, because the body may be a document.
-fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
+pub(super) fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
     let warnings = loses_types.then_some(type_loss::WARNING).into_iter().chain(others.iter().map(String::as_str));
     response.warning(warnings)
 }
 
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.
-fn render(summary: WriteSummary) -> (Value, Option<u64>) {
+pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
     match summary {
         WriteSummary::Inserted { ids, rev, index } => {
             let message = if let [id] = &ids[..] { id.clone() } else { count_of(ids.len(), "document") };

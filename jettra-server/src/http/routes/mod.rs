@@ -7,6 +7,7 @@ mod batch;
 mod cluster;
 mod cluster_stream;
 mod collections;
+mod command_steps;
 mod commands;
 mod cursors;
 mod databases;

@@ -23,7 +23,7 @@ use crate::service::shared::Service;
 use crate::service::stream::Output;
 use crate::service::updates::update_spec::UpdateSpec;
 use crate::service::updates::{update_many, update_writes};
-use crate::service::{access, documents};
+use crate::service::{access, documents, steps};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
 
 pub(super) async fn execute(
@@ -92,7 +92,9 @@ async fn update(
     spec: UpdateSpec,
 ) -> Result<(WriteSummary, Option<Returned>)> {
     let (is_delete, has_returning) = (spec.modification.change.is_none(), spec.returning.is_some());
-    let mut result = update_many::run(service, context, namespace, spec).await?;
+    let is_divisible = spec.modification.is_many && !has_returning && context.transaction.is_none();
+    let with_remedy = |error| if is_divisible { steps::suggest(error) } else { error };
+    let mut result = update_many::run(service, context, namespace, spec).await.map_err(with_remedy)?;
     let rows = match result.rows.take() {
         _ if !has_returning => None,
         None if result.matched > 0 => return Err(insert_select::rows_not_stored(result.matched)),

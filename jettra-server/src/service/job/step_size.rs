@@ -30,6 +30,18 @@ impl StepSize {
         self.documents
     }
 
+    /// The successful steps before the size grows again.
+    pub fn steps_until_growth(self) -> usize {
+        self.steps_until_growth
+    }
+
+    /// The same limits, with the state of a job that continues in another request.
+    #[must_use]
+    pub fn resumed(mut self, documents: usize, steps_until_growth: usize) -> Self {
+        self.resize(documents);
+        StepSize { steps_until_growth, ..self }
+    }
+
     /// The same size with a byte limit of at most `max_bytes`.
     #[must_use]
     pub fn within(self, max_bytes: usize) -> Self {

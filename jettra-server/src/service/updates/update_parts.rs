@@ -23,17 +23,7 @@ pub(in crate::service) async fn run_in_parts(
     spec: UpdateSpec,
     mut applied: impl FnMut(UpdateResult),
 ) -> Result<()> {
-    let job = service.cluster.local.scheduler.start(JobKind::LargeWrite, format!("{}/{}", namespace.0, namespace.1));
-    let mut parts = Parts {
-        namespace,
-        spec,
-        size: StepSize::new(limits::BULK_DOCUMENTS, service.config.max_body_bytes / 2),
-        operation: None,
-        // The first search takes long enough to notice other clients.
-        steps: LogJob::new(job, service.cluster.state()?.applied().rev, false),
-        was_interrupted: false,
-    };
-
+    let mut parts = Parts::new(service, namespace, spec, first_size(service))?;
     let mut step = context.clone();
     let mut count = 0_u64;
     while parts.run_next(service, &step, &mut applied).await? {
@@ -43,8 +33,13 @@ pub(in crate::service) async fn run_in_parts(
     Ok(())
 }
 
+/// The size of the first part, which is also the largest.
+pub(in crate::service) fn first_size(service: &Service) -> StepSize {
+    StepSize::new(limits::BULK_DOCUMENTS, service.config.max_body_bytes / 2)
+}
+
 /// The progress of a split update.
-struct Parts {
+pub(in crate::service) struct Parts {
     namespace: Namespace,
     spec: UpdateSpec,
     size: StepSize,
@@ -55,8 +50,39 @@ struct Parts {
 }
 
 impl Parts {
-    /// Returns whether another part follows.
-    async fn run_next(
+    pub fn new(service: &Service, namespace: Namespace, spec: UpdateSpec, size: StepSize) -> Result<Parts> {
+        let name = format!("{}/{}", namespace.0, namespace.1);
+        let job = service.cluster.local.scheduler.start(JobKind::LargeWrite, name);
+        Ok(Parts {
+            namespace,
+            spec,
+            size,
+            operation: None,
+            // The first search takes long enough to notice other clients.
+            steps: LogJob::new(job, service.cluster.state()?.applied().rev, false),
+            was_interrupted: false,
+        })
+    }
+
+    /// The size of the next part.
+    pub fn size(&self) -> StepSize {
+        self.size
+    }
+
+    /// The place of the next part, for [`Parts::continue_at`]; `None` for the first one.
+    pub fn position(&self) -> Option<String> {
+        let last = self.spec.after.as_ref()?;
+        Some(last.token(&Filter::all(self.spec.model), &self.spec.modification.sort))
+    }
+
+    /// Skips the documents before a position.
+    pub fn continue_at(&mut self, position: &str) -> Result<()> {
+        self.continue_after(Cursor::parse(position, &Filter::all(self.spec.model), &self.spec.modification.sort)?);
+        Ok(())
+    }
+
+    /// Returns whether another part follows. With an idempotency key, it calls `applied` at most once.
+    pub async fn run_next(
         &mut self,
         service: &Service,
         context: &Context,
@@ -93,8 +119,7 @@ impl Parts {
         }
 
         let Some(token) = continuation else { return Ok(false) };
-        let token = self.spec.model.value(&token).text();
-        self.continue_after(Cursor::parse(&token, &Filter::all(self.spec.model), &self.spec.modification.sort)?);
+        self.continue_at(&self.spec.model.value(&token).text())?;
         self.size.grow();
         Ok(true)
     }

@@ -29,13 +29,16 @@ const READ_LIMIT: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 /// The size of one part of a split write if an index may have an entry for each word or field.
 const DENSELY_INDEXED_BYTES: usize = 1 << 20;
 
+/// Names the limit in the errors of a statement that has too many matches.
+pub(in crate::service) const ATOMIC_LIMIT: &str = "the limit of one atomic write";
+
 pub(in crate::service) fn check_count(count: usize) -> Result<()> {
     if count <= limits::BULK_DOCUMENTS {
         return Ok(());
     }
     let limit = limits::BULK_DOCUMENTS;
     let message = format!(
-        "the statement affects more than {limit} documents, the limit of one atomic write: split it, for example by ranges of _id"
+        "the statement affects more than {limit} documents, {ATOMIC_LIMIT}: split it, for example by ranges of _id"
     );
     Err(Error::too_large(message).with("limit", limit as u64))
 }
@@ -175,7 +178,7 @@ impl UpdateSpec {
                         return Ok(gathered.split_after(&cursor_of(last)?, sort));
                     }
                     let message = format!(
-                        "the changed documents exceed {max_bytes} bytes, the limit of one atomic write: split the statement, for example by ranges of _id"
+                        "the changed documents exceed {max_bytes} bytes, {ATOMIC_LIMIT}: split the statement, for example by ranges of _id"
                     );
                     return Err(Error::too_large(message));
                 }

@@ -9,5 +9,6 @@ pub mod find;
 pub mod it;
 mod missing_collection;
 pub mod sql;
+pub mod steps;
 mod strict;
 mod warnings;

@@ -22,8 +22,8 @@ enum Level {
 }
 
 /// The output of a statement.
-pub struct Response {
-    pub output: StatementOutput,
+pub struct Response<T = StatementOutput> {
+    pub output: T,
     /// Whether the user has seen its warnings, and has chosen to run it.
     pub are_warnings_accepted: bool,
 }
@@ -33,10 +33,16 @@ pub struct Response {
 /// # Errors
 /// The statement's error, or if the user declines.
 pub async fn send(shell: &Shell, database: &str, query: &BoundQuery<'_>) -> Result<Response, Failure> {
-    let run = |options: ReadOptions| async move {
-        shell.client.stream_command_with(database, &query.text, &query.values, &options).await
-    };
+    let run = async |options| shell.client.stream_command_with(database, &query.text, &query.values, &options).await;
+    send_with(shell, query, run).await
+}
 
+/// Like [`send`], for a statement that `run` sends.
+pub async fn send_with<T>(
+    shell: &Shell,
+    query: &BoundQuery<'_>,
+    run: impl AsyncFn(ReadOptions) -> Result<T, Error>,
+) -> Result<Response<T>, Failure> {
     let mut level = level(shell, &query.text);
     let mut are_warnings_accepted = false;
     loop {

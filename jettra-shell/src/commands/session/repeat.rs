@@ -38,7 +38,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Err(Failure::Usage(COMMAND.usage));
     }
     if let Some((command, _)) = crate::commands::find(words)
-        && matches!(command.name, "repeat" | "source" | "edit" | "exit" | "login")
+        && matches!(command.name, "repeat" | "source" | "edit" | "exit" | "login" | "steps")
     {
         return Err(Failure::Message(format!("{} cannot be repeated", command.name)));
     }

@@ -91,6 +91,9 @@ pub struct CommandSummary {
     /// The effect of `bulkWrite`.
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<wire::BulkWriteResult>,
+    /// With `steps`, the token of the next step. The counts are the totals of all steps so far.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
 }
 
 /// A new transaction.

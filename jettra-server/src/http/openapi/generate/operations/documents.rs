@@ -109,6 +109,13 @@ pub fn queries() -> Vec<Operation> {
             )
             .parameter(choice("format", &["json", "csv"], "With `csv`, the rows of `SELECT` or `RETURNING` are a CSV file."))
             .parameter(flag("raw", false, "In CSV, do not escape text that a spreadsheet would run as a formula."))
+            .parameter(text(
+                "steps",
+                "start",
+                "Run an update or a delete of any size in steps, which is not atomic. `start` checks the statement and \
+                 changes nothing. Send the same request with the `next` of each response, until one has none. A token can \
+                 be sent again after any failure, and its step is applied once.",
+            ))
             .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))
             .returns::<CommandResponse>(json!([{"name": "Ada"}]))
             .produces(Content::text("text/csv", "name\nAda\n"))

@@ -1,0 +1,297 @@
+//! An update or a delete of any size, which the client drives with one request for each step.
+//!
+//! [`start`] checks the statement and changes no document. Each call of [`run`] takes the [`Token`] of the previous
+//! response, and commits one of the parts into which a driver's statement is split. No node keeps anything in memory.
+//!
+//! A run is a session, and its steps are the numbered requests of that session. `apply` therefore commits a step once,
+//! and stores the position after it with its result. A token can thus be sent again after any failure.
+//!
+//! - `token`: the progress of a run; `statement`: the statements that can be split
+
+mod statement;
+mod token;
+
+use futures_util::FutureExt as _;
+use jettra_client::wire::ErrorCode;
+use serde_json::value::RawValue;
+
+use self::statement::Divisible;
+use self::token::{StatementDigest, Token};
+use super::access;
+use super::context::{Context, Namespace};
+use super::execute::WriteSummary;
+use super::shared::Service;
+use super::sql_names::warnings::{self, NameCheck};
+use super::statements::{Source, guard_level, name_time_limit, with_settings};
+use super::updates::update_parts::{self, Parts};
+use super::updates::update_spec::{UpdateResult, UpdateSpec};
+use super::updates::{update_check, update_writes};
+use crate::dialect::diagnostics::Strictness;
+use crate::document::names::quote_for_model;
+use crate::document::{DatabaseName, ValueModel};
+use crate::error::{Cause, Error, Result};
+use crate::feature;
+use crate::state::{Op, Outcome, RequestKey};
+
+/// A statement as the client sends it with every step.
+pub struct Text {
+    pub db: DatabaseName,
+    pub text: String,
+    pub parameters: Vec<Box<RawValue>>,
+}
+
+/// The state of a run after a request.
+pub struct Progress {
+    /// The effect of all steps so far.
+    pub summary: WriteSummary,
+    /// The token of the next step; `None` after the last one.
+    pub next: Option<String>,
+    /// Only [`start`] reports these two.
+    pub warnings: Vec<String>,
+    pub loses_types: bool,
+}
+
+impl Progress {
+    fn new(token: &Token, digest: &StatementDigest, index: u64) -> Progress {
+        Progress {
+            summary: summary(token, None, index),
+            next: Some(token.encode(digest)),
+            warnings: Vec::new(),
+            loses_types: false,
+        }
+    }
+
+    /// Adds the result of the token's step. `position` is the place of the next step, if one follows.
+    fn after_step(
+        mut token: Token,
+        digest: &StatementDigest,
+        part: UpdateResult,
+        position: Option<String>,
+    ) -> Progress {
+        token.sequence += 1;
+        token.matched += part.matched;
+        token.modified += part.written;
+        token.rev = part.rev.or(token.rev);
+        token.after = position;
+        Progress {
+            summary: summary(&token, part.upserted, part.index),
+            next: token.after.is_some().then(|| token.encode(digest)),
+            warnings: Vec::new(),
+            loses_types: false,
+        }
+    }
+}
+
+fn summary(token: &Token, upserted: Option<String>, index: u64) -> WriteSummary {
+    let result = UpdateResult {
+        written: token.modified,
+        upserted,
+        rev: token.rev,
+        ..UpdateResult::new(token.matched, &[], index)
+    };
+    if token.is_delete { WriteSummary::Deleted(result) } else { WriteSummary::Updated(result) }
+}
+
+/// Runs the checks of names and types against all matches, and returns the first token.
+///
+/// # Errors
+/// `bad_request` if the statement cannot be split, and the errors of its checks.
+pub async fn start(service: &Service, context: &Context, text: Text, strictness: Strictness) -> Result<Progress> {
+    let context = &own_context(context)?;
+    let now_ms = service.cluster.time_ms();
+    let mut source = Source::new(text.db, text.text, text.parameters)?;
+    source.now_ms = Some(now_ms);
+    access::check_any(&context.principal, &source.db)?;
+
+    service.wait_until_readable(context).await?;
+    if service.cluster.state()?.feature_level() < feature::MODIFY {
+        // A repeated step would not learn where its first attempt has ended.
+        let message = format!("steps require feature level {}: raise it with cluster upgrade", feature::MODIFY);
+        return Err(Error::conflict(message).because(Cause::FeatureLevel, feature::MODIFY));
+    }
+
+    let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
+    let _permit = service.admit_parse(source.cost, context.call.left()).await?;
+    let again = Divisible::of(source.resolve(service, context, model).await?.0.value)?.constants();
+    let (mut parsed, _constants) = source.resolve(service, context, model).await?;
+    let may_sample = warnings::may_sample(context, &source.db, &parsed.references);
+    let types = parsed.add_guard(guard_level(service, strictness), may_sample);
+
+    let statement = Divisible::of(parsed.value)?;
+    statement.check_constants(&again)?;
+    let Divisible { collection, modification, settings } = statement;
+    access::check_write(&context.principal, &source.db, &collection)?;
+
+    let namespace = (source.db.clone(), collection);
+    let mut token = Token {
+        run: service.environment().random.hex::<12>(),
+        sequence: 1,
+        now_ms,
+        collection: collection_id(service, &namespace)?,
+        is_delete: modification.change.is_none(),
+        size: update_parts::first_size(service),
+        matched: 0,
+        modified: 0,
+        rev: None,
+        after: None,
+    };
+
+    let context = &*with_settings(context, &source.db, settings);
+    let check = NameCheck {
+        service,
+        context,
+        db: &source.db,
+        model,
+        references: &parsed.references,
+        writes: true,
+        types: &types,
+        may_sample,
+        strictness,
+    };
+    let spec = UpdateSpec::new(service.parse_mode(model), modification);
+    let checked = check.around(update_check::run(service, context, namespace, spec).boxed()).await;
+    let ((), warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
+
+    // This creates the session, so that every step has a stored predecessor.
+    let nothing = Op::Amend { matched: 0, writes: Vec::new(), search: None, returned: None };
+    let committed = service.propose(&numbered(service, context, &token.run, token.sequence), nothing).await?;
+    committed.outcome.into_result()?;
+
+    token.sequence += 1;
+    let progress = Progress::new(&token, &StatementDigest::of(&source), committed.index);
+    Ok(Progress { warnings, loses_types: parsed.loses_types, ..progress })
+}
+
+/// Runs the step of a token, or returns its result if it has run.
+///
+/// # Errors
+/// Those of the statement. The token remains valid, unless the error has the detail `resumable: false`.
+pub async fn run(service: &Service, context: &Context, text: Text, token: &str) -> Result<Progress> {
+    let context = &own_context(context)?;
+    let mut source = Source::new(text.db, text.text, text.parameters)?;
+    access::check_any(&context.principal, &source.db)?;
+    let digest = StatementDigest::of(&source);
+    let mut token = Token::parse(token, &digest, update_parts::first_size(service)).map_err(not_resumable)?;
+    source.now_ms = Some(token.now_ms);
+
+    let index = service.wait_until_readable(context).await?;
+    let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
+    // A decided step is never proposed again, because its session could expire on the way.
+    if let Some(outcome) = stored_outcome(service, context, &token, model).await? {
+        let Ok(part) = UpdateResult::of_outcome(outcome, index) else {
+            // The stored error would outlast its cause, so the same documents get a new number.
+            token.sequence += 1;
+            return Ok(Progress::new(&token, &digest, index));
+        };
+        let position = part.document.as_ref().map(|json| model.value(json).text().into_owned());
+        token.size.grow();
+        return Ok(Progress::after_step(token, &digest, part, position));
+    }
+
+    let _permit = service.admit_parse(source.cost, context.call.left()).await?;
+    let (parsed, _constants) = source.resolve(service, context, model).await?;
+    let Divisible { collection, mut modification, settings } = Divisible::of(parsed.value)?;
+    // The checks have passed, and earlier steps may have changed their evidence.
+    modification.condition.accept_names();
+
+    let namespace = (source.db.clone(), collection);
+    if collection_id(service, &namespace)? != token.collection {
+        let message = format!("collection {} was created, dropped or replaced after the first step", namespace.1);
+        return Err(not_resumable(Error::conflict(message)));
+    }
+
+    let spec = UpdateSpec::new(service.parse_mode(model), modification);
+    let mut parts = Parts::new(service, namespace, spec, token.size)?;
+    if let Some(after) = &token.after {
+        parts.continue_at(after)?;
+    }
+
+    let context = numbered(service, &with_settings(context, &source.db, settings), &token.run, token.sequence);
+    let mut applied = None;
+    let has_more = parts.run_next(service, &context, &mut |part| applied = Some(part)).boxed().await;
+    let has_more = has_more.map_err(|error| name_time_limit(error, settings.time_limit))?;
+
+    token.size = parts.size();
+    // The part has exceeded a limit, and the next attempt is smaller.
+    let Some(part) = applied else { return Ok(Progress::new(&token, &digest, index)) };
+
+    Ok(Progress::after_step(token, &digest, part, parts.position().filter(|_| has_more)))
+}
+
+/// Names the option in the error of an atomic statement that would succeed in steps. `apply` stores its errors, so
+/// their text is extended only here.
+pub(super) fn suggest(error: Error) -> Error {
+    let has_too_many = error.message().contains(update_writes::ATOMIC_LIMIT) || error.operation() > Some(0);
+    if error.code() != ErrorCode::TooLarge || !has_too_many {
+        return error;
+    }
+
+    let mut body = error.into_body();
+    body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
+                           steps=start over HTTP or command_in_steps in the Rust client";
+    Error::from(body).with("steps", true)
+}
+
+/// A step reads the newest state, and its token takes the place of the caller's idempotency key.
+fn own_context(context: &Context) -> Result<Context> {
+    if context.transaction.is_some() {
+        return Err(statement::indivisible("a transaction is atomic", "run it outside the transaction"));
+    }
+    context.key()?;
+    Ok(Context { idempotency_key: Ok(None), ..context.for_copying() })
+}
+
+/// The context of one request of a run's session. It acknowledges the earlier ones, so only one result is stored.
+fn numbered(service: &Service, context: &Context, run: &str, sequence: u64) -> Context {
+    debug_assert!(sequence > 0);
+    let key = RequestKey::Session {
+        principal: context.principal.name.clone(),
+        session: format!("steps-{run}"),
+        sequence,
+        acked: sequence - 1,
+        hash: String::new(),
+    };
+    Context { idempotency_key: Ok(Some(key)), ..context.renewed(service) }
+}
+
+/// The outcome of the token's step, if `apply` has decided it. This node must be current.
+///
+/// # Errors
+/// `conflict` if the session can no longer tell whether the step has run.
+async fn stored_outcome(
+    service: &Service,
+    context: &Context,
+    token: &Token,
+    model: ValueModel,
+) -> Result<Option<Outcome>> {
+    let outcome = async |sequence| service.earlier_outcome(&numbered(service, context, &token.run, sequence)).await;
+
+    match outcome(token.sequence).await? {
+        Some(stored) if stored.replayed => Ok(Some(stored)),
+        Some(_) => {
+            Err(not_resumable(Error::conflict("the token is outdated, because later steps have run: use the newest")))
+        }
+        None if outcome(token.sequence - 1).await?.is_some() => Ok(None),
+        None => Err(not_resumable(forgotten(token, model))),
+    }
+}
+
+fn forgotten(token: &Token, model: ValueModel) -> Error {
+    let last = token.last_id(model).map(|id| format!(", the last with the _id {}", quote_for_model(&id, model)));
+    Error::conflict(format!(
+        "the token has expired, or is that of another user or cluster; it follows {} matching documents{}, and one \
+         further step may have been applied: finish with a condition that excludes the changed documents",
+        token.matched,
+        last.unwrap_or_default()
+    ))
+}
+
+fn not_resumable(error: Error) -> Error {
+    error.with("resumable", false)
+}
+
+/// A position means nothing in another collection of the same name.
+fn collection_id(service: &Service, (db, col): &Namespace) -> Result<Option<u64>> {
+    let state = service.cluster.state()?;
+    Ok(state.collection_at(db, col.as_str(), &state.approximate_pin()).id())
+}

@@ -1,0 +1,75 @@
+// Runs an update or a delete of any size, with one request for each step.
+//
+//   runInSteps(asked, { signal, onProgress })   { message, count, warning }; `asked.token` continues a run
+//   unfinished()                                { text, db, token, count } of the run that has not ended, or null
+//   unfinishedView(onContinue)                  says how much of that run is done, and offers to continue it
+
+import { storageKey } from "../../address.js";
+import { api, ApiError, session } from "../../api.js";
+import { button } from "../../dialog.js";
+import { h } from "../../dom.js";
+import { counted } from "../../format.js";
+
+// The token is stored before each step, so a run can also continue after a reload.
+const UNFINISHED = storageKey("jettra-steps");
+const TRANSIENT = ["busy", "no_leader", "timeout", "unavailable", "unreachable"];
+const MAX_ATTEMPTS = 5;
+const RETRY_DELAY_MS = 1000;
+
+export const unfinished = () => JSON.parse(sessionStorage.getItem(UNFINISHED));
+const forget = () => sessionStorage.removeItem(UNFINISHED);
+session.addEventListener("change", () => { if (session.mode === "signed-out" && session.hasLeft) forget(); });
+
+// A token's step is applied once, however often it is sent.
+async function send({ text, db, here }, options, signal) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await api.request("POST", "/api/command", { query: { db, tx: here?.tx, timeout: "60s", ...options }, body: { command: text }, signal });
+    } catch (error) {
+      if (error.message.startsWith("POST /api/command takes no parameter")) {
+        throw new ApiError("bad_request", "The node is older than 0.7.0, and cannot run a statement in steps.");
+      }
+      if (signal.aborted || attempt === MAX_ATTEMPTS || !TRANSIENT.includes(error.code)) throw error;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
+    }
+  }
+}
+
+export async function runInSteps(asked, { signal, onProgress }) {
+  let totals = { next: asked.token, count: asked.count };
+  let warning = null;
+  if (!asked.token) ({ data: totals, warning } = await send(asked, { steps: "start", strict: asked.isStrict ? "all" : null }, signal));
+
+  while (totals.next) {
+    const run = { text: asked.text, db: asked.db, token: totals.next, count: totals.count };
+    sessionStorage.setItem(UNFINISHED, JSON.stringify(run));
+    onProgress(run);
+    try {
+      totals = (await send(asked, { steps: run.token }, signal)).data;
+    } catch (error) {
+      if (error.details?.resumable === false) {
+        forget();
+        error.message += ` (${counted(run.count, "document")} done)`;
+      }
+      throw error;
+    }
+  }
+
+  forget();
+  return { message: totals.message, count: totals.count, warning };
+}
+
+export function unfinishedView(onContinue) {
+  const run = unfinished();
+  if (!run) return null;
+
+  const discard = () => {
+    forget();
+    view.remove();
+  };
+  const view = h("div", { class: "callout warn", id: "query-unfinished", role: "status" },
+    h("p", null, `This statement in ${run.db} is unfinished: ${counted(run.count, "document")} done, and one further step may have been applied. Continue changes no document twice.`),
+    h("pre", { class: "query-asked" }, run.text.trim()),
+    h("p", { class: "row" }, button("Continue", () => onContinue(run), "primary"), button("Leave it unfinished", discard)));
+  return view;
+}

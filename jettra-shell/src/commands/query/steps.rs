@@ -1,0 +1,124 @@
+//! `steps [--continue TOKEN] <statement>`
+
+use std::cell::Cell;
+
+use jettra_client::{Error, ReadOptions, Steps};
+use serde_json::json;
+
+use super::strict;
+use crate::commands::command::Command;
+use crate::failure::Failure;
+use crate::language::inspect;
+use crate::output::Report;
+use crate::output::progress::{Progress, with_progress};
+use crate::parameters::BoundQuery;
+use crate::shell::{Interruption, Shell};
+use crate::text::{self, counted};
+
+/// Runs an update or a delete of any size.
+pub const COMMAND: Command = Command {
+    name: "steps",
+    aliases: &[],
+    usage: "steps [--continue TOKEN] <UPDATE ..., DELETE ..., db.<col>.updateMany(...), ...>",
+    help: "run an update or a delete of any size in steps, which is not atomic; after a failure or Ctrl-C, it prints \
+           the command that continues it",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run(shell, arguments)),
+};
+
+async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+    let (token, query) = match *arguments {
+        ["sql", query] => (None, query),
+        ["--continue", token, "sql", query] => (Some(token), query),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+    let bound = shell.parameters.bind_query(query)?;
+    if let Some(warning) = inspect::warning(&bound.text) {
+        shell.confirm(&format!("{warning} It runs in steps, and is not atomic. Continue?"))?;
+    }
+
+    let mut steps = match token {
+        Some(token) => prepare(shell, shell.database()?, &bound, shell.reading()).resume(token),
+        None => start(shell, &bound).await?,
+    };
+
+    // A step that is abandoned keeps its token, so a signal need not wait for it.
+    let signals = shell.signals.clone();
+    let ended = tokio::select! {
+        biased;
+        _ = signals.wait() => Err(cancel(shell, "cancelled")),
+        done = finish(&mut steps) => done,
+    };
+    ended.map_err(|cause| unfinished(cause, &steps, query, token.is_some()))
+}
+
+fn prepare(shell: &Shell, database: &str, query: &BoundQuery<'_>, options: ReadOptions) -> Steps {
+    shell.client.database(database).reading(options).command_in_steps(&query.text).params(&query.values)
+}
+
+/// Checks the statement, and prints its warnings. No document is changed.
+async fn start(shell: &mut Shell, query: &BoundQuery<'_>) -> Result<Steps, Failure> {
+    let database = shell.database()?;
+    let check = async |options| {
+        let mut steps = prepare(shell, database, query, options);
+        steps.step().await.map(|_| steps)
+    };
+
+    let signals = shell.signals.clone();
+    let checked = tokio::select! {
+        biased;
+        checked = strict::send_with(shell, query, check) => Some(checked?),
+        _ = signals.wait() => None,
+    };
+    let Some(checked) = checked else { return Err(cancel(shell, "cancelled; nothing was changed")) };
+
+    if !checked.are_warnings_accepted {
+        shell.note_warnings(checked.output.warning(), &inspect::collections(&query.text), false).await;
+    }
+    Ok(checked.output)
+}
+
+async fn finish(steps: &mut Steps) -> Result<Report, Failure> {
+    let matched = Cell::new(0);
+    let all = async {
+        while steps.step().await? {
+            matched.set(steps.matched());
+        }
+        steps.run().await
+    };
+
+    let totals = with_progress("documents done", all, async || Some(Progress::Count(matched.get()))).await?;
+    Ok(Report::Confirmation(text::plain(&totals.message), json!(totals)))
+}
+
+fn cancel(shell: &mut Shell, message: &str) -> Failure {
+    shell.interruption = Some(Interruption::Cancellation);
+    Failure::Message(message.into())
+}
+
+/// Adds how much was done, and the command that does the rest.
+fn unfinished(cause: Failure, steps: &Steps, query: &str, is_resumed: bool) -> Failure {
+    let (is_in_doubt, is_resumable) = match &cause {
+        Failure::Client(error @ Error::Server { details, .. }) => {
+            (error.outcome_unknown(), !details.contains_key("resumable"))
+        }
+        Failure::Client(error) => (error.outcome_unknown(), true),
+        _ => (true, true),
+    };
+
+    let count = steps.matched();
+    // Only a response has the totals of an earlier run.
+    let mut effect = match count {
+        0 if is_resumed => "any earlier steps remain applied".to_owned(),
+        _ => format!("{} done", counted(count, "document")),
+    };
+    if is_in_doubt {
+        effect += ", and one further step may have been applied";
+    }
+
+    let cause = Box::new(Failure::Partial { cause: Box::new(cause), count, effect });
+    match steps.token().filter(|_| is_resumable) {
+        Some(token) => Failure::Resumable { cause, token: token.to_owned(), statement: query.to_owned() },
+        None => *cause,
+    }
+}

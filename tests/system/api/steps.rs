@@ -1,0 +1,295 @@
+//! Updates and deletes that the client runs in steps. `tests/shell/scripting/steps.rs` has those across leader kills.
+
+use jettra_client::{ErrorCode, JettraClient};
+use serde_json::{Value, json};
+
+use crate::common::{Answer, Node};
+use crate::compatibility::levels::node_at_level;
+use crate::requests::{begin, client_of, run, run_ok};
+
+const DOCUMENTS: u64 = 600;
+const INCREMENT: &str = "UPDATE c SET n = n + 1 WHERE TRUE";
+
+/// A node on which a step has about 100 documents, with the databases `json` and `bson`.
+async fn node_with_small_steps() -> Node {
+    let node = Node::standalone(json!({"MaxBodyBytes": 32 << 10})).await;
+    for model in ["json", "bson"] {
+        node.post("/api/dbs", json!({"name": model, "model": model})).await.ok();
+        fill(&node, model, "c").await;
+    }
+    node
+}
+
+/// The ids are in the opposite order of the inserts.
+async fn fill(node: &Node, db: &str, col: &str) {
+    let document = |n| json!({"_id": format!("{:04}", DOCUMENTS - n), "n": 0, "serial": n, "pad": "x".repeat(120)});
+    let documents: Vec<Value> = (0..DOCUMENTS).map(document).collect();
+    for batch in documents.chunks(100) {
+        node.post(&format!("/api/docs?db={db}&col={col}"), json!(batch)).await.ok();
+    }
+}
+
+async fn step(node: &Node, db: &str, statement: &str, token: &Value) -> Answer {
+    run(node, &format!("{db}&timeout=60&steps={}", token.as_str().unwrap()), statement).await
+}
+
+async fn start(node: &Node, db: &str, statement: &str) -> Value {
+    let started = step(node, db, statement, &json!("start")).await.ok();
+    assert_eq!(started["count"], 0);
+    started["next"].clone()
+}
+
+/// Sends tokens until a response has none or is an error. Returns that response with its token.
+async fn follow(node: &Node, db: &str, statement: &str, mut token: Value) -> (Answer, Value) {
+    loop {
+        let response = step(node, db, statement, &token).await;
+        match response.success().ok().and_then(|body| body.get("next").cloned()) {
+            Some(next) => token = next,
+            None => return (response, token),
+        }
+    }
+}
+
+async fn run_in_steps(node: &Node, db: &str, statement: &str) -> Value {
+    follow(node, db, statement, start(node, db, statement).await).await.0.ok()
+}
+
+async fn count_where(node: &Node, db: &str, from_where: &str) -> Value {
+    run_ok(node, db, &format!("SELECT COUNT(*) AS n FROM {from_where}")).await[0]["n"].clone()
+}
+
+#[track_caller]
+fn assert_error(response: &Answer, code: &str, part: &str) -> Value {
+    let error = response.error(code);
+    assert!(error["message"].as_str().unwrap().contains(part), "{error}");
+    error
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_is_applied_once_however_often_its_token_is_sent() {
+    let node = node_with_small_steps().await;
+    for db in ["json", "bson"] {
+        run_ok(&node, db, "db.createCollection('ordered', {insertionOrder: true})").await;
+        fill(&node, db, "ordered").await;
+
+        for col in ["c", "ordered"] {
+            // The update moves each document ahead in the index that finds it.
+            run_ok(&node, db, &format!("CREATE INDEX by_n ON {col} (n)")).await;
+            let statement = format!("UPDATE {col} SET n = n + 1 WHERE n >= 0");
+            let first = start(&node, db, &statement).await;
+            assert_eq!(count_where(&node, db, &format!("{col} WHERE n = 0")).await, DOCUMENTS);
+
+            let mut token = first.clone();
+            let mut steps = 0;
+            let totals = loop {
+                let (one, other) =
+                    tokio::join!(step(&node, db, &statement, &token), step(&node, db, &statement, &token));
+                let totals = one.ok();
+                assert_eq!(other.ok(), totals);
+                assert_eq!(step(&node, db, &statement, &token).await.ok(), totals);
+                steps += 1;
+                let Some(next) = totals.get("next") else { break totals };
+                token = next.clone();
+            };
+
+            assert!(steps > 3, "{steps}");
+            assert_eq!([&totals["count"], &totals["modified"]], [DOCUMENTS; 2]);
+            assert_error(&step(&node, db, &statement, &first).await, "conflict", "outdated");
+            assert_eq!(count_where(&node, db, &format!("{col} WHERE n = 1")).await, DOCUMENTS);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_default_stays_atomic_and_its_error_names_the_option() {
+    let node = node_with_small_steps().await;
+    for statement in [INCREMENT, "DELETE FROM c WHERE TRUE", "db.c.updateMany({}, {$inc: {n: 1}})"] {
+        let error = assert_error(&run(&node, "json", statement).await, "too_large", "steps=start");
+        assert_eq!(error["steps"], true);
+    }
+    let returning = run(&node, "json", &format!("{INCREMENT} RETURNING n")).await;
+    assert_eq!(returning.error("too_large").get("steps"), None);
+    assert_eq!(count_where(&node, "json", "c WHERE n = 0").await, DOCUMENTS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_form_has_the_effect_of_the_atomic_statement() {
+    let node = node_with_small_steps().await;
+    for db in ["json", "bson"] {
+        // All steps have the time of the start.
+        for statement in [
+            "UPDATE c SET at = NOW() WHERE TRUE",
+            "db.c.updateMany({}, {$set: {at: new Date()}})",
+            "db.c.updateMany({}, [{$set: {at: '$$NOW'}}])",
+            "db.c.updateMany({}, [{$set: {at: '$$time'}}], {let: {time: '$$NOW'}})",
+        ] {
+            assert_eq!(run_in_steps(&node, db, statement).await["modified"], DOCUMENTS, "{statement}");
+            let times = run_ok(&node, db, "db.c.distinct('at')").await;
+            assert_eq!(times.as_array().unwrap().len(), 1, "{statement}: {times}");
+        }
+
+        let upsert = "db.c.updateMany({serial: -1}, {$set: {_id: 'new'}}, {upsert: true})";
+        assert_eq!(run_in_steps(&node, db, upsert).await["upserted"], "new");
+        let by_id = run_in_steps(&node, db, "DELETE FROM c WHERE _id = 'new'").await;
+        assert_eq!(by_id["message"], "1 document deleted");
+        assert_eq!(run_in_steps(&node, db, "db.missing.deleteMany({})").await["count"], 0);
+
+        let unchanged = run_in_steps(&node, db, "UPDATE c SET n = 0 WHERE TRUE").await;
+        assert_eq!([&unchanged["count"], &unchanged["modified"]], [DOCUMENTS, 0]);
+        assert_eq!(run_in_steps(&node, db, "db.c.remove({serial: {$gte: 10}})").await["count"], DOCUMENTS - 10);
+        assert_eq!(count_where(&node, db, "c").await, 10);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_statement_that_cannot_be_split_is_rejected_before_any_write() {
+    let node = node_with_small_steps().await;
+    for db in ["json", "bson"] {
+        let in_steps = format!("{db}&steps=start");
+        for (statement, reason) in [
+            ("UPDATE c SET n = 1 WHERE serial > (SELECT AVG(serial) FROM c)", "subquery"),
+            ("DELETE FROM c WHERE TRUE RETURNING n", "RETURNING"),
+            ("db.c.updateMany({}, {$set: {n: ObjectId()}})", "generated value"),
+            ("db.c.updateMany({}, [{$set: {n: '$$r'}}], {let: {r: {$rand: {}}}})", "generated value"),
+            ("db.c.updateOne({}, {$set: {n: 1}})", "can be split"),
+            ("db.c.bulkWrite([{deleteMany: {filter: {}}}])", "can be split"),
+            ("db.runCommand({delete: 'c', deletes: [{q: {}, limit: 0}]})", "can be split"),
+            ("INSERT INTO c SELECT n FROM c", "can be split"),
+            ("db.c.drop()", "can be split"),
+            ("SELECT * FROM c", "can be split"),
+        ] {
+            assert_error(&run(&node, &in_steps, statement).await, "bad_request", reason);
+        }
+
+        let in_transaction = format!("{in_steps}&tx={}", begin(&node).await);
+        assert_error(&run(&node, &in_transaction, INCREMENT).await, "bad_request", "a transaction is atomic");
+        assert_error(&run(&node, &format!("{in_steps}&format=csv"), INCREMENT).await, "bad_request", "no rows");
+        assert_eq!(count_where(&node, db, "c WHERE n = 0").await, DOCUMENTS);
+        assert_eq!(count_where(&node, db, "c").await, DOCUMENTS);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn names_and_types_are_checked_in_all_matches_and_only_at_the_start() {
+    let node = node_with_small_steps().await;
+    for db in ["json", "bson"] {
+        // Only the last step would meet this document.
+        run_ok(&node, db, "db.c.insertOne({_id: 'z', n: 0, Paid: true, zip: 10115})").await;
+        for (strict, statement, reason) in [
+            ("false", "UPDATE c SET n = 1 WHERE paid IS NULL", "case-sensitive"),
+            ("true", "UPDATE c SET n = 1 WHERE nothing IS NULL", "strict mode"),
+            ("all", "UPDATE c SET n = 1 WHERE zip IS NULL OR zip <> TRUE", "strict mode"),
+        ] {
+            let rejected = run(&node, &format!("{db}&steps=start&strict={strict}"), statement).await;
+            assert_error(&rejected, "bad_request", reason);
+        }
+        let warned = run(&node, &format!("{db}&steps=start"), "UPDATE c SET n = 1 WHERE serial <> TRUE").await;
+        assert!(warned.header("x-jettra-warning").unwrap().contains("serial"));
+        assert_eq!(count_where(&node, db, "c WHERE n = 0").await, DOCUMENTS + 1);
+
+        // The first step deletes the only document that has the field.
+        run_ok(&node, db, "db.c.insertOne({_id: '0', keep: null})").await;
+        let strictly = format!("{db}&strict=all");
+        assert_eq!(run_in_steps(&node, &strictly, "DELETE FROM c WHERE keep IS NULL").await["count"], DOCUMENTS + 2);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_token_of_a_failed_step_continues_once_the_cause_is_gone() {
+    let node = node_with_small_steps().await;
+    let statement = "UPDATE c SET n = n + 1, u = serial WHERE serial + 1 > 0";
+    run_ok(&node, "json", "db.c.createIndex({u: 1}, {unique: true, sparse: true})").await;
+    run_ok(&node, "json", "db.c.insertOne({_id: 'duplicate', u: 300})").await;
+    run_ok(&node, "json", "db.c.updateOne({serial: 50}, {$set: {n: 'text'}})").await;
+
+    // `apply` stores this error, and the node raises the next one itself.
+    let (failure, token) = follow(&node, "json", statement, start(&node, "json", statement).await).await;
+    assert_error(&failure, "conflict", "unique");
+    let done = count_where(&node, "json", "c WHERE n = 1").await.as_u64().unwrap();
+    assert!((1..300).contains(&done), "{done}");
+
+    run_ok(&node, "json", "db.c.deleteOne({_id: 'duplicate'})").await;
+    let (failure, token) = follow(&node, "json", statement, token).await;
+    failure.error("bad_request");
+
+    run_ok(&node, "json", "db.c.updateOne({serial: 50}, {$set: {n: 0}})").await;
+    assert_eq!(follow(&node, "json", statement, token).await.0.ok()["count"], DOCUMENTS);
+    assert_eq!(count_where(&node, "json", "c WHERE n = 1").await, DOCUMENTS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_that_cannot_continue_safely_changes_nothing() {
+    let node = node_with_small_steps().await;
+    let token = start(&node, "json", INCREMENT).await;
+    let assert_final =
+        |response: Answer, code, part| assert_eq!(assert_error(&response, code, part)["resumable"], false);
+
+    let damaged = json!(token.as_str().unwrap().replacen(".2.", ".3.", 1));
+    for (db, statement, token) in [
+        ("json", INCREMENT, &damaged),
+        ("json", INCREMENT, &json!("true")),
+        ("json", "UPDATE c SET n = n + 2 WHERE TRUE", &token),
+        ("bson", INCREMENT, &token),
+    ] {
+        assert_final(step(&node, db, statement, token).await, "bad_request", "not a token of this statement");
+    }
+
+    // Its response is lost, and other clients then displace the session of the run.
+    let first = step(&node, "json", &format!("/* again */ {INCREMENT}\n"), &token).await.ok();
+    node.put("/api/cluster/settings", json!({"maxSessions": 100})).await.ok();
+    for session in 0..300 {
+        let request = node.request("POST", "/api/doc?db=json&col=other").body("{}");
+        node.send(request.header("Jettra-Session", format!("s{session};1;0"))).await.ok();
+    }
+    assert_final(step(&node, "json", INCREMENT, &token).await, "conflict", "expired");
+    assert_final(step(&node, "json", INCREMENT, &first["next"]).await, "conflict", "the last with the _id");
+    assert_eq!(count_where(&node, "json", "c WHERE n = 1").await, first["count"]);
+    assert_eq!(count_where(&node, "json", "c WHERE n > 1").await, 0);
+
+    let token = start(&node, "bson", INCREMENT).await;
+    run_ok(&node, "bson", "db.c.drop()").await;
+    fill(&node, "bson", "c").await;
+    assert_final(step(&node, "bson", INCREMENT, &token).await, "conflict", "replaced");
+    assert_eq!(count_where(&node, "bson", "c WHERE n = 0").await, DOCUMENTS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn steps_need_the_level_that_stores_their_position() {
+    let root = tempfile::tempdir().unwrap();
+    let node = node_at_level(root.path(), 7).await;
+    fill(&node, "d", "c").await;
+    assert_error(&run(&node, "d&steps=start", INCREMENT).await, "conflict", "feature level 8");
+
+    node.post("/api/cluster/upgrade", json!({"featureLevel": 8})).await.ok();
+    assert_eq!(run_in_steps(&node, "d", INCREMENT).await["modified"], DOCUMENTS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_client_resumes_the_steps_of_a_collection() {
+    let node = node_with_small_steps().await;
+    let update = |client: JettraClient| {
+        let documents =
+            client.database("bson").collection::<Value>("c").collation(json!({"locale": "en", "strength": 1}));
+        documents.update_many_in_steps(json!({"pad": "X".repeat(120)}), json!({"$inc": {"n": 1}}))
+    };
+
+    let mut steps = update(client_of(&node));
+    assert!(steps.step().await.unwrap());
+    let token = steps.token().unwrap().to_owned();
+    assert!(steps.step().await.unwrap());
+    assert_eq!(count_where(&node, "bson", "c WHERE n = 1").await, steps.matched());
+
+    let mut resumed = update(client_of(&node)).resume(token);
+    assert_eq!(resumed.run().await.unwrap().modified, Some(DOCUMENTS));
+    assert_eq!((resumed.step().await.unwrap(), resumed.token()), (false, None));
+    assert_eq!(count_where(&node, "bson", "c WHERE n = 1").await, DOCUMENTS);
+
+    let client = client_of(&node);
+    let transaction = client.begin().await.unwrap();
+    let rejected = transaction.client().database("bson").command_in_steps(INCREMENT).run().await.unwrap_err();
+    assert_eq!(rejected.code(), Some(ErrorCode::BadRequest));
+
+    let documents = client.database("bson").collection::<Value>("c");
+    assert!(matches!(documents.delete_many_in_steps("{").run().await, Err(jettra_client::Error::InvalidInput { .. })));
+    assert_eq!(documents.delete_many_in_steps("{}").run().await.unwrap().count, Some(DOCUMENTS));
+}
