@@ -1,4 +1,4 @@
-//! Contenders that take one lock and release it at once.
+//! Contenders that take one lock again and again.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -6,14 +6,15 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use jettra_client::JettraClient;
+use jettra_client::{JettraClient, Lock};
 use serde_json::{Value, json};
-use tokio::task::JoinSet;
 
 use crate::drivers::{Driver as _, Etcd};
 use crate::{Protocol, Result};
 
 const LOCK: &str = "bench";
+/// The contender that uses the address of `--far`.
+const FAR: u8 = 1;
 
 #[derive(Debug, Args)]
 pub struct Contention {
@@ -27,14 +28,27 @@ pub struct Contention {
     /// Let the contenders share one Rust client, as the tasks of one process do
     #[arg(long)]
     shared: bool,
+    /// Wait in the lock's queue, as etcd's contenders always do
+    #[arg(long)]
+    fair: bool,
+    /// The time for which a contender holds the lock
+    #[arg(long, default_value_t = 0)]
+    hold_ms: u64,
+    /// The address of the leader for one of the contenders, such as that of a relay
+    #[arg(long, conflicts_with = "shared")]
+    far: Option<SocketAddr>,
 }
 
 #[derive(Default)]
 struct Tally {
+    work: Duration,
     is_held: AtomicBool,
     last_holder: AtomicU8,
     /// Acquisitions by another contender than the last holder.
     handovers: AtomicU64,
+    /// JettraDB's tokens are log indexes. Zero means none.
+    first_token: AtomicU64,
+    last_token: AtomicU64,
 }
 
 impl Tally {
@@ -47,45 +61,74 @@ impl Tally {
             self.handovers.fetch_add(1, Ordering::Relaxed);
         }
 
-        tokio::task::yield_now().await;
+        match self.work {
+            Duration::ZERO => tokio::task::yield_now().await,
+            work => tokio::time::sleep(work).await,
+        }
         self.is_held.store(false, Ordering::Relaxed);
         Ok(())
+    }
+
+    fn record_token(&self, token: u64) {
+        if self.last_token.swap(token, Ordering::Relaxed) == 0 {
+            self.first_token.store(token, Ordering::Relaxed);
+        }
     }
 }
 
 pub async fn run(contention: Contention) -> Result<Value> {
-    let address = contention.address;
-    let connect = || JettraClient::builder().url(format!("http://{address}")).build();
-    let shared_client = connect()?;
+    // Discovery would lead the far contender around its relay.
+    let lock_at = |address: SocketAddr| -> Result<Lock> {
+        let client = JettraClient::builder().url(format!("http://{address}")).configured_urls_only(true).build()?;
+        let lock = client.database("bench").lock(LOCK);
+        Ok(if contention.fair { lock.fair() } else { lock })
+    };
+    let shared_lock = lock_at(contention.address)?;
 
-    let tally = Arc::new(Tally::default());
+    let tally = Arc::new(Tally { work: Duration::from_millis(contention.hold_ms), ..Tally::default() });
     let started = Instant::now();
     let end = started + Duration::from_secs(contention.seconds);
 
-    let mut contenders = JoinSet::new();
+    let mut contenders = Vec::new();
     for contender in 1..=contention.contenders {
+        let address = contention.far.filter(|_| contender == FAR).unwrap_or(contention.address);
         let tally = tally.clone();
-        match contention.protocol {
-            Protocol::Http if contention.shared => {
-                contenders.spawn(contend(shared_client.clone(), contender, tally, end))
-            }
-            Protocol::Http => contenders.spawn(contend(connect()?, contender, tally, end)),
-            Protocol::Etcd => contenders.spawn(contend_in_etcd(address, contender, tally, end)),
+        contenders.push(match contention.protocol {
+            Protocol::Http if contention.shared => tokio::spawn(contend(shared_lock.clone(), contender, tally, end)),
+            Protocol::Http => tokio::spawn(contend(lock_at(address)?, contender, tally, end)),
+            Protocol::Etcd => tokio::spawn(contend_in_etcd(address, contender, tally, end)),
             Protocol::Mongo | Protocol::Postgres => return Err("only http and etcd have locks".into()),
-        };
+        });
     }
 
-    let turns = contenders.join_all().await.into_iter().collect::<Result<Vec<u64>>>()?;
-    let rate = tally.handovers.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64();
-    Ok(json!({"handoversPerSecond": rate, "fewestTurns": turns.iter().min(), "mostTurns": turns.iter().max()}))
+    let mut turns = Vec::new();
+    for contender in contenders {
+        turns.push(contender.await??);
+    }
+    let total = turns.iter().sum::<u64>() as f64;
+
+    let mut result = json!({
+        "handoversPerSecond": tally.handovers.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64(),
+        "fewestTurns": turns.iter().min(),
+        "mostTurns": turns.iter().max(),
+        "meanTurns": total / turns.len() as f64,
+    });
+    if contention.far.is_some() {
+        result["farTurns"] = turns[usize::from(FAR) - 1].into();
+    }
+    let entries = tally.last_token.load(Ordering::Relaxed) - tally.first_token.load(Ordering::Relaxed);
+    if entries > 0 {
+        result["entriesPerTurn"] = (entries as f64 / (total - 1.0)).into();
+    }
+    Ok(result)
 }
 
 /// Returns how often this contender got the lock.
-async fn contend(client: JettraClient, contender: u8, tally: Arc<Tally>, end: Instant) -> Result<u64> {
-    let lock = client.database("bench").lock(LOCK);
+async fn contend(lock: Lock, contender: u8, tally: Arc<Tally>, end: Instant) -> Result<u64> {
     let mut turns = 0;
     while Instant::now() < end {
         let guard = lock.acquire().await?;
+        tally.record_token(guard.token());
         tally.hold(contender).await?;
         guard.release().await?;
         turns += 1;

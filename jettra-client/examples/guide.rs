@@ -3,8 +3,8 @@
 
 use futures_util::TryStreamExt;
 use jettra_client::{
-    BatchOperation, ColumnType, CsvOptions, ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, WatchOptions,
-    WriteOptions,
+    BatchOperation, ColumnType, CsvOptions, ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, ValueModel,
+    WatchOptions, WriteOptions,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -62,9 +62,20 @@ async fn main() -> jettra_client::Result<()> {
         .await?;
     println!("sold: {sold}");
 
-    let guard = client.database("shop").lock("inventory").acquire().await?;
+    let lock = client.database("shop").lock("inventory").fair().model(ValueModel::Json);
+    let guard = lock.acquire().await?;
     let write = BatchOperation::patch(&stock, "pen", json!({"counted": true}));
     client.write_batch([guard.check(), write]).await?;
+    guard.release().await?;
+
+    let guard = lock.acquire().await?;
+    guard
+        .run_transaction(async |tx| {
+            let shop = tx.database("shop");
+            let items = shop.collection::<Item>("stock").count(json!({})).await?;
+            shop.collection("inventories").save(&json!({"items": items})).await
+        })
+        .await?;
     guard.release().await?;
 
     stock.ensure_index(&IndexSpec::ascending("left")).await?;

@@ -10,6 +10,9 @@ use crate::values::Date;
 pub(crate) const COLLECTION: &str = "jettra_locks";
 /// With these prefixes, an id has the same text in both value models.
 pub(crate) const LOCK_PREFIX: &str = "lock:";
+pub(crate) const QUEUE_COLLECTION: &str = "jettra_lock_queue";
+/// The id of a ticket is `ticket:NAME:UNIQUE`, and the last part has no colon.
+pub(crate) const TICKET_PREFIX: &str = "ticket:";
 
 /// The state of a held lock, as a contender has read it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

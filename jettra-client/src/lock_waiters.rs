@@ -1,15 +1,28 @@
 //! The table of the tasks of one client that wait for locks. `lock::waiters` does the waiting.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
-use crate::lock_state::Observation;
+use crate::lock_state::{LOCK_PREFIX, Observation, TICKET_PREFIX};
 
 /// Beyond this number of observed locks, the least recently read one is forgotten.
 const MAX_OBSERVED_LOCKS: usize = 4_096;
+/// Beyond this number of databases with locks, all are forgotten.
+const MAX_KNOWN_DATABASES: usize = 4_096;
+/// A waiter that falls further behind reads the queue again.
+const MAX_PENDING_DEPARTURES: usize = 1_024;
+
+/// The deletions that a watch reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Feed {
+    /// Those of lock documents.
+    Releases,
+    /// Those of tickets in the queues of fair locks.
+    Departures,
+}
 
 /// The waiters of one client.
 #[derive(Default)]
@@ -17,6 +30,8 @@ pub(crate) struct Waiters {
     by_database: Mutex<HashMap<String, DatabaseWaiters>>,
     /// By database and name. An entry outlasts its waiters, so waits that are each shorter than a period still add up.
     observed: Mutex<HashMap<(String, String), Observed>>,
+    /// The databases in which the collection of locks has been seen.
+    with_locks: Mutex<HashSet<String>>,
 }
 
 struct Observed {
@@ -27,7 +42,8 @@ struct Observed {
 
 #[derive(Default)]
 struct DatabaseWaiters {
-    is_watched: bool,
+    /// The running watches, each with the time until which it is needed.
+    watches: HashMap<Feed, Instant>,
     /// By the name of the lock. The last waiter removes its entry.
     locks: HashMap<String, LockWaiters>,
 }
@@ -42,6 +58,26 @@ pub(crate) struct Signals {
     /// Held by the one waiter that contends with other clients.
     pub(crate) turn: tokio::sync::Mutex<()>,
     pub(crate) released: Notify,
+    departures: Mutex<Option<mpsc::Sender<String>>>,
+}
+
+impl Signals {
+    /// Returns the ids of the tickets that are deleted from now on. The channel closes if one may have been missed. Only
+    /// the waiter that has the turn may listen.
+    pub(crate) fn listen_for_departures(&self) -> mpsc::Receiver<String> {
+        let (sender, receiver) = mpsc::channel(MAX_PENDING_DEPARTURES);
+        *self.departures.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        receiver
+    }
+
+    fn notify(&self, feed: Feed, id: Option<&str>) {
+        if feed == Feed::Releases {
+            return self.released.notify_one();
+        }
+
+        let mut departures = self.departures.lock().unwrap_or_else(PoisonError::into_inner);
+        departures.take_if(|sender| id.is_none_or(|id| sender.try_send(id.to_owned()).is_err()));
+    }
 }
 
 impl Waiters {
@@ -69,13 +105,35 @@ impl Waiters {
         });
     }
 
-    pub(crate) fn any_in(&self, database: &str) -> bool {
-        self.update(database, |waiters| !waiters.locks.is_empty())
+    /// Records that a watch is needed `until` that time. Returns whether the caller must start it.
+    pub(crate) fn need_watch(&self, database: &str, feed: Feed, until: Instant) -> bool {
+        self.update(database, |waiters| {
+            let previous = waiters.watches.get(&feed).copied();
+            waiters.watches.insert(feed, previous.map_or(until, |previous| previous.max(until)));
+            previous.is_none()
+        })
     }
 
-    /// Records whether a task watches the locks of `database`, and returns the previous value.
-    pub(crate) fn set_watched(&self, database: &str, is_watched: bool) -> bool {
-        self.update(database, |waiters| std::mem::replace(&mut waiters.is_watched, is_watched))
+    pub(crate) fn is_watch_needed(&self, database: &str, feed: Feed) -> bool {
+        self.update(database, |waiters| {
+            !waiters.locks.is_empty() && waiters.watches.get(&feed).is_some_and(|until| Instant::now() < *until)
+        })
+    }
+
+    pub(crate) fn end_watch(&self, database: &str, feed: Feed) {
+        self.update(database, |waiters| waiters.watches.remove(&feed));
+    }
+
+    pub(crate) fn has_locks(&self, database: &str) -> bool {
+        self.with_locks.lock().unwrap_or_else(PoisonError::into_inner).contains(database)
+    }
+
+    pub(crate) fn record_locks(&self, database: &str) {
+        let mut with_locks = self.with_locks.lock().unwrap_or_else(PoisonError::into_inner);
+        if with_locks.len() >= MAX_KNOWN_DATABASES {
+            with_locks.clear();
+        }
+        with_locks.insert(database.to_owned());
     }
 
     /// Records a state that has just been read, and returns when this client first read it.
@@ -95,13 +153,20 @@ impl Waiters {
         first_read
     }
 
-    /// Wakes the contender for one lock, or those for all locks of the database.
-    pub(crate) fn notify(&self, database: &str, name: Option<&str>) {
+    /// Reports a deleted document to the contender for its lock. Without an id, any document may have been deleted.
+    pub(crate) fn notify(&self, database: &str, feed: Feed, id: Option<&str>) {
         let databases = self.databases();
         let Some(waiters) = databases.get(database) else { return };
-        match name {
-            Some(name) => waiters.locks.get(name).into_iter().for_each(|lock| lock.signals.released.notify_one()),
-            None => waiters.locks.values().for_each(|lock| lock.signals.released.notify_one()),
+        let Some(id) = id else { return waiters.locks.values().for_each(|lock| lock.signals.notify(feed, None)) };
+
+        let name = match feed {
+            Feed::Releases => id.strip_prefix(LOCK_PREFIX),
+            Feed::Departures => {
+                id.strip_prefix(TICKET_PREFIX).and_then(|rest| rest.rsplit_once(':')).map(|(name, _)| name)
+            }
+        };
+        if let Some(lock) = name.and_then(|name| waiters.locks.get(name)) {
+            lock.signals.notify(feed, Some(id));
         }
     }
 
@@ -111,7 +176,7 @@ impl Waiters {
         let waiters = databases.entry(database.to_owned()).or_default();
         let result = change(waiters);
 
-        if !waiters.is_watched && waiters.locks.is_empty() {
+        if waiters.watches.is_empty() && waiters.locks.is_empty() {
             databases.remove(database);
         }
         result

@@ -129,6 +129,7 @@ fn run(mut cli: Cli, matches: &ArgMatches, parameters: Parameters) -> Result<u8,
         }
         Some(Task::Lock(options)) => {
             let settings = cli::settings(&options.connection, options.connection.url.as_deref())?;
+            lock::block_job_control()?;
             return runtime()?.block_on(lock::run(&options, settings));
         }
         #[cfg(feature = "migrate")]

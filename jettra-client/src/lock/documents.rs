@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
-use super::waiters::Queue;
-use crate::api::{BatchOperation, Collection, batch_request};
+use super::waiters::Waiter;
+use crate::api::{BatchOperation, Collection, Database, batch_request};
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::lock_state::{COLLECTION, LOCK_PREFIX, LockCheck, Observation};
@@ -101,8 +101,12 @@ impl LockDocuments {
         &self.name
     }
 
-    pub(super) fn queue(&self) -> Result<Queue> {
-        Queue::join(&self.client, self.locks.database_name(), &self.name)
+    pub(super) fn database(&self) -> Database {
+        self.client.database(self.locks.database_name())
+    }
+
+    pub(super) fn waiter(&self) -> Result<Waiter> {
+        Waiter::join(&self.client, self.locks.database_name(), &self.name)
     }
 
     pub(super) async fn holder(&self) -> Result<Option<LockHolder>> {
@@ -162,11 +166,17 @@ impl LockDocuments {
 
     /// Frees the lock if it is still held with `token`.
     pub(super) async fn release(&self, token: u64) -> Result<()> {
+        self.release_with(token, None).await.map(drop)
+    }
+
+    /// Like [`release`](Self::release), with a further operation in its batch. Returns whether the batch was applied.
+    pub(super) async fn release_with(&self, token: u64, further: Option<BatchOperation>) -> Result<bool> {
         let lock = BatchOperation::delete(&self.locks, &self.lock_id()).if_rev(token);
         let renewal = BatchOperation::delete(&self.renewals, &self.renewal_id());
+        let operations = [lock, renewal].into_iter().chain(further).collect();
 
-        let request = Request { safety: Safety::Idempotent, ..batch_request(vec![lock, renewal])? };
-        self.send(request.lane(Lane::Completion).operation("releaseLock")).await.map(drop)
+        let request = Request { safety: Safety::Idempotent, ..batch_request(operations)? };
+        Ok(self.send(request.lane(Lane::Completion).operation("releaseLock")).await?.is_some())
     }
 
     pub(super) fn check(&self, token: u64) -> BatchOperation {

@@ -6,7 +6,8 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use super::Lock;
+use super::queue::Ticket;
+use super::{Lock, is_rejection};
 use crate::api::BatchOperation;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
@@ -28,6 +29,8 @@ pub struct LockGuard {
     renewals: AbortHandle,
     /// For a drop on a thread without a runtime.
     runtime: tokio::runtime::Handle,
+    /// The holder's place in the queue of a fair lock.
+    ticket: Option<Ticket>,
     is_released: bool,
 }
 
@@ -57,7 +60,13 @@ impl LockGuard {
         let (sender, expiry) = watch::channel(lock.expiry(sent));
         let renewals = tokio::spawn(renew_until_lost(lock.clone(), token, count, sent, sender)).abort_handle();
         let runtime = tokio::runtime::Handle::current();
-        Ok(Some(LockGuard { lock, token, expiry, renewals, runtime, is_released: false }))
+        Ok(Some(LockGuard { lock, token, expiry, renewals, runtime, ticket: None, is_released: false }))
+    }
+
+    /// Keeps a ticket until the release, so that its deletion tells the next waiter that the lock is free.
+    pub(super) fn keep(&mut self, mut ticket: Ticket) {
+        ticket.stop_renewals();
+        self.ticket = Some(ticket);
     }
 
     /// The fencing token, which is greater than that of every earlier holder. Another system can use it to reject the
@@ -114,7 +123,18 @@ impl LockGuard {
 
         let documents = self.lock.documents.clone();
         let token = self.token;
-        async move { documents.release(token).await }
+        let ticket = self.ticket.take();
+        async move {
+            let Some(mut ticket) = ticket else { return documents.release(token).await };
+            match documents.release_with(token, Some(ticket.removal())).await {
+                Ok(true) => ticket.forget(),
+                Ok(false) => ticket.leave().await,
+                // A fault of the queue must not keep the lock taken.
+                Err(error) if is_rejection(&error) => documents.release(token).await?,
+                Err(error) => return Err(error),
+            }
+            Ok(())
+        }
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! - `documents`: the two documents of a lock, and the conditional batches that change them
 //! - `guard`: a held lock, and its renewal
+//! - `queue`: the order of the waiters for a fair lock
+//! - `storage`: the database of a lock, and its value model
 //! - `waiters`: the tasks of one client that wait for a release
 //!
 //! Safety rests on one rule: the token is the revision of the lock document, and a guarded write checks that revision.
@@ -9,19 +11,28 @@
 
 mod documents;
 mod guard;
+mod queue;
+mod storage;
 mod waiters;
 
+use std::pin::pin;
 use std::time::Duration;
 
 use documents::LockDocuments;
 pub use documents::{LockHolder, LockStatus};
+use futures_util::FutureExt as _;
+use futures_util::future::{Either, select};
 pub use guard::LockGuard;
+use queue::{Ticket, Turn};
+use storage::Missing;
 use tokio::time::Instant;
+use waiters::Waiter;
 
 use crate::api::{BatchOperation, Database};
 use crate::error::{Error, Result};
 use crate::lock_state::Observation;
 use crate::task::uncancelled;
+use crate::wire::{ErrorCode, ValueModel};
 
 const DEFAULT_PERIOD: Duration = Duration::from_secs(15);
 const MIN_PERIOD: Duration = Duration::from_millis(100);
@@ -54,13 +65,16 @@ pub struct Lock {
     documents: LockDocuments,
     holder_name: String,
     period: Duration,
+    is_fair: bool,
+    model: Option<ValueModel>,
 }
 
 impl Database {
     /// Returns a handle to a lock without sending a request. Locks are stored in the collection `jettra_locks`.
     pub fn lock(&self, name: impl Into<String>) -> Lock {
         let documents = LockDocuments::new(&self.client().outside(), self.name(), name.into());
-        Lock { documents, holder_name: format!("process {}", std::process::id()), period: DEFAULT_PERIOD }
+        let holder_name = format!("process {}", std::process::id());
+        Lock { documents, holder_name, period: DEFAULT_PERIOD, is_fair: false, model: None }
     }
 
     /// Lists the locks that have not been released, by name.
@@ -96,33 +110,68 @@ impl Lock {
         self
     }
 
+    /// Makes [`acquire`](Lock::acquire) wait in a queue, so that clients get the lock in the order of their arrival. Without
+    /// it, every release starts a race, and a client with a slower connection can starve.
+    ///
+    /// The queue is stored in the collection `jettra_lock_queue`. Contenders without this option, and
+    /// [`try_acquire`](Lock::try_acquire), can pass it. A waiter that cannot use the queue contends without it.
+    #[must_use]
+    pub fn fair(mut self) -> Self {
+        self.is_fair = true;
+        self
+    }
+
+    /// Sets the value model with which an acquisition creates the database. If the database has another model, the
+    /// acquisition fails with code `conflict`.
+    ///
+    /// Without this option, an acquisition creates a missing database with the model `json`, and traces a warning. The
+    /// model of a database cannot be changed.
+    #[must_use]
+    pub fn model(mut self, model: ValueModel) -> Self {
+        self.model = Some(model);
+        self
+    }
+
     /// Waits until the lock is free or abandoned, and takes it. Use `tokio::time::timeout` to limit the wait: if the
     /// future is dropped, a lock that it has just taken is released. Successive waits of one client add up to the
     /// period that a takeover needs.
     ///
-    /// The tasks of one client get the lock in order. Between clients, there is no order. The lock is not reentrant.
+    /// The tasks of one client get the lock in order. Between clients, only a [fair](Lock::fair) lock has an order.
+    /// The lock is not reentrant.
     ///
     /// # Errors
     /// [`Error::InvalidInput`] for an invalid period; otherwise those of any read or write. If the outcome is unknown,
     /// the lock may stay taken for one period.
     pub async fn acquire(&self) -> Result<LockGuard> {
-        let queue = self.documents.queue()?;
-        let _turn = queue.turn().await;
-        loop {
-            if let Some(guard) = self.contend(&queue, Patience::Wait).await? {
-                return Ok(guard);
-            }
+        self.wait(&mut None).await
+    }
+
+    /// Like [`acquire`](Lock::acquire), but returns `None` if `stop` completes first. It leaves the queue of a
+    /// [fair](Lock::fair) lock before it returns, so a program that then exits delays no other waiter.
+    ///
+    /// # Errors
+    /// As [`acquire`](Lock::acquire).
+    pub async fn acquire_until(&self, stop: impl Future<Output = ()>) -> Result<Option<LockGuard>> {
+        let mut ticket = None;
+        if let Either::Left((guard, _)) = select(pin!(self.wait(&mut ticket)), pin!(stop)).await {
+            return guard.map(Some);
         }
+
+        if let Some(mut ticket) = ticket {
+            uncancelled(ticket.leave().map(Ok)).await?;
+        }
+        Ok(None)
     }
 
     /// Takes the lock if it is free, and returns `None` if another holder is alive. If the last renewal seems older than
-    /// the holder's period, it waits for one period to be sure, and then takes over.
+    /// the holder's period, it waits for one period to be sure, and then takes over. It ignores the queue.
     ///
     /// # Errors
     /// As [`acquire`](Lock::acquire).
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>> {
-        let queue = self.documents.queue()?;
-        self.contend(&queue, Patience::GiveUp).await
+        let waiter = self.documents.waiter()?;
+        self.check_period()?;
+        self.contend(&waiter, Patience::GiveUp).await
     }
 
     /// Returns the last holder, unless it has released the lock. That holder may have failed since.
@@ -139,18 +188,84 @@ impl Lock {
         self.documents.check(token)
     }
 
-    /// Returns `None` if another client holds the lock, and this contender should not wait or has lost a race for it.
-    async fn contend(&self, queue: &waiters::Queue, patience: Patience) -> Result<Option<LockGuard>> {
+    fn check_period(&self) -> Result<()> {
         if !(MIN_PERIOD..=MAX_PERIOD).contains(&self.period) {
             let period = self.period;
             return Err(Error::invalid(format!("the period of a lock must be from 100 ms to one day, not {period:?}")));
         }
+        Ok(())
+    }
 
+    /// Waits for the lock. The caller owns the `ticket`, so that it can leave the queue after it has canceled the wait.
+    async fn wait(&self, ticket: &mut Option<Ticket>) -> Result<LockGuard> {
+        let waiter = self.documents.waiter()?;
+        self.check_period()?;
+        let _turn = waiter.turn().await;
+
+        if !self.is_fair {
+            return self.race(&waiter).await;
+        }
+
+        let mut guard = self.wait_in_order(&waiter, ticket).await?;
+        if let Some(ticket) = ticket.take() {
+            guard.keep(ticket);
+        }
+        Ok(guard)
+    }
+
+    async fn wait_in_order(&self, waiter: &Waiter, ticket: &mut Option<Ticket>) -> Result<LockGuard> {
+        // Each round follows the removal of the previous ticket.
+        loop {
+            // No client waits for a lock that has never been taken. The queue must also not take the last collection
+            // that the cluster allows.
+            let missing = self.prepare_storage().await?;
+            if missing != Missing::Nothing
+                && let Some(guard) = self.send_claim(None, missing).await?
+            {
+                return Ok(guard);
+            }
+
+            let place = ticket.insert(Ticket::new(&self.documents.database(), self.documents.name(), self.period));
+            match place.wait_for_turn(waiter).await? {
+                Turn::First => {
+                    let claiming = pin!(self.claim_as_first(waiter));
+                    if let Either::Left((guard, _)) = select(claiming, pin!(place.removed())).await {
+                        return guard;
+                    }
+                }
+                Turn::Removed => {}
+                Turn::NoQueue => {
+                    *ticket = None;
+                    return self.race(waiter).await;
+                }
+            }
+        }
+    }
+
+    async fn claim_as_first(&self, waiter: &Waiter) -> Result<LockGuard> {
+        // The last ticket was probably deleted by a release, so a read would only delay the handover.
+        match self.send_claim(None, Missing::Nothing).await? {
+            Some(guard) => Ok(guard),
+            None => self.race(waiter).await,
+        }
+    }
+
+    /// Contends after every release, until it wins.
+    async fn race(&self, waiter: &Waiter) -> Result<LockGuard> {
+        loop {
+            if let Some(guard) = self.contend(waiter, Patience::Wait).await? {
+                return Ok(guard);
+            }
+        }
+    }
+
+    /// Returns `None` if another client holds the lock, and this contender should not wait or has lost a race for it.
+    async fn contend(&self, waiter: &Waiter, patience: Patience) -> Result<Option<LockGuard>> {
         // Reading first also lets the waiters of other clients pass a holder who has just released the lock.
         let Some(mut observed) = self.documents.observe().await? else { return self.claim(None).await };
 
         // The holder sent the observed renewal before this moment, and gives up less than a period after sending it.
-        let mut unchanged_since = queue.unchanged_since(observed);
+        let mut unchanged_since = waiter.unchanged_since(observed);
         if patience == Patience::GiveUp && observed.seems_alive() && unchanged_since.elapsed() < observed.period {
             return Ok(None);
         }
@@ -162,7 +277,7 @@ impl Lock {
             }
 
             let interval = remaining.min(observed.period.min(self.period) / READS_PER_PERIOD);
-            if queue.wait_for_release(interval).await {
+            if waiter.wait_for_release(interval).await {
                 match self.claim(None).await? {
                     Some(guard) => return Ok(Some(guard)),
                     // A takeover from this observation would fail its condition, and a read follows in any case.
@@ -176,7 +291,7 @@ impl Lock {
                 Some(_) if patience == Patience::GiveUp => return Ok(None),
                 Some(current) => {
                     observed = current;
-                    unchanged_since = queue.unchanged_since(current);
+                    unchanged_since = waiter.unchanged_since(current);
                 }
             }
         }
@@ -184,16 +299,41 @@ impl Lock {
 
     /// Takes the lock if it is free, or still as it was `abandoned`.
     async fn claim(&self, abandoned: Option<Observation>) -> Result<Option<LockGuard>> {
+        let missing = self.prepare_storage().await?;
+        self.send_claim(abandoned, missing).await
+    }
+
+    async fn send_claim(&self, abandoned: Option<Observation>, missing: Missing) -> Result<Option<LockGuard>> {
         let lock = self.clone();
 
         // If the caller has stopped waiting, the guard is dropped, which releases the lock.
         uncancelled(async move {
             let sent = Instant::now();
-            match lock.documents.claim(&lock.holder_name, lock.period, abandoned).await? {
-                Some(token) => LockGuard::start(lock, token, sent).await,
-                None => Ok(None),
+            let Some(token) = lock.documents.claim(&lock.holder_name, lock.period, abandoned).await? else {
+                return Ok(None);
+            };
+
+            if missing == Missing::Database {
+                tracing::warn!(
+                    db.namespace = lock.documents.database().name(),
+                    lock = lock.documents.name(),
+                    "a lock has created its database with the value model json; choose the model with Lock::model"
+                );
             }
+            LockGuard::start(lock, token, sent).await
         })
         .await
+    }
+}
+
+/// Whether a request has failed for its content or its target, and not because of an outage.
+fn is_rejection(error: &Error) -> bool {
+    match error {
+        Error::Server { code, .. } => !matches!(
+            code,
+            ErrorCode::Busy | ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Timeout | ErrorCode::Unavailable
+        ),
+        Error::Decode { .. } | Error::InvalidInput { .. } | Error::AnswerTooLarge { .. } => true,
+        Error::Connect { .. } | Error::Disconnected { .. } | Error::Timeout { .. } => false,
     }
 }

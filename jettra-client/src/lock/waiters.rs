@@ -1,28 +1,29 @@
-//! The tasks of one client that wait for locks. They share one watch for each database.
+//! The tasks of one client that wait for locks. They share the watches of each database.
 //!
-//! The watch only shortens the wait. Contenders also read their lock periodically, so they work without it.
+//! A watch only shortens the wait. Waiters also read their lock or its queue periodically, so they work without it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::api::Watch;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::inner::Inner;
-use crate::lock_state::{COLLECTION, LOCK_PREFIX, Observation};
-use crate::lock_waiters::{Signals, Waiters};
+use crate::lock_state::{COLLECTION, Observation, QUEUE_COLLECTION};
+use crate::lock_waiters::{Feed, Signals, Waiters};
 use crate::options::WatchOptions;
 
 /// A watch without waiters closes within this time. Until then, the next waiter reuses it.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Matches no document, so the watch reports only deletions, which are releases.
+/// Matches no document, so the watch reports only deletions.
 const NO_SAVES: &str = r#"{"_id":{"$exists":false}}"#;
 
 /// One task's membership among the waiters for a lock.
-pub(super) struct Queue {
+pub(super) struct Waiter {
     client: JettraClient,
     inner: Arc<Inner>,
     database: String,
@@ -30,11 +31,11 @@ pub(super) struct Queue {
     signals: Arc<Signals>,
 }
 
-impl Queue {
-    pub(super) fn join(client: &JettraClient, database: &str, name: &str) -> Result<Queue> {
+impl Waiter {
+    pub(super) fn join(client: &JettraClient, database: &str, name: &str) -> Result<Waiter> {
         let inner = client.inner()?.clone();
         let signals = inner.lock_waiters.join(database, name);
-        Ok(Queue { client: client.clone(), inner, database: database.to_owned(), name: name.to_owned(), signals })
+        Ok(Waiter { client: client.clone(), inner, database: database.to_owned(), name: name.to_owned(), signals })
     }
 
     /// Waits until the earlier tasks of this client have taken the lock or given up.
@@ -49,26 +50,35 @@ impl Queue {
 
     /// Returns true if the lock may have been released, and false after `limit`.
     pub(super) async fn wait_for_release(&self, limit: Duration) -> bool {
-        let was_watched = self.inner.lock_waiters.set_watched(&self.database, true);
-        if !was_watched {
-            let watcher = Watcher { inner: self.inner.clone(), database: self.database.clone() };
+        self.watch(Feed::Releases, limit);
+        tokio::time::timeout(limit, self.signals.released.notified()).await.is_ok()
+    }
+
+    /// See [`Signals::listen_for_departures`]. They arrive only while they are [watched](Waiter::watch).
+    pub(super) fn listen_for_departures(&self) -> mpsc::Receiver<String> {
+        self.signals.listen_for_departures()
+    }
+
+    /// Keeps a watch running for a wait of this length, and for the reads until the next wait.
+    pub(super) fn watch(&self, feed: Feed, wait: Duration) {
+        if self.inner.lock_waiters.need_watch(&self.database, feed, Instant::now() + wait + IDLE_CHECK_INTERVAL) {
+            let watcher = Watcher { inner: self.inner.clone(), database: self.database.clone(), feed };
             tokio::spawn(watcher.run(self.client.clone()));
         }
-
-        tokio::time::timeout(limit, self.signals.released.notified()).await.is_ok()
     }
 }
 
-impl Drop for Queue {
+impl Drop for Waiter {
     fn drop(&mut self) {
         self.inner.lock_waiters.leave(&self.database, &self.name);
     }
 }
 
-/// The task that watches the locks of one database. When it ends for any reason, the next wait starts another.
+/// The task that runs one watch of a database. When it ends for any reason, the next wait starts another.
 struct Watcher {
     inner: Arc<Inner>,
     database: String,
+    feed: Feed,
 }
 
 impl Watcher {
@@ -76,8 +86,8 @@ impl Watcher {
         let waiters = &self.inner.lock_waiters;
         let mut watch = None;
 
-        while waiters.any_in(&self.database) {
-            let forwarding = self.forward_releases(&client, waiters, &mut watch);
+        while waiters.is_watch_needed(&self.database, self.feed) {
+            let forwarding = self.forward_deletions(&client, waiters, &mut watch);
             if let Ok(Err(error)) = tokio::time::timeout(IDLE_CHECK_INTERVAL, forwarding).await {
                 tracing::debug!(code = ?error.code(), "cannot watch the locks");
                 watch = None;
@@ -87,7 +97,7 @@ impl Watcher {
     }
 
     /// Returns only after an error.
-    async fn forward_releases(
+    async fn forward_deletions(
         &self,
         client: &JettraClient,
         waiters: &Waiters,
@@ -96,28 +106,29 @@ impl Watcher {
         let watch = match watch {
             Some(watch) => watch,
             None => {
-                let options = WatchOptions::new().collection(COLLECTION).filter(NO_SAVES);
+                let collection = match self.feed {
+                    Feed::Releases => COLLECTION,
+                    Feed::Departures => QUEUE_COLLECTION,
+                };
+                let options = WatchOptions::new().collection(collection).filter(NO_SAVES);
                 let opened = client.watch_with(&self.database, &options).await?;
 
-                // A release may have preceded the watch.
-                waiters.notify(&self.database, None);
+                // A deletion may have preceded the watch.
+                waiters.notify(&self.database, self.feed, None);
                 watch.insert(opened)
             }
         };
 
         loop {
-            match &watch.next().await?.id {
-                Some(id) if let Some(name) = id.strip_prefix(LOCK_PREFIX) => waiters.notify(&self.database, Some(name)),
-                Some(_) => {}
-                // The collection was dropped or renamed.
-                None => waiters.notify(&self.database, None),
-            }
+            // A change has no id if the collection was dropped or renamed.
+            let change = watch.next().await?;
+            waiters.notify(&self.database, self.feed, change.id.as_deref());
         }
     }
 }
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        self.inner.lock_waiters.set_watched(&self.database, false);
+        self.inner.lock_waiters.end_watch(&self.database, self.feed);
     }
 }

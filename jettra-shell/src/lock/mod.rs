@@ -3,15 +3,22 @@
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod program;
+#[cfg(unix)]
+mod relay;
+#[cfg(unix)]
+mod watchdog;
 
 use std::ffi::OsString;
 use std::io::ErrorKind;
+use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use jettra_client::{Lock, LockGuard};
+use jettra_client::{Database, Lock, LockGuard, ValueModel};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
+pub use program::block_job_control;
 use program::{Program, Relay};
 
 use crate::config::ConnectionOptions;
@@ -34,6 +41,8 @@ const NO_SUCH_PROGRAM: u8 = 127;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// A waiter outlasts an outage of the cluster for this long.
 const MAX_OUTAGE: Duration = Duration::from_secs(60);
+/// After a signal, a waiter takes at most this long to leave the queue.
+const MAX_LEAVING_TIME: Duration = Duration::from_secs(2);
 
 const AFTER_HELP: &str = "\
 The program gets JETTRA_LOCK_TOKEN, JETTRA_LOCK_NAME and JETTRA_LOCK_DB. Only writes that check the token are fenced,
@@ -61,6 +70,18 @@ pub struct LockOptions {
     #[arg(long, default_value = "jettra")]
     db: String,
 
+    /// Create the database with this value model, json or bson, and fail if it has another
+    #[arg(long, value_parser = value_model)]
+    model: Option<ValueModel>,
+
+    /// Wait in a queue, so that processes get the lock in the order of their arrival
+    #[arg(long)]
+    fair: bool,
+
+    /// Hold the lock until the program's whole process group has ended, and kill the group if this process is killed
+    #[arg(long)]
+    supervise: bool,
+
     /// Give up after this many seconds; 0 gives up at once if the holder is alive [default: no limit]
     #[arg(short, long, value_name = "SECONDS", value_parser = |text: &str| seconds(text, 0.0))]
     wait: Option<Duration>,
@@ -76,6 +97,27 @@ pub struct LockOptions {
     /// The program and its arguments
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
+}
+
+/// A signal for this process.
+pub enum Event<Signal> {
+    End(Signal),
+    #[cfg_attr(windows, allow(dead_code, reason = "Windows has no job control"))]
+    Stop(Signal),
+}
+
+/// The processes for which the lock is held.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Extent {
+    /// After a signal, the rest of the group also gets a limited time to end.
+    FirstProcess { group_limit: Duration },
+    /// The group also ends with this process.
+    Group,
+}
+
+fn value_model(name: &str) -> Result<ValueModel, &'static str> {
+    let models = [ValueModel::Json, ValueModel::Bson];
+    models.into_iter().find(|model| model.as_str().eq_ignore_ascii_case(name)).ok_or("expected json or bson")
 }
 
 fn seconds(text: &str, min: f64) -> Result<Duration, String> {
@@ -102,7 +144,7 @@ pub fn inherited_fence() -> Result<Fence, Failure> {
     })
 }
 
-/// Returns the exit code.
+/// Returns the exit code. [`block_job_control`] must have been called.
 ///
 /// # Errors
 /// If the cluster cannot be asked for the lock.
@@ -113,12 +155,33 @@ pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Fa
         .holder
         .clone()
         .unwrap_or_else(|| format!("{} pid {}", program::host_name().display(), std::process::id()));
-    let lock = client.database(&options.db).lock(&options.name).period(options.period).holder_name(holder);
+    let database = client.database(&options.db);
+    let mut lock = database.lock(&options.name).period(options.period).holder_name(holder);
+    if options.fair {
+        lock = lock.fair();
+    }
+    if let Some(model) = options.model {
+        lock = lock.model(model);
+    }
 
     let mut relay = Relay::new()?;
-    let guard = tokio::select! {
-        guard = acquire(&lock, options.wait) => guard?,
-        signal = relay.next() => return Ok(program::signal_code(signal)),
+    let stop = CancellationToken::new();
+    let mut acquiring = pin!(acquire_with_note(&database, &lock, options, &stop));
+    let guard = loop {
+        tokio::select! {
+            guard = &mut acquiring => break guard?,
+            event = relay.next() => match event {
+                Event::Stop(signal) => relay.stop(signal),
+                Event::End(signal) => {
+                    // A ticket that stayed in the queue would delay the next waiter.
+                    if options.fair {
+                        stop.cancel();
+                        tokio::time::timeout(MAX_LEAVING_TIME, abandon(acquiring)).await.ok();
+                    }
+                    return Ok(program::signal_code(signal));
+                }
+            },
+        }
     };
     let Some(guard) = guard else {
         // The wait may have ended during an outage, which a script must not take for a running job.
@@ -134,19 +197,73 @@ pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Fa
     code
 }
 
-/// Returns `None` if the lock is still taken after `wait`.
-async fn acquire(lock: &Lock, wait: Option<Duration>) -> Result<Option<LockGuard>, Failure> {
-    let deadline = wait.map(|wait| Instant::now() + wait);
+/// Waits for an acquisition that has been told to stop. After a failure, a contender takes over.
+async fn abandon(acquiring: impl Future<Output = Result<Option<LockGuard>, Failure>>) {
+    if let Ok(Some(guard)) = acquiring.await {
+        guard.release().await.ok();
+    }
+}
 
+/// Like [`acquire`], and reports a value model that the lock has chosen.
+async fn acquire_with_note(
+    database: &Database,
+    lock: &Lock,
+    options: &LockOptions,
+    stop: &CancellationToken,
+) -> Result<Option<LockGuard>, Failure> {
+    let deadline = options.wait.map(|wait| Instant::now() + wait);
+
+    // The acquisition reports or outlasts any other failure of this read.
+    let model = match database.model().await {
+        Err(error @ jettra_client::Error::Connect { .. }) => return Err(error.into()),
+        model => model,
+    };
+
+    let guard = match options.fair {
+        true => acquire_in_order(lock, deadline, stop).await?,
+        false => acquire(lock, lock.try_acquire().await, deadline, stop).await?,
+    };
+
+    // Another client may have created the database meanwhile.
+    let may_have_created = guard.is_some() && options.model.is_none() && matches!(model, Ok(None));
+    if may_have_created && matches!(database.model().await, Ok(Some(ValueModel::Json))) {
+        output::note(&format!(
+            "the lock has created the database {:?} with the value model json, which cannot be changed; choose the \
+             model with --model",
+            options.db
+        ));
+    }
+    Ok(guard)
+}
+
+/// An attempt that does not wait would pass the queue, so it comes last. It ensures that even the shortest wait gets a free
+/// or abandoned lock.
+async fn acquire_in_order(
+    lock: &Lock,
+    deadline: Option<Instant>,
+    stop: &CancellationToken,
+) -> Result<Option<LockGuard>, Failure> {
+    match acquire(lock, Ok(None), deadline, stop).await? {
+        None if !stop.is_cancelled() => Ok(lock.try_acquire().await?),
+        guard => Ok(guard),
+    }
+}
+
+/// Continues after a first `attempt`. Returns `None` if the lock is still taken at the `deadline`, or after a `stop`.
+async fn acquire(
+    lock: &Lock,
+    mut attempt: jettra_client::Result<Option<LockGuard>>,
+    deadline: Option<Instant>,
+    stop: &CancellationToken,
+) -> Result<Option<LockGuard>, Failure> {
     // The limit is for a holder that is alive. It never cuts the first request short.
-    let mut attempt = lock.try_acquire().await;
     if matches!(attempt, Err(jettra_client::Error::Connect { .. })) {
         return Ok(attempt?);
     }
 
     let mut outage = None;
     loop {
-        let is_over = deadline.is_some_and(|deadline| deadline <= Instant::now());
+        let is_over = stop.is_cancelled() || deadline.is_some_and(|deadline| deadline <= Instant::now());
         match attempt.map_err(Failure::from) {
             Ok(guard) if guard.is_some() || is_over => return Ok(guard),
             Ok(_) => {}
@@ -162,7 +279,7 @@ async fn acquire(lock: &Lock, wait: Option<Duration>) -> Result<Option<LockGuard
 
         let started = Instant::now();
         let limit = deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(started));
-        attempt = tokio::time::timeout(limit, lock.acquire()).await.map_or(Ok(None), |guard| guard.map(Some));
+        attempt = lock.acquire_until(async { tokio::time::timeout(limit, stop.cancelled()).await.unwrap_or(()) }).await;
 
         // A long wait has had successful reads.
         outage = outage.filter(|_| started.elapsed() < MAX_OUTAGE);
@@ -175,7 +292,8 @@ async fn supervise(options: &LockOptions, guard: &LockGuard, relay: &mut Relay) 
         vec![(DATABASE_VARIABLE, &*options.db), (NAME_VARIABLE, &*options.name), (TOKEN_VARIABLE, &*token)];
     environment.extend(options.connection.url.as_deref().map(|url| ("JETTRA_URL", url)));
 
-    let mut program = match Program::start(&options.command, &environment) {
+    let extent = if options.supervise { Extent::Group } else { Extent::FirstProcess { group_limit: options.period } };
+    let mut program = match Program::start(&options.command, &environment, extent) {
         Ok(program) => program,
         Err(error) => {
             print_error(format!("cannot run {:?}: {error}", options.command[0]));
@@ -193,8 +311,17 @@ async fn supervise(options: &LockOptions, guard: &LockGuard, relay: &mut Relay) 
                 return Ok(code?);
             }
             () = guard.lost() => break,
-            // The lock stays held until the program has reacted.
-            signal = relay.next() => program.forward(signal),
+            event = relay.next() => match event {
+                // The lock stays held until the program has reacted.
+                Event::End(signal) => program.forward(signal),
+                Event::Stop(signal) => {
+                    program.suspend(signal, relay).await;
+                    if guard.is_lost() {
+                        break;
+                    }
+                    program.resume();
+                }
+            },
         }
     }
 

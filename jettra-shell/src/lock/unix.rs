@@ -1,4 +1,4 @@
-//! The program that runs under a lock, and the signals for it.
+//! The program that runs under a lock, on Unix.
 //!
 //! The program gets a process group of its own, so that a signal reaches its descendants too. Such a group is stopped when it
 //! uses the terminal, and then gets the terminal as from a shell with job control.
@@ -8,132 +8,218 @@ use std::fs::File;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
-use std::task::Poll;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::sys::signal::{SigSet, Signal, kill, killpg};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use nix::unistd::{Pid, getpgrp, tcgetpgrp, tcsetpgrp};
-use tokio::signal::unix::{self, SignalKind};
+use nix::unistd::{Pid, getpgid, getpgrp, tcgetpgrp, tcsetpgrp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use super::Extent;
+use super::relay::with_job_control;
+pub use super::relay::{Relay, block_job_control, signal_code};
+use super::watchdog::Watchdog;
 use crate::output;
+use crate::signals::is_ignored;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The time in which a program can handle SIGTSTP, for example to stop a process group of its own.
+const STOP_GRACE: Duration = Duration::from_millis(200);
 
-/// The signals that would end this process.
-pub struct Relay(Vec<(Signal, unix::Signal)>);
-
-impl Relay {
-    /// A signal that is ignored, as under `nohup`, stays ignored for the program too.
-    pub fn new() -> io::Result<Relay> {
-        let signals = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT];
-        let handled = signals.into_iter().filter(|signal| !crate::signals::is_ignored(*signal as i32));
-        let listen = |signal: Signal| Ok((signal, unix::signal(SignalKind::from_raw(signal as i32))?));
-        handled.map(listen).collect::<io::Result<_>>().map(Relay)
-    }
-
-    pub async fn next(&mut self) -> Signal {
-        std::future::poll_fn(|context| {
-            for (signal, stream) in &mut self.0 {
-                if stream.poll_recv(context).is_ready() {
-                    return Poll::Ready(*signal);
-                }
-            }
-            Poll::Pending
-        })
-        .await
-    }
-}
-
-/// The exit code of a process that `signal` has ended.
-pub fn signal_code(signal: Signal) -> u8 {
-    128 + signal as u8
+/// The end of the program's first process.
+#[derive(Clone, Copy)]
+struct Exit {
+    code: u8,
+    at: Instant,
 }
 
 /// A running program.
 pub struct Program {
     /// Also the id of its process group.
     pid: Pid,
+    extent: Extent,
     changes: mpsc::Receiver<nix::Result<WaitStatus>>,
     terminal: Option<File>,
+    watchdog: Option<Watchdog>,
+    exit: Option<Exit>,
+    /// Whether the group was asked to end. Its first process may then end before those that do the work.
+    is_signaled: bool,
+    /// Whether the group is stopped until this job is in the foreground.
+    needs_terminal: bool,
 }
 
 impl Program {
-    pub fn start(command_line: &[OsString], environment: &[(&str, &str)]) -> io::Result<Program> {
+    pub fn start(command_line: &[OsString], environment: &[(&str, &str)], extent: Extent) -> io::Result<Program> {
         let (program, arguments) = command_line.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-        let child = Command::new(program).args(arguments).envs(environment.iter().copied()).process_group(0).spawn()?;
+        let mut watchdog = None;
+        if extent == Extent::Group {
+            adopt_orphans();
+            watchdog = Some(Watchdog::start()?);
+        }
+
+        let mut command = Command::new(program);
+        command.args(arguments).envs(environment.iter().copied()).process_group(0);
+        let child = with_job_control(|| command.spawn())?;
         let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
+        if let Some(Err(error)) = watchdog.as_mut().map(|watchdog| watchdog.guard(pid)) {
+            killpg(pid, Signal::SIGKILL).ok();
+            return Err(error);
+        }
 
         // Neither the standard library nor tokio reports that a child has been stopped.
         let (sender, changes) = mpsc::channel(1);
         std::thread::spawn(move || {
             loop {
-                let change = waitpid(pid, Some(WaitPidFlag::WUNTRACED));
-                let is_final = !matches!(change, Ok(WaitStatus::Stopped(..)) | Err(Errno::EINTR));
-                if sender.blocking_send(change).is_err() || is_final {
+                let change = waitpid(None, Some(WaitPidFlag::WUNTRACED));
+                sender.blocking_send(change).ok();
+                if change == Err(Errno::ECHILD) {
                     return;
                 }
             }
         });
-        Ok(Program { pid, changes, terminal: File::open("/dev/tty").ok() })
+
+        let terminal = File::open("/dev/tty").ok();
+        Ok(Program { pid, extent, changes, terminal, watchdog, exit: None, is_signaled: false, needs_terminal: false })
     }
 
-    /// Returns the exit code. This method is cancel safe.
+    /// Waits until the lock is no longer needed, and returns the exit code of the first process. This method is cancel safe.
     pub async fn wait(&mut self) -> io::Result<u8> {
         loop {
-            match self.changes.recv().await.ok_or(io::ErrorKind::UnexpectedEof)? {
-                Ok(WaitStatus::Exited(_, code)) => return Ok(u8::try_from(code).unwrap_or(1)),
-                Ok(WaitStatus::Signaled(_, signal, _)) => return Ok(signal_code(signal)),
-                Ok(WaitStatus::Stopped(_, signal)) => self.handle_stop(signal),
-                Ok(_) | Err(Errno::EINTR) => {}
-                Err(error) => return Err(error.into()),
+            if let Some(exit) = self.exit
+                && self.is_over(exit)
+            {
+                return Ok(exit.code);
+            }
+            if self.needs_terminal && self.move_terminal(getpgrp(), self.pid) {
+                self.resume();
+            }
+
+            // No event reports the end of a group, or `fg` for a job that is running.
+            let must_poll = self.exit.is_some() || self.needs_terminal;
+            tokio::select! {
+                Some(change) = self.changes.recv() => self.handle_change(change)?,
+                () = tokio::time::sleep(POLL_INTERVAL), if must_poll => {}
+                else => return Err(io::ErrorKind::UnexpectedEof.into()),
             }
         }
     }
 
-    /// A stopped process handles the signal only after SIGCONT. An error means that the group has ended.
-    pub fn forward(&self, signal: Signal) {
-        killpg(self.pid, signal).and_then(|()| killpg(self.pid, Signal::SIGCONT)).ok();
+    /// Passes on a signal that asks the program to end. A stopped process handles it only after SIGCONT.
+    pub fn forward(&mut self, signal: Signal) {
+        adopt_orphans();
+        self.is_signaled = true;
+        self.send(signal);
+        self.resume();
+    }
+
+    /// Stops the program and then this process, whose renewals stop with it. Returns when this process is continued, and
+    /// leaves the program stopped.
+    pub async fn suspend(&mut self, signal: Signal, relay: &mut Relay) {
+        self.send(Signal::SIGTSTP);
+        if relay.is_continued_within(STOP_GRACE).await {
+            return;
+        }
+
+        // A process can ignore SIGTSTP.
+        self.send(Signal::SIGSTOP);
+        self.move_terminal(self.pid, getpgrp());
+        relay.stop(signal);
+    }
+
+    pub fn resume(&mut self) {
+        self.needs_terminal = false;
+        self.send(Signal::SIGCONT);
     }
 
     /// Asks the program and its descendants to end, and kills those that remain after `grace`.
-    pub async fn terminate(self, grace: Duration) {
+    pub async fn terminate(mut self, grace: Duration) {
         let deadline = Instant::now() + grace;
+        self.changes.close();
         self.forward(Signal::SIGTERM);
 
-        while killpg(self.pid, None).is_ok() {
+        while self.has_processes() {
             if deadline <= Instant::now() {
-                return self.forward(Signal::SIGKILL);
+                return self.send(Signal::SIGKILL);
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn handle_stop(&self, signal: Signal) {
+    /// An error means that the group has ended.
+    fn send(&self, signal: Signal) {
+        killpg(self.pid, signal).ok();
+    }
+
+    fn has_processes(&self) -> bool {
+        killpg(self.pid, None).is_ok()
+    }
+
+    fn is_over(&self, exit: Exit) -> bool {
+        let Extent::FirstProcess { group_limit } = self.extent else { return !self.has_processes() };
+        if !self.is_signaled || !self.has_processes() {
+            return true;
+        }
+
+        // A daemon may remain on purpose.
+        let is_late = exit.at.elapsed() >= group_limit;
+        if is_late {
+            output::note("the lock is released while processes of the program remain; --supervise waits for them");
+        }
+        is_late
+    }
+
+    fn handle_change(&mut self, change: nix::Result<WaitStatus>) -> io::Result<()> {
+        let code = match change {
+            Ok(WaitStatus::Exited(pid, code)) if pid == self.pid => u8::try_from(code).unwrap_or(1),
+            Ok(WaitStatus::Signaled(pid, signal, _)) if pid == self.pid => {
+                // If the group has the terminal, Ctrl-C reaches it directly.
+                self.is_signaled |= matches!(signal, Signal::SIGINT | Signal::SIGQUIT) && self.has_terminal(self.pid);
+                signal_code(signal)
+            }
+            Ok(WaitStatus::Stopped(pid, signal)) if getpgid(Some(pid)) == Ok(self.pid) => {
+                self.handle_stop(signal);
+                return Ok(());
+            }
+            // An error does not name its process, which may be an adopted one.
+            Err(error) if error != Errno::EINTR && self.exit.is_none() && kill(self.pid, None) == Err(Errno::ESRCH) => {
+                return Err(error.into());
+            }
+            Ok(_) | Err(_) => return Ok(()),
+        };
+
+        self.exit = Some(Exit { code, at: Instant::now() });
+        Ok(())
+    }
+
+    fn handle_stop(&mut self, signal: Signal) {
         match signal {
-            Signal::SIGTTIN | Signal::SIGTTOU if self.move_terminal(getpgrp(), self.pid) => {
-                self.forward(Signal::SIGCONT)
-            }
             Signal::SIGTTIN | Signal::SIGTTOU => {
-                output::note("the program is stopped, because it used the terminal in the background")
+                if self.has_terminal(self.pid) || self.move_terminal(getpgrp(), self.pid) {
+                    self.resume();
+                } else if !std::mem::replace(&mut self.needs_terminal, true) {
+                    output::note("the program is stopped, because it used the terminal in the background");
+                }
             }
-            // Ctrl-Z suspends this job too. If the lock is lost meanwhile, the program is ended after `fg`.
+            // Ctrl-Z has reached only the program's group, and must suspend this job too.
             Signal::SIGTSTP if self.move_terminal(self.pid, getpgrp()) => {
-                killpg(getpgrp(), Signal::SIGTSTP).ok();
-                self.forward(Signal::SIGCONT);
+                killpg(getpgrp(), signal).ok();
+                if is_ignored(signal as i32) {
+                    self.resume();
+                }
             }
             _ => {}
         }
     }
 
+    fn has_terminal(&self, group: Pid) -> bool {
+        self.terminal.as_ref().is_some_and(|terminal| tcgetpgrp(terminal) == Ok(group))
+    }
+
     /// Makes `to` the foreground group if `from` is. Returns whether it has done so.
     fn move_terminal(&self, from: Pid, to: Pid) -> bool {
-        let Some(terminal) = self.terminal.as_ref().filter(|terminal| tcgetpgrp(terminal) == Ok(from)) else {
-            return false;
-        };
+        let Some(terminal) = self.terminal.as_ref().filter(|_| self.has_terminal(from)) else { return false };
 
         // Otherwise the call would stop this process while it is in the background.
         SigSet::from(Signal::SIGTTOU).thread_block().and_then(|()| tcsetpgrp(terminal, to)).is_ok()
@@ -143,7 +229,19 @@ impl Program {
 impl Drop for Program {
     fn drop(&mut self) {
         self.move_terminal(self.pid, getpgrp());
+
+        // The id of a group that has ended can be reused.
+        if let Some(watchdog) = self.watchdog.take().filter(|_| !self.has_processes()) {
+            watchdog.dismiss();
+        }
     }
+}
+
+/// Makes this process reap the descendants whose parents end. In a container, the first process may never do so, and a
+/// zombie counts as a member of its group.
+fn adopt_orphans() {
+    #[cfg(target_os = "linux")]
+    nix::sys::prctl::set_child_subreaper(true).ok();
 }
 
 pub fn host_name() -> OsString {

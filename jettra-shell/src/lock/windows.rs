@@ -6,7 +6,14 @@ use std::time::Duration;
 
 use tokio::process::{Child, Command};
 
+use super::{Event, Extent};
+
 pub struct CtrlC;
+
+/// Windows has no job control, so no [`Event::Stop`] occurs.
+pub fn block_job_control() -> io::Result<()> {
+    Ok(())
+}
 
 pub struct Relay(tokio::signal::windows::CtrlC);
 
@@ -15,10 +22,12 @@ impl Relay {
         tokio::signal::windows::ctrl_c().map(Relay)
     }
 
-    pub async fn next(&mut self) -> CtrlC {
+    pub async fn next(&mut self) -> Event<CtrlC> {
         self.0.recv().await;
-        CtrlC
+        Event::End(CtrlC)
     }
+
+    pub fn stop(&self, _: CtrlC) {}
 }
 
 pub fn signal_code(_: CtrlC) -> u8 {
@@ -29,7 +38,11 @@ pub fn signal_code(_: CtrlC) -> u8 {
 pub struct Program(Child);
 
 impl Program {
-    pub fn start(command_line: &[OsString], environment: &[(&str, &str)]) -> io::Result<Program> {
+    pub fn start(command_line: &[OsString], environment: &[(&str, &str)], extent: Extent) -> io::Result<Program> {
+        if extent == Extent::Group {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "--supervise is not supported on Windows"));
+        }
+
         let (program, arguments) = command_line.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         Command::new(program).args(arguments).envs(environment.iter().copied()).spawn().map(Program)
     }
@@ -40,7 +53,11 @@ impl Program {
         Ok(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
     }
 
-    pub fn forward(&self, _: CtrlC) {}
+    pub fn forward(&mut self, _: CtrlC) {}
+
+    pub async fn suspend(&mut self, _: CtrlC, _: &mut Relay) {}
+
+    pub fn resume(&mut self) {}
 
     pub async fn terminate(mut self, _grace: Duration) {
         self.0.kill().await.ok();

@@ -2,7 +2,7 @@ use nix::sys::signal::Signal::{SIGCONT, SIGSTOP, SIGTERM};
 use serde_json::Value;
 
 use super::{MODELS, User, node_with_both_models};
-use crate::common::Cluster;
+use crate::common::{Cluster, LIMIT, eventually};
 use crate::person::Person;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,4 +86,54 @@ async fn an_outage_is_not_reported_as_a_held_lock() {
     // The wait ends during the second attempt.
     let ended = user.run(&["lock", "--timeout", "2", "--wait", "3.5", "job", "--", "echo", "ran"]).await;
     assert!([1, 3].contains(&ended.code) && !ended.err.contains("held by") && ended.out.is_empty(), "{ended:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fair_waiters_run_in_order_and_leave_the_queue_when_they_give_up() {
+    let (_node, user) = node_with_both_models().await;
+    for model in MODELS {
+        let lock = |options: &[&str], script: &str| {
+            let fair = ["lock", "--fair", "--period", "3600", "--db", model];
+            user.shell(&[&fair, options, &["job", "--", "sh", "-c", script]].concat())
+        };
+        let tickets = async || user.value(model, "count jettra_lock_queue").await;
+
+        // Even without a wait, it gets a free lock.
+        let mut holder = lock(&["--wait", "0"], "echo started; read line");
+        assert_eq!(holder.line().await, "started");
+
+        let mut waiters = Vec::new();
+        for number in 1..=4 {
+            waiters.push(lock(&[], &format!("printf {number} >>{model}")));
+            let has_joined = async || if tickets().await == number.to_string() { Ok(()) } else { Err(String::new()) };
+            eventually(LIMIT, "the waiter has a ticket", has_joined).await;
+        }
+        waiters.remove(1).end_by(SIGTERM).await.fails(143, "");
+        lock(&["--wait", "0.5"], "true").end().await.fails(75, "held by");
+        assert_eq!(tickets().await, "3");
+
+        holder.send("\n").await;
+        for process in waiters.into_iter().chain([holder]) {
+            process.end().await.ok();
+        }
+        assert_eq!(std::fs::read_to_string(user.directory.path().join(model)).unwrap(), "134");
+        assert_eq!(tickets().await, "0");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_creates_its_database_with_the_chosen_model_or_says_so() {
+    let (_node, user) = node_with_both_models().await;
+    let lock = async |options: &[&str]| user.run(&[&["lock"], options, &["job", "--", "echo", "ran"]].concat()).await;
+
+    for options in [&["--db", "new", "--model", "bson"][..], &["--db", "new"], &["--db", "json"]] {
+        let ended = lock(options).await;
+        assert_eq!((ended.code, &*ended.out, &*ended.err), (0, "ran\n", ""));
+    }
+    assert_eq!(lock(&["--db", "new", "--model", "json"]).await.fails(1, "has the value model bson").out, "");
+    lock(&["--model", "xml"]).await.fails(2, "expected json or bson");
+
+    let ended = lock(&["--db", "implicit"]).await;
+    assert!(ended.err.contains("has created the database \"implicit\" with the value model json"), "{ended:?}");
+    assert_eq!(ended.ok(), "ran\n");
 }

@@ -2,6 +2,7 @@
 #![cfg(unix)]
 
 mod atomic;
+mod lock_lifetime;
 mod locks;
 mod manual;
 mod parameters;

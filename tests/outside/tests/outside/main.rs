@@ -5,6 +5,7 @@
 mod common;
 
 mod cancellation;
+mod lock_options;
 mod locks;
 mod reads;
 mod service;

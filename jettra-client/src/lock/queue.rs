@@ -1,0 +1,277 @@
+//! The queue of a fair lock, which has one ticket for each waiter.
+//!
+//! The queue only decides when a waiter starts to contend, so a fault here can cost a turn, but never safety.
+//!
+//! A holder keeps its ticket, and deletes it in the batch that releases the lock. The next waiter sees that deletion in
+//! its watch and claims the lock. A handover therefore waits for two commits, and no other waiter sends a request.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::json;
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::is_rejection;
+use super::waiters::Waiter;
+use crate::api::{BatchOperation, Collection, Database, batch_request};
+use crate::client::JettraClient;
+use crate::error::{Error, Result};
+use crate::lock_state::{QUEUE_COLLECTION, TICKET_PREFIX};
+use crate::lock_waiters::Feed;
+use crate::pool::Lane;
+use crate::request::Request;
+use crate::retry::Safety;
+use crate::task::spawn_cleanup;
+use crate::values::new_id;
+use crate::wire::ErrorCode;
+
+/// A waiter renews its ticket and reads the queue this often per period of the lock, within the two limits.
+const INTERVALS_PER_LOCK_PERIOD: u32 = 15;
+const MIN_INTERVAL: Duration = Duration::from_millis(500);
+const MAX_INTERVAL: Duration = Duration::from_secs(2);
+/// A ticket is removed after this many intervals without a renewal.
+const INTERVALS_PER_TICKET_PERIOD: u32 = 3;
+/// Limits the delay that a ticket of another implementation can cause.
+const MAX_TICKET_PERIOD: Duration = Duration::from_secs(60);
+/// A waiter waits for at most this many others.
+const MAX_PREDECESSORS: u64 = 1_000;
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct TicketRecord {
+    #[serde(rename = "_id")]
+    id: String,
+    count: u64,
+    period_ms: u64,
+}
+
+/// A ticket that is ahead in the queue.
+struct Predecessor {
+    count: u64,
+    period: Duration,
+    /// The time for which `count` has not changed.
+    unchanged_for: Duration,
+}
+
+/// The end of a wait in the queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Turn {
+    First,
+    /// Another waiter has taken this one for dead, or the queue was dropped.
+    Removed,
+    /// The queue cannot be used, for example because of a limit.
+    NoQueue,
+}
+
+/// A place in the queue. Dropping it leaves the queue in the background.
+#[derive(Debug)]
+pub(super) struct Ticket {
+    client: JettraClient,
+    tickets: Collection<TicketRecord>,
+    lock: String,
+    id: String,
+    interval: Duration,
+    /// This task ends when it finds the ticket removed.
+    renewals: Option<JoinHandle<()>>,
+    /// For a drop on a thread without a runtime.
+    runtime: Handle,
+    may_be_stored: bool,
+}
+
+impl Ticket {
+    /// Sends no request, so that the caller owns the ticket before it can be stored.
+    pub(super) fn new(database: &Database, lock: &str, lock_period: Duration) -> Ticket {
+        Ticket {
+            client: database.client().clone(),
+            tickets: database.collection(QUEUE_COLLECTION),
+            lock: lock.to_owned(),
+            id: format!("{TICKET_PREFIX}{lock}:{}", new_id()),
+            interval: (lock_period / INTERVALS_PER_LOCK_PERIOD).clamp(MIN_INTERVAL, MAX_INTERVAL),
+            renewals: None,
+            runtime: Handle::current(),
+            may_be_stored: false,
+        }
+    }
+
+    /// Joins the queue, and waits until the earlier tickets are gone.
+    pub(super) async fn wait_for_turn(&mut self, waiter: &Waiter) -> Result<Turn> {
+        let waiting = async {
+            self.join().await?;
+            self.wait_for_predecessors(waiter).await
+        };
+
+        match waiting.await {
+            Err(error) if is_rejection(&error) => {
+                tracing::warn!(lock = self.lock, code = ?error.code(), "cannot use the queue of a fair lock");
+                Ok(Turn::NoQueue)
+            }
+            turn => turn,
+        }
+    }
+
+    /// Waits until a renewal finds that the ticket is no longer in the queue. This method is cancel safe.
+    pub(super) async fn removed(&mut self) {
+        debug_assert!(self.renewals.is_some());
+        if let Some(renewals) = &mut self.renewals {
+            renewals.await.ok();
+            self.renewals = None;
+        }
+    }
+
+    /// A holder does not renew its ticket. After a long hold, the next waiter therefore removes it and observes the lock
+    /// itself, which it must do to replace a dead holder.
+    pub(super) fn stop_renewals(&mut self) {
+        if let Some(renewals) = self.renewals.take() {
+            renewals.abort();
+        }
+    }
+
+    /// The operation that leaves the queue. After its success, call [`Ticket::forget`].
+    pub(super) fn removal(&self) -> BatchOperation {
+        BatchOperation::delete(&self.tickets, &self.id)
+    }
+
+    pub(super) fn forget(mut self) {
+        self.may_be_stored = false;
+    }
+
+    /// Returns the request that leaves the queue. If it fails, the next waiter removes the ticket.
+    pub(super) fn leave(&mut self) -> impl Future<Output = ()> + use<> {
+        self.stop_renewals();
+        let removal = std::mem::take(&mut self.may_be_stored).then(|| self.removal());
+        let client = self.client.clone();
+
+        async move {
+            // This write is numbered, so the cluster rejects a canceled join that arrives after it.
+            if let Some(Ok(request)) = removal.map(|removal| batch_request(vec![removal])) {
+                client.call(request.lane(Lane::Completion).operation("leaveLockQueue")).await.ok();
+            }
+        }
+    }
+
+    async fn join(&mut self) -> Result<()> {
+        let period_ms = u64::try_from((self.interval * INTERVALS_PER_TICKET_PERIOD).as_millis()).unwrap_or(u64::MAX);
+
+        // The cluster's time orders the tickets, so a client gains nothing from a wrong clock.
+        let update = json!({
+            "$set": {"lock": self.lock, "periodMs": period_ms, "count": 0},
+            "$currentDate": {"joined": {"$type": "timestamp"}},
+        });
+        self.may_be_stored = true;
+        let joined = self.tickets.upsert_one(json!({"_id": self.id}), update).await;
+        if let Err(error @ Error::Server { .. }) = &joined {
+            self.may_be_stored = error.outcome_unknown();
+        }
+        joined?;
+
+        let renewals = renew(self.client.clone(), self.tickets.clone(), self.id.clone(), self.interval);
+        self.renewals = Some(tokio::spawn(renewals));
+        Ok(())
+    }
+
+    async fn wait_for_predecessors(&self, waiter: &Waiter) -> Result<Turn> {
+        let mut ahead = HashMap::new();
+        let mut waited = Duration::ZERO;
+        loop {
+            // Listening before the read misses no deletion.
+            let mut departures = waiter.listen_for_departures();
+            let Some(records) = self.read_predecessors().await? else {
+                // If even the first read lacks the ticket, joining again would only repeat that.
+                return Ok(if ahead.is_empty() { Turn::NoQueue } else { Turn::Removed });
+            };
+            ahead = compare_reads(&ahead, records, waited);
+            self.remove_dead(&mut ahead).await?;
+
+            let started = Instant::now();
+            while !ahead.is_empty() {
+                waiter.watch(Feed::Departures, self.interval);
+                let departure = tokio::time::timeout_at(started + self.interval, departures.recv()).await;
+                let Ok(Some(id)) = departure else { break };
+                ahead.remove(&id);
+            }
+            if ahead.is_empty() {
+                return Ok(Turn::First);
+            }
+
+            // The time of requests does not count, because an outage delays the renewals of live waiters too.
+            waited = started.elapsed().min(self.interval);
+        }
+    }
+
+    /// Returns `None` if this ticket is not in the queue.
+    async fn read_predecessors(&self) -> Result<Option<Vec<TicketRecord>>> {
+        // The range spares a scan of the tickets of other locks. `;` follows `:`.
+        let prefix = format!("{TICKET_PREFIX}{}", self.lock);
+        let filter = json!({"_id": {"$gt": format!("{prefix}:"), "$lt": format!("{prefix};")}, "lock": self.lock});
+        let query =
+            self.tickets.find(filter).sort(r#"{"joined":1,"_id":1}"#).limit(MAX_PREDECESSORS).page(MAX_PREDECESSORS);
+        let mut records = query.all().await?;
+
+        match records.iter().position(|record| record.id == self.id) {
+            Some(position) => records.truncate(position),
+            None if records.len() as u64 == MAX_PREDECESSORS => {}
+            None => return Ok(None),
+        }
+        Ok(Some(records))
+    }
+
+    async fn remove_dead(&self, ahead: &mut HashMap<String, Predecessor>) -> Result<()> {
+        let dead = ahead.iter().filter(|(_, predecessor)| predecessor.is_dead());
+        let removals: Vec<_> = dead.map(|(id, _)| BatchOperation::delete(&self.tickets, id)).collect();
+        if !removals.is_empty() {
+            self.client.call(batch_request(removals)?.operation("removeLockTickets")).await?;
+            ahead.retain(|_, predecessor| !predecessor.is_dead());
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        if self.may_be_stored {
+            let leaving = self.leave();
+            spawn_cleanup(&self.runtime, leaving);
+        }
+        self.stop_renewals();
+    }
+}
+
+impl Predecessor {
+    fn is_dead(&self) -> bool {
+        self.unchanged_for >= self.period
+    }
+}
+
+/// The predecessors after a read that has followed the `previous` one by `waited`.
+fn compare_reads(
+    previous: &HashMap<String, Predecessor>,
+    records: Vec<TicketRecord>,
+    waited: Duration,
+) -> HashMap<String, Predecessor> {
+    let compare = |record: TicketRecord| {
+        let unchanged = previous.get(&record.id).filter(|known| known.count == record.count);
+        let unchanged_for = unchanged.map_or(Duration::ZERO, |known| known.unchanged_for + waited);
+        let period = Duration::from_millis(record.period_ms).min(MAX_TICKET_PERIOD);
+        (record.id, Predecessor { count: record.count, period, unchanged_for })
+    };
+    records.into_iter().map(compare).collect()
+}
+
+async fn renew(client: JettraClient, tickets: Collection<TicketRecord>, id: String, interval: Duration) {
+    for count in 1_u64.. {
+        tokio::time::sleep(interval).await;
+
+        // Unlike a replacement, a late patch cannot bring back a ticket that was deleted.
+        let patch = BatchOperation::patch(&tickets, &id, json!({"count": count}));
+        let Ok(request) = batch_request(vec![patch]) else { return };
+        let request = Request { safety: Safety::Idempotent, deadline: Some(interval), ..request };
+        match client.call(request.lane(Lane::Renewal).operation("renewLockTicket")).await {
+            Ok(_) => {}
+            Err(error) if error.code() == Some(ErrorCode::NotFound) => return,
+            Err(error) => tracing::debug!(code = ?error.code(), "cannot renew the ticket for a lock"),
+        }
+    }
+}
