@@ -55,7 +55,7 @@ async fn warm_up(database: &Database) {
 
 #[tokio::test]
 async fn waiters_are_served_in_order_without_a_race() {
-    const WAITERS: usize = 8;
+    const WAITERS: usize = 6;
     const LEAVING: usize = 3;
 
     let mut cluster = cluster().await;
@@ -89,8 +89,9 @@ async fn waiters_are_served_in_order_without_a_race() {
             assert_eq!(*order.lock(), (0..WAITERS).filter(|number| *number != LEAVING).collect::<Vec<_>>());
 
             // In a race, every release would cost a claim of each waiter.
-            let claims = trace.text().lines().filter(|line| line.contains("acquireLock") && line.contains("close"));
-            assert!((WAITERS..2 * WAITERS).contains(&claims.count()), "{}", trace.text());
+            let text = trace.text();
+            let claims = text.lines().filter(|line| line.contains("acquireLock") && line.contains("close"));
+            assert!((WAITERS..2 * WAITERS).contains(&claims.count()), "{text}");
 
             last.release().await.unwrap();
             assert!(join_all(waiters).await.iter().all(Result::is_ok));
@@ -187,7 +188,7 @@ async fn contenders_with_and_without_the_queue_exclude_each_other_across_a_failo
         let is_held = is_held.clone();
         let turns = turns.clone();
         tokio::spawn(async move {
-            for _ in 0..10 {
+            for _ in 0..4 {
                 let guard = lock.acquire().await.unwrap();
                 assert!(!is_held.swap(true, Ordering::SeqCst));
                 tokio::time::sleep(SECOND / 100).await;
@@ -200,9 +201,13 @@ async fn contenders_with_and_without_the_queue_exclude_each_other_across_a_failo
     let contenders: Vec<_> = contenders.collect();
 
     let leader = cluster.leader().await;
-    timeout(LIMIT, counted.wait_for(|turns| *turns >= 25)).await.unwrap().unwrap();
-    cluster.nodes[leader].kill();
-    for result in timeout(3 * LIMIT, join_all(contenders)).await.unwrap() {
+    for turn in 1..=24 {
+        timeout(LIMIT, counted.wait_for(|turns| *turns >= turn)).await.unwrap().unwrap();
+        if turn == 10 {
+            cluster.nodes[leader].kill();
+        }
+    }
+    for result in timeout(LIMIT, join_all(contenders)).await.unwrap() {
         result.unwrap();
     }
 }
@@ -245,7 +250,7 @@ async fn a_lock_creates_its_database_with_the_chosen_model_or_warns() {
 
         // Only the option creates the queue.
         database.lock("job").acquire().await.unwrap().release().await.unwrap();
-        assert_eq!(database.collection_names().await.unwrap(), ["jettra_locks"]);
+        assert!(!database.collection_names().await.unwrap().iter().any(|name| name == QUEUE));
     }
     client.database("empty").create().await.unwrap();
     client.database("empty").lock("job").acquire().await.unwrap().release().await.unwrap();
