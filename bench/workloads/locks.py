@@ -1,4 +1,4 @@
-"""Measures the handovers and the fairness of one lock on three nodes, also for etcd if it is installed, and prints Markdown.
+"""Measures the handovers and fairness of a lock on three nodes, also for etcd if it is installed, and prints Markdown.
 
 Each contender releases the lock and asks for it again. A handover is an acquisition by another contender than the last
 holder. In the second table, one contender has a slower connection than the others.
@@ -56,7 +56,8 @@ def main() -> None:
         etcd = Etcd("etcd")
         subjects.append(Subject(etcd.version, etcd, ["etcd"]))
 
-    print_header(["System"], ["Handovers per second", "Fewest turns of a contender", "Most turns", "Log entries per turn"])
+    columns = ["Handovers per second", "Fewest turns of a contender", "Most turns", "Log entries per turn"]
+    print_header(["System"], columns)
     for name, result in medians(generator, options, [*subjects, shared], Load(options.contenders)).items():
         keys = ["handoversPerSecond", "fewestTurns", "mostTurns", "entriesPerTurn"]
         print_row([name, *(figure(result[key]) if key in result else "" for key in keys)])

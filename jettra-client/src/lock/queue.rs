@@ -28,7 +28,7 @@ use crate::task::spawn_cleanup;
 use crate::values::new_id;
 use crate::wire::ErrorCode;
 
-/// A waiter renews its ticket and reads the queue this often per period of the lock, within the two limits.
+/// A waiter renews its ticket and reads a stalled queue this often per period of the lock, within the two limits.
 const INTERVALS_PER_LOCK_PERIOD: u32 = 15;
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_INTERVAL: Duration = Duration::from_secs(2);
@@ -185,12 +185,16 @@ impl Ticket {
             ahead = compare_reads(&ahead, records, waited);
             self.remove_dead(&mut ahead).await?;
 
+            // While the queue advances, no read is needed.
             let started = Instant::now();
+            let mut next_read = started + self.interval;
             while !ahead.is_empty() {
                 waiter.watch(Feed::Departures, self.interval);
-                let departure = tokio::time::timeout_at(started + self.interval, departures.recv()).await;
+                let departure = tokio::time::timeout_at(next_read, departures.recv()).await;
                 let Ok(Some(id)) = departure else { break };
-                ahead.remove(&id);
+                if ahead.remove(&id).is_some() {
+                    next_read = Instant::now() + self.interval;
+                }
             }
             if ahead.is_empty() {
                 return Ok(Turn::First);
