@@ -30,7 +30,7 @@ inputs_of() {
         jettra-server/examples/embedded.rs)
     local drivers=("${python[@]}" tests/{differential,mongodb} ':!tests/mongodb/manual_tests')
     local all_rust_tests=("${unit_tests[@]}" "${simulation[@]}" "${faults[@]}" "${shell[@]}" "${system[@]}"
-        tests/{power,migrate} jettra-client/tests)
+        tests/{power,migrate,embedding} jettra-server/examples/clustered_app.rs jettra-client/tests)
 
     local shipped=(packaging/{build,architecture.sh})
     local packages=(packaging LICENSE 'jettra-*/LICENSE' tests/{artifacts,common/launcher.py,released/build}

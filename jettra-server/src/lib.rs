@@ -1,6 +1,7 @@
 //! A JettraDB node: a replicated JSON document database.
 //!
-//! To run a node inside another program, see [`config`] and [`node`]. The other public modules serve the project's tests.
+//! To run a node inside another program, start at [`Node`]. [`config`] and [`node`] are the lower-level
+//! interface, and [`client`] is the crate `jettra-client`. The other public modules serve the project's tests.
 //!
 //! # Layout
 //!
@@ -75,7 +76,10 @@ mod tls;
 #[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod transaction;
 
+pub use jettra_client as client;
+
 pub use self::cli::run as program;
+pub use self::node::{Node, NodeBuilder, NodeError};
 pub use self::sys::checksummed as sealed;
 
 /// The interfaces through which a node uses its machine. They serve the project's simulator and are not part of the stable

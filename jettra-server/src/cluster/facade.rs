@@ -80,9 +80,9 @@ impl Cluster {
         self.local.lifecycle.stopped()
     }
 
-    /// Stops Raft and writes the shutdown checkpoint.
-    pub async fn close(&self) {
-        close(&self.local.lifecycle).await;
+    /// Stops Raft and writes the shutdown checkpoint. `dispose` receives the last state.
+    pub async fn close(&self, dispose: fn(State)) {
+        close(&self.local.lifecycle, dispose).await;
     }
 
     /// Cluster time in milliseconds since 1970.

@@ -8,8 +8,10 @@ use super::cluster_feed::ClusterFeed;
 use super::request_ids::RequestIds;
 use super::sse;
 use crate::auth::host_of;
+use crate::error::{Error, Result};
 use crate::mongo;
 use crate::service::Service;
+use crate::service::admin::health;
 use crate::service::watch::Watches;
 use crate::sys::opaque::Opaque;
 
@@ -18,8 +20,8 @@ pub struct App {
     pub(super) service: Opaque<Arc<Service>>,
     /// Runs the database commands in mongosh text, even if the MongoDB port is closed.
     pub(super) mongo: Opaque<Arc<mongo::Server>>,
-    /// Renders `/metrics`.
-    pub(super) prometheus: PrometheusHandle,
+    /// Renders `/metrics`. `None` in an embedded node whose program owns the metrics.
+    prometheus: Option<PrometheusHandle>,
     pub(super) cluster_feed: Arc<ClusterFeed>,
     pub(super) watches: Opaque<Watches>,
     pub(super) request_ids: RequestIds,
@@ -29,7 +31,7 @@ pub struct App {
 
 impl App {
     /// Creates the state and starts its background task.
-    pub fn start(service: Arc<Service>, mongo: Arc<mongo::Server>, prometheus: PrometheusHandle) -> Arc<Self> {
+    pub fn start(service: Arc<Service>, mongo: Arc<mongo::Server>, prometheus: Option<PrometheusHandle>) -> Arc<Self> {
         let config = &service.config;
         let cluster = &service.cluster;
         let mut hosts: Vec<String> =
@@ -46,5 +48,19 @@ impl App {
             hosts,
             service: Opaque::new(service),
         })
+    }
+
+    /// The body of `/metrics`.
+    ///
+    /// # Errors
+    /// `conflict` if this node has no recorder.
+    pub(super) async fn render_metrics(&self) -> Result<String> {
+        let Some(prometheus) = &self.prometheus else {
+            return Err(Error::conflict(
+                "this node is embedded in another program: read the metrics there, or start the node with serve_metrics",
+            ));
+        };
+        health::update_gauges(&self.service).await;
+        Ok(prometheus.render())
     }
 }

@@ -13,7 +13,6 @@ use tokio::task::JoinHandle;
 use super::app::App;
 use super::routes::system::{LIVEZ, leadership_report, readiness_report};
 use crate::net::listener::Listener;
-use crate::service::admin::health;
 use crate::sys::environment::BoxSocket;
 use crate::sys::task;
 
@@ -58,10 +57,10 @@ async fn respond(app: Arc<App>, request: Request<hyper::body::Incoming>) -> Resu
         LIVEZ if is_read => (StatusCode::OK, "ok\n".to_owned()),
         "/readyz" if is_read => with_status(readiness_report(&app, false).await),
         "/leaderz" if is_read => with_status(leadership_report(&app).await),
-        "/metrics" if is_read && app.service.config.metrics_public => {
-            health::update_gauges(&app.service).await;
-            (StatusCode::OK, app.prometheus.render())
-        }
+        "/metrics" if is_read && app.service.config.metrics_public => match app.render_metrics().await {
+            Ok(text) => (StatusCode::OK, text),
+            Err(error) => (StatusCode::CONFLICT, format!("{}\n", error.message())),
+        },
         _ => (
             StatusCode::NOT_FOUND,
             "this port serves only GET /livez, /readyz, /leaderz and, with MetricsPublic, /metrics\n".to_owned(),

@@ -1,7 +1,9 @@
 //! The life cycle of a node: it opens its storage, joins or creates a cluster, serves clients and shuts down.
 //!
-//! A program or a test can embed a node by calling [`run`] with a [`Config`]; `examples/embedded.rs` shows how.
+//! A program or a test embeds a node with [`Node::builder`]. [`run`] runs one on the caller's runtime instead, and keeps its
+//! storage open until the process exits.
 
+mod embedded;
 mod join;
 mod open;
 mod recorder;
@@ -12,7 +14,9 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use metrics_exporter_prometheus::PrometheusHandle;
 
+pub use self::embedded::{Node, NodeBuilder, NodeError};
 use self::servers::{Listeners, Servers};
 use crate::auth::Auth;
 use crate::cluster::{Cluster, Stop};
@@ -20,7 +24,8 @@ use crate::config::Config;
 use crate::limits;
 use crate::raft::{Backend, SystemBackend};
 use crate::service::{Service, restore, transactions};
-use crate::sys::environment::Environment;
+use crate::state::State;
+use crate::sys::environment::{DirectoryLock, Environment};
 use crate::sys::log_level::LogControl;
 use crate::sys::supervise::DropGuard;
 use crate::tls::Tls;
@@ -50,7 +55,7 @@ impl StartError {
 ///
 /// Several nodes can run in one process, and share its metrics. A node's storage stays open until the process exits, so
 /// its data directory cannot be used again by the same process. After corruption, this function therefore fails, and the
-/// next process that runs the node repairs it.
+/// next process that runs the node repairs it. A [`Node`] has neither limit.
 ///
 /// # Errors
 /// See [`StartError`].
@@ -103,41 +108,65 @@ pub(crate) async fn run_until(
     log: Option<Arc<LogControl>>,
     shutdown: impl Future<Output = Shutdown>,
 ) -> Result<Exit, StartError> {
-    let (service, servers) = start(&mut config, &environment, backend, log).await.map_err(StartError::Start)?;
+    let Claim { lock, listeners } = claim(&mut config, &environment).await.map_err(StartError::Start)?;
+    let cluster = open::cluster(&config, backend, &environment).await.map_err(StartError::Start)?;
+    let prometheus = recorder::install().map_err(StartError::Start)?;
+    // The storage stays open after the node has stopped, so the lock must too.
+    std::mem::forget(lock);
+
+    let service = start_service(cluster, config, log);
+    let servers = start_servers(&service, listeners, Some(prometheus));
+    serve(&service, servers, shutdown, leave_open).await
+}
+
+/// Leaks the store, because the process exits next: closing it can take seconds with sled, and makes nothing more durable.
+fn leave_open(state: State) {
+    if !state.store().is_in_memory() {
+        std::mem::forget(state);
+    }
+}
+
+/// Serves until the node must stop, and stops it. `dispose` receives the last state.
+async fn serve(
+    service: &Service,
+    servers: Servers,
+    shutdown: impl Future<Output = Shutdown>,
+    dispose: fn(State),
+) -> Result<Exit, StartError> {
     let cluster = &service.cluster;
     let lifecycle = &cluster.local.lifecycle;
     let _free_peers = DropGuard::new(|| cluster.peers.discard_clients());
 
-    let outcome = match join_and_serve(&service, &config, shutdown).await {
+    let outcome = match join_and_serve(service, &service.config, shutdown).await {
         Ok(()) => Ok(Exit::Stopped),
         Err(error) if lifecycle.needs_restart() && !lifecycle.is_draining() => Ok(Exit::NeedsRestart(error)),
         Err(error) => Err(error),
     };
-    stop(cluster, servers).await;
+    stop(cluster, servers, dispose).await;
     outcome
 }
 
-/// Assembles the node and opens its ports. Peers must be able to call it before it is a member.
-async fn start(
-    config: &mut Config,
-    environment: &Environment,
-    backend: Arc<dyn Backend>,
-    log: Option<Arc<LogControl>>,
-) -> Result<(Arc<Service>, Servers), String> {
+/// A node's data directory and ports. A node that cannot get them must not write its identity.
+struct Claim {
+    lock: DirectoryLock,
+    listeners: Listeners,
+}
+
+/// Adapts `config` to the machine, locks the data directory and binds the ports.
+async fn claim(config: &mut Config, environment: &Environment) -> Result<Claim, String> {
     settings::fit_connections(config, environment.host.file_limit())?;
     settings::check_admin_password(config, &*environment.disk)?;
 
-    // A node that cannot get its directory or its ports must not write its identity.
     let lock = open::lock_data_dir(&config.data_dir, environment).await?;
     let listeners = Listeners::bind(config, &*environment.network).await?;
-    let cluster = open::cluster(config, backend, environment).await?;
-    let prometheus = recorder::install()?;
-    // The storage stays open after the node has stopped, so the lock must too.
-    std::mem::forget(lock);
+    Ok(Claim { lock, listeners })
+}
 
+/// Assembles the service and starts its background tasks.
+fn start_service(cluster: Arc<Cluster>, config: Config, log: Option<Arc<LogControl>>) -> Arc<Service> {
     let admin_password = config.admin_password.as_ref().map(|password| password.expose().to_owned());
     let auth = Auth::new(cluster.clone(), admin_password);
-    let service = Service::new(cluster.clone(), auth, config.clone(), log);
+    let service = Service::new(cluster.clone(), auth, config, log);
 
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
     cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));
@@ -145,10 +174,15 @@ async fn start(
     let peers = cluster.peers.clone();
     let changed = move |tls: &Tls| peers.set_tls(tls.client());
     cluster.keep("the reloading of certificates", cluster.tls.clone().follow(changed));
-    cluster.keep("the maintenance of metrics", recorder::maintain(prometheus.clone()));
+    service
+}
 
-    let servers = Servers::start(&service, listeners, prometheus);
-    Ok((service, servers))
+/// Opens the ports. Peers must be able to call the node before it is a member.
+fn start_servers(service: &Arc<Service>, listeners: Listeners, prometheus: Option<PrometheusHandle>) -> Servers {
+    if let Some(prometheus) = &prometheus {
+        service.cluster.keep("the maintenance of metrics", recorder::maintain(prometheus.clone()));
+    }
+    Servers::start(service, listeners, prometheus)
 }
 
 /// Takes the node's place in its cluster, and returns when the node must stop.
@@ -197,7 +231,7 @@ async fn join_and_serve(
 }
 
 /// Hands over leadership, finishes the running requests and closes the storage, within [`limits::STOP`].
-async fn stop(cluster: &Arc<Cluster>, servers: Servers) {
+async fn stop(cluster: &Arc<Cluster>, servers: Servers, dispose: fn(State)) {
     // A stopping node proposes nothing.
     cluster.status.access_log.flush().await;
     cluster.local.lifecycle.request_stop();
@@ -208,7 +242,7 @@ async fn stop(cluster: &Arc<Cluster>, servers: Servers) {
         cluster.hand_over_before_stop().await;
         servers.stop().await;
         cluster.status.access_log.collect_all();
-        cluster.close().await;
+        cluster.close(dispose).await;
     };
     if tokio::time::timeout(limits::STOP, stop).await.is_err() {
         tracing::warn!(limit = ?limits::STOP, "shutdown timed out; all acknowledged writes are on disk");

@@ -35,6 +35,11 @@ impl Listeners {
             probes: bind_optional(host, config.probe_port, "ProbePort", "--probe-port", network).await?,
         })
     }
+
+    /// The HTTP port, which the system has chosen if the configured one is 0.
+    pub fn port(&self) -> u16 {
+        self.http.port()
+    }
 }
 
 async fn bind_optional(
@@ -55,7 +60,7 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    pub fn start(service: &Arc<Service>, listeners: Listeners, prometheus: PrometheusHandle) -> Servers {
+    pub fn start(service: &Arc<Service>, listeners: Listeners, prometheus: Option<PrometheusHandle>) -> Servers {
         let cluster = &service.cluster;
         let config = &service.config;
         let mongo_server = mongo::Server::new(service.clone());

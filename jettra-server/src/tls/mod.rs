@@ -64,6 +64,8 @@ struct Read {
     stamps: Stamps,
     server: Option<Arc<ServerConfig>>,
     client: Arc<ClientConfig>,
+    /// The source of `client`.
+    client_settings: jettra_client::Tls,
     path: TrustPath,
     /// The node's certificate, followed by its intermediate certificates.
     chain: Vec<CertificateDer<'static>>,
@@ -140,6 +142,11 @@ impl Tls {
     /// Returns the configuration for connections to other nodes.
     pub fn client(&self) -> Arc<ClientConfig> {
         self.now.read().client.clone()
+    }
+
+    /// Returns the CAs and the certificate of [`Tls::client`], for a `JettraClient`.
+    pub fn client_settings(&self) -> jettra_client::Tls {
+        self.now.read().client_settings.clone()
     }
 
     /// Returns the status of the node's certificate, or `None` if it has none.
@@ -255,7 +262,8 @@ impl Files {
                 None => SYSTEM_CLIENT.clone()?,
             };
             let client = Arc::new(client);
-            return Ok(Read { stamps, server: None, client, path: TrustPath::default(), chain: Vec::new(), roots });
+            let path = TrustPath::default();
+            return Ok(Read { stamps, server: None, client, client_settings: tls, path, chain: Vec::new(), roots });
         };
         let wrong = unusable("TlsCert", cert);
         let (cert_pem, key_pem) = (content("TlsCert", cert)?, content("TlsKey", key)?);
@@ -297,7 +305,8 @@ impl Files {
         server.alpn_protocols = vec![b"http/1.1".to_vec(), b"h2".to_vec()];
         let tls = tls.identity(&cert_pem, &key_pem).map_err(|e| wrong(&e))?;
         let client = tls.client_config().map_err(|e| wrong(&e))?;
-        Ok(Read { stamps, server: Some(Arc::new(server)), client: Arc::new(client), path, chain, roots })
+        let server = Some(Arc::new(server));
+        Ok(Read { stamps, server, client: Arc::new(client), client_settings: tls, path, chain, roots })
     }
 }
 

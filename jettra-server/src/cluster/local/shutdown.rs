@@ -4,18 +4,16 @@ use std::time::Duration;
 
 use super::lifecycle::Lifecycle;
 use crate::raft::Consensus;
+use crate::state::State;
 
 /// A checkpoint takes nine fsyncs in a row. If they average more than this, it would not finish within the time for a shutdown.
 const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
 
-/// Stops Raft and writes a final checkpoint. The store stays open, because the process exits next: closing it can take
-/// seconds with sled, and makes nothing more durable.
-pub async fn close(lifecycle: &Lifecycle) {
+/// Stops Raft and writes a final checkpoint. `dispose` receives the last state, and can keep its store open.
+pub async fn close(lifecycle: &Lifecycle, dispose: fn(State)) {
     let Some(consensus) = lifecycle.running() else { return };
     consensus.shutdown().await;
-    if !consensus.state().store().is_in_memory() {
-        std::mem::forget(consensus.state());
-    }
+    dispose(consensus.state());
 
     tokio::join!(write_checkpoint(&consensus), await_last_upload(lifecycle, &consensus));
     lifecycle.set_closed();

@@ -113,7 +113,8 @@ pub(super) fn parse(text: &str, way: Grammar) -> Result<Syntax> {
 }
 
 fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {
-    recursive::set_minimum_stack_size(STACK_MARGIN_BYTES);
+    // The margin belongs to the process, and a program that embeds a node may need a larger one.
+    recursive::set_minimum_stack_size(STACK_MARGIN_BYTES.max(recursive::get_minimum_stack_size()));
     Parser::new(dialect).with_recursion_limit(MAX_DEPTH).with_tokens_with_locations(tokens)
 }
 

@@ -75,9 +75,7 @@ pub async fn leadership_report(app: &App) -> Result<String, String> {
 }
 
 async fn prometheus(app: &Arc<App>, _: &Request) -> Result<Response> {
-    health::update_gauges(&app.service).await;
-
-    let text = app.prometheus.render();
+    let text = app.render_metrics().await?;
     Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", text.into()))
 }
 

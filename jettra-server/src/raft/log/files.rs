@@ -19,13 +19,18 @@ use super::library::{Flushed, LogTypes};
 use super::survey::Survey;
 use super::wal::{SyncWaiters, Wal, WalBackend, WalRecord, WalState};
 use super::{CHUNK_BYTES, RETAINED_CHUNKS, check, damaged, show};
+use crate::sys::environment::DirectoryLease;
 use crate::sys::fd_limit;
 
 /// Files that are synced concurrently when the log is opened.
 const CONCURRENT_SYNCS: usize = 16;
 
 /// Opens logs on the operating system's file system.
-pub struct FileWalBackend;
+#[derive(Default)]
+pub struct FileWalBackend {
+    /// Each log holds a clone until it is closed.
+    pub lease: Option<DirectoryLease>,
+}
 
 impl WalBackend for FileWalBackend {
     fn open_wal(&self, dir: &Path, retain_bytes: u64, acknowledged: Option<LogId>) -> io::Result<Box<dyn Wal>> {
@@ -54,39 +59,43 @@ impl WalBackend for FileWalBackend {
             rewrite_in_place(&newest.path)?;
         }
         sync_files(dir)?;
-        Ok(Box::new(FileWal(log)))
+        Ok(Box::new(FileWal { log, _lease: self.lease.clone() }))
     }
 }
 
-struct FileWal(RaftLog<LogTypes>);
+struct FileWal {
+    log: RaftLog<LogTypes>,
+    /// Dropped after the log has joined its writer thread.
+    _lease: Option<DirectoryLease>,
+}
 
 impl Wal for FileWal {
     fn write(&mut self, record: WalRecord) -> io::Result<()> {
         let written = match record {
-            WalRecord::Vote(vote) => self.0.save_vote(StoredVote(vote)),
-            WalRecord::Append(entry) => self.0.append([(StoredLogId(entry.log_id), StoredPayload(entry.payload))]),
-            WalRecord::Commit(id) => self.0.commit(StoredLogId(id)),
-            WalRecord::Truncate(index) => self.0.truncate(index),
-            WalRecord::Purge(id) => self.0.purge(StoredLogId(id)),
+            WalRecord::Vote(vote) => self.log.save_vote(StoredVote(vote)),
+            WalRecord::Append(entry) => self.log.append([(StoredLogId(entry.log_id), StoredPayload(entry.payload))]),
+            WalRecord::Commit(id) => self.log.commit(StoredLogId(id)),
+            WalRecord::Truncate(index) => self.log.truncate(index),
+            WalRecord::Purge(id) => self.log.purge(StoredLogId(id)),
         };
 
         if written.as_ref().is_err_and(|e| fd_limit::shortage(e).is_some()) {
-            remove_empty(&self.0)?;
+            remove_empty(&self.log)?;
         }
         written.map(drop)
     }
 
     fn sync(&mut self, waiters: Box<dyn SyncWaiters>) -> io::Result<()> {
-        self.0.flush(true, Some(Flushed(Some(waiters))))
+        self.log.flush(true, Some(Flushed(Some(waiters))))
     }
 
     fn read(&self, indexes: Range<u64>) -> Box<dyn Iterator<Item = io::Result<Entry>> + '_> {
-        let records = self.0.read(indexes.start, indexes.end);
+        let records = self.log.read(indexes.start, indexes.end);
         Box::new(records.map(|record| record.map(|(id, payload)| Entry { log_id: id.0, payload: payload.0 })))
     }
 
     fn state(&self) -> WalState {
-        let state = self.0.log_state();
+        let state = self.log.log_state();
         WalState {
             vote: state.vote().map(|vote| vote.0),
             purged: state.purged().map(|id| id.0),
@@ -96,23 +105,23 @@ impl Wal for FileWal {
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.0.on_disk_size()
+        self.log.on_disk_size()
     }
 
     fn max_chunk_bytes(&self) -> u64 {
-        self.0.config().wal.chunk_max_size() as u64
+        self.log.config().wal.chunk_max_size() as u64
     }
 
     fn open_chunk_bytes(&self) -> u64 {
-        self.0.stat().open_chunk.size
+        self.log.stat().open_chunk.size
     }
 
     fn open_chunk_path(&self) -> Option<PathBuf> {
-        Some(self.0.config().wal.chunk_path(self.0.stat().open_chunk.chunk_id).into())
+        Some(self.log.config().wal.chunk_path(self.log.stat().open_chunk.chunk_id).into())
     }
 
     fn why_stopped(&self) -> Option<io::Error> {
-        let why = self.0.wait_worker_idle().err()?;
+        let why = self.log.wait_worker_idle().err()?;
         Some(io::Error::other(format!("the log's writer has stopped: {why}")))
     }
 }

@@ -163,7 +163,7 @@ impl LogStore {
     /// # Errors
     /// As [`LogStore::open`].
     pub fn open_retaining(dir: &Path, retain_bytes: u64) -> io::Result<Self> {
-        LogStore::open_in(dir, retain_bytes, &Arc::new(FileWalBackend), &Environment::system())
+        LogStore::open_in(dir, retain_bytes, &Arc::new(FileWalBackend::default()), &Environment::system())
     }
 
     /// Like [`LogStore::open_retaining`], on the given machine.

@@ -30,7 +30,7 @@ use super::{
     Backlog, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Result, StorageError, Throttle, Urgency,
     keys,
 };
-use crate::sys::environment::SharedTunables;
+use crate::sys::environment::{DirectoryLease, SharedTunables};
 use crate::sys::supervise::DropGuard;
 
 /// Ordinary batches exceed the halves of a smaller buffer, and should not wait for that.
@@ -80,6 +80,8 @@ pub struct Store {
     deleted_in_engine: AtomicU64,
     /// Bytes that checkpoints have written or deleted since the last complete search for garbage in a quiet store.
     churn: AtomicU64,
+    /// The last field, so that it is dropped after the engine has closed its files.
+    pub(crate) lease: Option<DirectoryLease>,
 }
 
 #[derive(Default)]
@@ -113,6 +115,7 @@ impl Store {
             deleted_in_engine: AtomicU64::new(0),
             // The previous process may have left garbage.
             churn: AtomicU64::new(churn),
+            lease: None,
         }
     }
 

@@ -6,11 +6,15 @@ use std::fs::{File, Permissions, TryLockError};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::sys::{checksummed, files, host_metrics, permissions};
 
 /// Keeps other processes out of a data directory until it is dropped.
 pub type DirectoryLock = Box<dyn Send + Sync>;
+
+/// A share of a [`DirectoryLock`], held by an open log or store. The directory stays locked until all shares are dropped.
+pub type DirectoryLease = Arc<dyn Send + Sync>;
 
 /// A file system. Every method may block.
 pub trait Disk: std::fmt::Debug + Send + Sync {

@@ -45,6 +45,15 @@ pub trait Host: Send + Sync {
 #[derive(Default)]
 pub struct SystemHost {
     sampler: OnceLock<HostMetrics>,
+    is_process_shared: bool,
+}
+
+impl SystemHost {
+    /// The host of a node that shares its process with other code. It reports no memory usage, because the usage of the
+    /// process says nothing about the node's.
+    pub(crate) fn in_shared_process() -> Self {
+        SystemHost { sampler: OnceLock::new(), is_process_shared: true }
+    }
 }
 
 impl Host for SystemHost {
@@ -57,11 +66,11 @@ impl Host for SystemHost {
     }
 
     fn resident_bytes(&self) -> Option<u64> {
-        platform::resident_bytes()
+        if self.is_process_shared { None } else { platform::resident_bytes() }
     }
 
     fn anonymous_bytes(&self) -> Option<u64> {
-        platform::anonymous_bytes()
+        if self.is_process_shared { None } else { platform::anonymous_bytes() }
     }
 
     fn file_limit(&self) -> usize {

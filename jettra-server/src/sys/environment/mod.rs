@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 pub use self::blocking::{Blocking, InlineDelay, Resource};
 pub use self::clock::WallClock;
-pub use self::disk::{DirectoryLock, Disk, InPlaceFile, SystemDisk};
+pub use self::disk::{DirectoryLease, DirectoryLock, Disk, InPlaceFile, SystemDisk};
 pub use self::host::{Host, SystemHost};
 pub use self::network::{BoxSocket, ListeningSocket, Network, Socket, SocketOptions, SystemNetwork};
 pub use self::random::Random;
