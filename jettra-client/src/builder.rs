@@ -175,25 +175,6 @@ impl JettraClientBuilder {
     }
 }
 
-impl JettraClient {
-    /// Creates a client of the node at `host` and `port`, with plain HTTP and the default settings.
-    ///
-    /// Prefer [`JettraClient::builder`].
-    ///
-    /// This function sends no request. If `host` is not valid in a URL, every call fails with [`Error::InvalidInput`].
-    pub fn new(host: &str, port: u16, user: &str, password: &str) -> JettraClient {
-        let bare_v6 = host.contains(':') && !host.starts_with('[');
-        let host = if bare_v6 { format!("[{host}]") } else { host.to_owned() };
-        let builder = JettraClient::builder().url(format!("http://{host}:{port}")).credentials(user, password);
-        builder.build().unwrap_or_else(JettraClient::unusable)
-    }
-
-    /// Returns a builder for the URLs, credentials, timeouts and limits.
-    pub fn builder() -> JettraClientBuilder {
-        JettraClientBuilder::default()
-    }
-}
-
 impl std::fmt::Debug for JettraClientBuilder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("JettraClientBuilder")

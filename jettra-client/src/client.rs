@@ -24,6 +24,15 @@ use crate::transport::Answer;
 /// The client is cheap to clone; clones share the connections, the write session and the list of nodes. Each call tries
 /// the known nodes in turn, retries only when that is safe, and fails at its deadline (10 s by default).
 ///
+/// The [first methods](#start-here) are enough for most programs. The others follow in groups:
+/// [Explicit transactions](#explicit-transactions), [Batches and conditional writes](#batches-and-conditional-writes),
+/// [Plans and large results](#plans-and-large-results), [Change streams](#change-streams),
+/// [Databases and collections](#databases-and-collections), [History and undo](#history-and-undo),
+/// [Backups and imports](#backups-and-imports), [Users and logins](#users-and-logins),
+/// [Membership and leadership](#membership-and-leadership), [Autopilot](#autopilot), [Cluster health](#cluster-health),
+/// [Operations and statistics](#operations-and-statistics), [Settings and upgrades](#settings-and-upgrades),
+/// [State of this client](#state-of-this-client), [Methods of the Java driver](#methods-of-the-java-driver).
+///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> jettra_client::Result<()> {
@@ -47,6 +56,7 @@ pub struct JettraClient {
     transaction: Option<Arc<TransactionHandle>>,
 }
 
+/// # State of this client
 impl JettraClient {
     /// Creates a client that fails every call with `error`.
     pub(crate) fn unusable(error: Error) -> JettraClient {
@@ -124,6 +134,14 @@ impl JettraClient {
         let written = request.safety.is_write();
         let answer = self.call(request).await?;
         decode(&name, written, &answer.body)
+    }
+
+    /// Like [`call_json`](Self::call_json), for a response with documents of the application's type.
+    pub(crate) async fn call_typed<T: DeserializeOwned>(&self, request: Request) -> Result<T> {
+        let name = request.name();
+        let written = request.safety.is_write();
+        let answer = self.call(request).await?;
+        Codec::Json.decode_result(&name, written, &answer.body)
     }
 }
 

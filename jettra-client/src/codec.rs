@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use serde::de::{DeserializeOwned, MapAccess, Visitor};
+use serde::de::{DeserializeOwned, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserializer as _, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, TYPE_MISMATCH};
 
 const ID: &str = "_id";
 /// A name that no type has. It is as long as [`ID`], so positions in error messages stay the same.
@@ -63,6 +63,15 @@ impl Codec {
     /// Decodes the response to `call`. `written` is whether the call was a write.
     pub(crate) fn decode_response<T: DeserializeOwned>(self, call: &str, written: bool, body: &[u8]) -> Result<T> {
         self.decode(body).map_err(|message| Error::Decode { call: call.to_owned(), message, written })
+    }
+
+    /// Like [`decode_response`](Self::decode_response), for a type that the application has chosen.
+    pub(crate) fn decode_result<T: DeserializeOwned>(self, call: &str, written: bool, body: &[u8]) -> Result<T> {
+        self.decode(body).map_err(|cause| {
+            let is_json = serde_json::from_slice::<IgnoredAny>(body).is_ok();
+            let message = if is_json { format!("{TYPE_MISMATCH}: {cause}") } else { cause };
+            Error::Decode { call: call.to_owned(), message, written }
+        })
     }
 }
 

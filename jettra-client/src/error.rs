@@ -12,6 +12,9 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// Starts the message of an [`Error::Connect`] if another node responded. The variant cannot gain a field for that.
 pub(crate) const NOT_SERVED: &str = "no reachable node can serve the request";
 
+/// Starts the message of an [`Error::Decode`] if the caller's type is at fault, rather than the server.
+pub(crate) const TYPE_MISMATCH: &str = "the result does not match the requested type";
+
 /// The detail that the client adds to the conflict of a lock's check. Its value is the name of the lock.
 pub(crate) const LOST_LOCK: &str = "lostLock";
 
@@ -88,8 +91,8 @@ pub enum Error {
         message: String,
     },
 
-    /// A response did not have the expected format.
-    #[error("cannot decode the response to {call}: {message}; check that the server is a compatible JettraDB node")]
+    /// A response did not have the expected format, or the result of a statement or pipeline did not match your type.
+    #[error("cannot decode the response to {call}: {message}{}", after_undecodable(.message))]
     Decode {
         /// The HTTP method and path of the request, such as `GET /api/doc`.
         call: String,
@@ -196,6 +199,10 @@ fn describe_no_connection(message: &str) -> String {
 /// A TLS failure names its own remedy.
 fn after_no_connection(message: &str) -> &'static str {
     if crate::tls_failure::is_explained(message) { "" } else { "; check the URL and that the node is running" }
+}
+
+fn after_undecodable(message: &str) -> &'static str {
+    if message.starts_with(TYPE_MISMATCH) { "" } else { "; check that the server is a compatible JettraDB node" }
 }
 
 fn after_a_break(written: bool) -> &'static str {

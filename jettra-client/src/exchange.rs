@@ -65,7 +65,12 @@ impl Inner {
         let allowed = request.deadline.unwrap_or(self.settings.deadline);
         let ticket = match request.safety {
             Safety::Numbered => Some(self.ticket(started, allowed).await?),
-            Safety::Read | Safety::SingleRead | Safety::Idempotent | Safety::Commit | Safety::Once => None,
+            Safety::Read
+            | Safety::SingleRead
+            | Safety::Preparatory
+            | Safety::Idempotent
+            | Safety::Commit
+            | Safety::Once => None,
         };
         let exchange = Exchange {
             inner: self,
@@ -282,7 +287,7 @@ impl<'a> Exchange<'a> {
     }
 
     fn prefers_leader(&self) -> bool {
-        self.request.safety.is_write()
+        self.request.safety.prefers_leader()
     }
 
     fn time_left(&self) -> Duration {

@@ -32,8 +32,8 @@
 //!
 //! # Where to look
 //!
-//! Work with data through these handles, and administer the cluster through the client. Older methods with the same
-//! purpose, such as [`JettraClient::save_document`], remain supported, and each names the method to prefer.
+//! Work with data through these handles, and administer the cluster through the client. Methods that a newer one
+//! supersedes remain supported, but are hidden from this documentation unless they mirror the Java driver.
 //!
 //! | Task | Start at |
 //! |---|---|
@@ -50,7 +50,7 @@
 //! | Read and then write atomically | [`JettraClient::run_transaction`] |
 //! | Send independent writes together | [`Collection::bulk_write`] |
 //! | Use MongoDB's types | `Database::bson_collection` (feature `bson`) |
-//! | Follow changes | [`Collection::changes`] |
+//! | Follow changes | [`Collection::changes`]; to resume, store a [`Position`] |
 //! | Take a lock, or elect a leader | [`Database::lock`] |
 //! | Create an index | [`Collection::ensure_index`] |
 //! | Find the nearest vectors | [`Collection::vector_search`] |
@@ -88,7 +88,8 @@
 //! | `test-database` | no | `TestDatabase`, a database for each test on a real server |
 //! | `test-util` | no | `testing::FakeNode`, an in-memory node with a small part of the API |
 
-// Layout: `api/` has the calls, one file per area, and `spec/` and `options` their arguments. `transaction/` and `lock/`
+// Layout: `entry_points` has the first methods to learn, and `java` those of the Java driver. `api/` has the other calls,
+// one file per area, and `spec/` and `options` their arguments. `transaction/` and `lock/`
 // are protocols of several calls. Their state lies below `client`, in `transaction_handle`, `lock_state` and `lock_waiters`,
 // and `inner` has all that the clones of a client share.
 //
@@ -111,6 +112,12 @@ pub mod syntax;
 
 #[doc(hidden)]
 pub use nearest::{edit_distance, nearest};
+
+// The documentation of `JettraClient` lists its methods in the order of the modules, so these two come first.
+#[cfg(feature = "client")]
+mod entry_points;
+#[cfg(feature = "client")]
+mod transaction;
 
 #[cfg(feature = "client")]
 mod address_check;
@@ -142,6 +149,8 @@ pub mod extended;
 mod identities;
 #[cfg(feature = "client")]
 mod inner;
+#[cfg(feature = "client")]
+mod java;
 #[cfg(feature = "client")]
 mod lock;
 #[cfg(feature = "client")]
@@ -181,8 +190,6 @@ pub mod tls;
 #[cfg(any(feature = "client", feature = "__rustls"))]
 #[doc(hidden)]
 pub mod tls_failure;
-#[cfg(feature = "client")]
-mod transaction;
 #[cfg(feature = "client")]
 mod transaction_handle;
 #[cfg(feature = "client")]
@@ -229,4 +236,26 @@ pub use tls::{Tls, TlsError};
 #[cfg(feature = "client")]
 pub use transaction::Transaction;
 #[cfg(feature = "client")]
-pub use wire::{ErrorCode, ValueModel};
+pub use wire::{ChangeOp, ErrorCode, Position, ValueModel};
+
+// The other types in the signatures of the documented methods.
+#[cfg(feature = "client")]
+#[doc(no_inline)]
+pub use import::ImportReport;
+#[cfg(feature = "client")]
+#[doc(no_inline)]
+pub use wire::{
+    AuditPage, AutopilotChange, AutopilotStatus, BackupFile, BackupMade, BackupPolicy, BackupReport,
+    BackupScheduleChange, BackupVerification, BatchWritten, BulkSaved, BulkWriteResult, ChangePlan, ClusterEvent,
+    ClusterHealth, ClusterView, CollectionDescription, CollectionInfo, CollectionPath, CommandAnswer, ContentionList,
+    DatabaseDetails, DatabaseInfo, DropReport, Explanation, FederatedNode, FederatedView, HealthReport, HistoryReport,
+    IndexDetails, IndexReport, IndexUsageList, JobList, LoginAnswer, MachineMetrics, NodeReport, OperationList,
+    PlacementChange, PlanReport, Purged, RecoveryWindow, RegisterAnswer, RestoreReport, Retention, RoleGrant,
+    RulesChecked, Saved, SlowQueryList, StatusAnswer, StopCheck, TailBatch, TransferAnswer, Undo, UpgradeAnswer,
+    UpgradePlan, WhoAmI,
+};
+
+// Applications often have types with these names, which `use jettra_client::*` would make ambiguous.
+#[cfg(feature = "client")]
+#[doc(no_inline)]
+pub use wire::{Account as WireAccount, LogLevel as WireLogLevel, Login as WireLogin, UserInfo as WireUserInfo};

@@ -209,6 +209,12 @@ impl QueryOptions {
         Self::default()
     }
 
+    /// Like [`filter`](Self::filter), for anything that prints as JSON, such as `json!({"status": "open"})`.
+    #[must_use]
+    pub fn matching(self, filter: impl ToString) -> Self {
+        self.filter(filter.to_string())
+    }
+
     setters! {
         /// Sets the maximum number of documents; 0 means all. The default is 100.
         limit = Some(u64);
@@ -428,13 +434,20 @@ impl WatchOptions {
         Self::default()
     }
 
+    /// Like [`filter`](Self::filter), for anything that prints as JSON, such as `json!({"status": "open"})`.
+    #[must_use]
+    pub fn matching(self, filter: impl ToString) -> Self {
+        self.filter(filter.to_string())
+    }
+
     setters! {
         /// Watches only this collection.
         collection = Text;
         /// Starts with the first change after this position. Pass the position of a [`Change`](crate::Change) to resume a
         /// watch, or [`Position::after`] to start after a revision.
         after = Some(Position);
-        /// Omits the saved documents that do not match this filter (JSON). Deletions are always reported.
+        /// Omits the saved documents that do not match this filter, which is JSON text; for `json!`, use
+        /// [`matching`](Self::matching). Deletions are always reported.
         filter = Text;
         /// Also returns the saves for which the filter exceeded a work limit; see
         /// [`Change::undecided`](crate::Change::undecided). Otherwise they are skipped, with a traced warning.

@@ -226,6 +226,11 @@ impl Request {
         self
     }
 
+    /// Asks for the effect of a change without making it. That is safe to retry, even if the change is not.
+    pub(crate) fn dry_run(self) -> Request {
+        Request { safety: Safety::Preparatory, ..self.param("dry_run", "true") }
+    }
+
     /// Lets one attempt use the entire deadline. This suits a slow query, which another node would have to restart.
     pub(crate) fn without_attempt_timeout(mut self) -> Request {
         self.attempt = Some(Duration::MAX);

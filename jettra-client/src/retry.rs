@@ -13,6 +13,9 @@ pub(crate) enum Safety {
     Read,
     /// Changes nothing, and goes to one node once, because the caller has another way to its result.
     SingleRead,
+    /// Goes to the leader like a write, but has no effect that matters if its response is lost: a dry run, a check, a
+    /// login, or the start of a transaction.
+    Preparatory,
     /// A write with a session sequence number. A retry returns the stored result of the first attempt.
     Numbered,
     /// A write without a sequence number, whose second execution changes nothing.
@@ -25,7 +28,11 @@ pub(crate) enum Safety {
 
 impl Safety {
     pub(crate) fn is_write(self) -> bool {
-        !matches!(self, Safety::Read | Safety::SingleRead)
+        !matches!(self, Safety::Read | Safety::SingleRead | Safety::Preparatory)
+    }
+
+    pub(crate) fn prefers_leader(self) -> bool {
+        self.is_write() || self == Safety::Preparatory
     }
 }
 

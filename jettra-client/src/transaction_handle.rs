@@ -176,7 +176,11 @@ impl TransactionHandle {
     }
 
     pub(crate) async fn rollback(&self) -> Result<()> {
-        self.inner.call(&self.rollback_request()).await?;
+        if let Err(error) = self.inner.call(&self.rollback_request()).await {
+            // Without a commit, the transaction's writes are not applied, whether or not the rollback has arrived.
+            let is_unknown = error.outcome_unknown() && self.state().unresolved_commits > 0;
+            return Err(error.with_outcome_unknown(is_unknown));
+        }
         self.state().has_ended = true;
         Ok(())
     }

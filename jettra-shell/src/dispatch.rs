@@ -3,6 +3,7 @@
 use jettra_client::{ValueModel, nearest};
 
 use crate::commands::{self, Command};
+use crate::effects;
 use crate::failure::Failure;
 use crate::output::{self, Report, pretty};
 use crate::parameters::IdForm;
@@ -44,6 +45,8 @@ impl Shell {
         let was_in_transaction = self.transaction.is_some();
         let result = match commands::recognize(statement) {
             Ok((command, arguments)) => self.run_command(command, arguments).await,
+            // As a command, `db` would end an SQL query that has a column of that name on a line of its own.
+            Err(_) if words == ["db"] => self.database().map(|name| Report::Message(text::plain(name), name.into())),
             Err(failure) => Err(failure),
         };
 
@@ -77,6 +80,7 @@ impl Shell {
         }
 
         let bound = self.bind(command, arguments).await?;
+        self.parameters.warnings(command, arguments).iter().for_each(|warning| output::note(warning));
         let words = arguments;
         let arguments: &[&str] = &bound.iter().map(String::as_str).collect::<Vec<_>>();
 
@@ -91,7 +95,11 @@ impl Shell {
         }
         let arguments: Vec<&str> =
             converted.iter().zip(arguments).map(|(json, text)| json.as_deref().unwrap_or(text)).collect();
+
+        let claim = effects::claim_of(self, command.name, &arguments);
+        let check = self.check(claim).await?;
         let report = (command.run)(self, &arguments).await?;
+        self.conclude(check).await?;
         let Report::Document(document) = &report else { return Ok(report) };
 
         let is_typed = self.shows_constructors().await;

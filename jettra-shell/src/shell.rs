@@ -38,6 +38,8 @@ pub struct Settings {
     pub allows_warnings: bool,
     /// Whether `--strict-all` was given.
     pub rejects_all_warnings: bool,
+    /// Whether `--must-find` was given.
+    pub must_find: bool,
     /// Whether terminal output uses colours.
     pub has_colors: bool,
     /// Whether to print each command's elapsed time.

@@ -6,6 +6,7 @@ use crate::request::Request;
 use crate::retry::Safety;
 use crate::wire::{ContentionList, IndexUsageList, JobList, OperationList, SlowQueryList, StatusAnswer};
 
+/// # Operations and statistics
 impl JettraClient {
     /// The operations that are running on any node, in one database or in all that the user may read.
     ///

@@ -32,6 +32,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn aggregate<R: DeserializeOwned>(
         &self,
         database: &str,
@@ -48,6 +49,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// As [`aggregate`](JettraClient::aggregate).
+    #[doc(hidden)]
     pub async fn aggregate_with<R: DeserializeOwned>(
         &self,
         database: &str,
@@ -70,7 +72,7 @@ impl JettraClient {
         let name = request.name();
         let written = request.safety.is_write();
         let response = self.call(request).await?;
-        codec.decode_response(&name, written, &response.body)
+        codec.decode_result(&name, written, &response.body)
     }
 }
 

@@ -58,6 +58,7 @@ impl AuditQuery {
     }
 }
 
+/// # Users and logins
 impl JettraClient {
     /// Reads a page of the audit log.
     ///

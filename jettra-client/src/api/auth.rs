@@ -37,7 +37,7 @@ impl JettraClient {
         let credentials = inner.identity().credentials.clone();
         let (user, password) = credentials
             .ok_or_else(|| Error::invalid("the client has no user name and password; set them with `credentials`"))?;
-        let request = Request::post("/api/login", Safety::Idempotent).anonymous();
+        let request = Request::post("/api/login", Safety::Preparatory).anonymous();
         let answer: LoginAnswer =
             self.call_json(request.json(&json!({"username": user, "password": password}))).await?;
         inner.identity().token = Some(answer.token.clone());

@@ -8,6 +8,7 @@ use crate::request::Request;
 use crate::retry::Safety;
 use crate::wire::{AutopilotChange, AutopilotStatus, PlacementChange};
 
+/// # Autopilot
 impl JettraClient {
     /// The autopilot's policy, the placement of each member and, if there is a leader, its next steps.
     ///
@@ -42,7 +43,7 @@ impl JettraClient {
     /// # Errors
     /// The errors of the change.
     pub async fn plan_autopilot(&self, change: &AutopilotChange) -> Result<AutopilotStatus> {
-        self.call_json(policy_request(change).param("dry_run", "true")).await
+        self.call_json(policy_request(change).dry_run()).await
     }
 
     /// Changes a member's zone or leader priority, or whether it is a spare.
@@ -58,7 +59,7 @@ impl JettraClient {
     /// # Errors
     /// The errors of the change.
     pub async fn plan_placement(&self, change: &PlacementChange) -> Result<AutopilotStatus> {
-        self.call_json(placement_request(change).param("dry_run", "true")).await
+        self.call_json(placement_request(change).dry_run()).await
     }
 }
 

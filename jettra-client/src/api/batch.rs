@@ -122,6 +122,7 @@ struct WireOperation {
     if_absent: bool,
 }
 
+/// # Batches and conditional writes
 impl JettraClient {
     /// Applies 1 to 10,000 operations atomically, in any databases and collections.
     ///

@@ -257,7 +257,7 @@ impl<T: DeserializeOwned> BsonCollection<T> {
     /// Watches the changes that are committed after this call returns.
     ///
     /// # Errors
-    /// See [`Collection::watch`].
+    /// See [`Collection::changes`].
     pub async fn watch(&self) -> Result<BsonWatch<T>> {
         self.0.watch().await.map(BsonWatch::from)
     }
@@ -265,7 +265,7 @@ impl<T: DeserializeOwned> BsonCollection<T> {
     /// Watches the changes after `position`.
     ///
     /// # Errors
-    /// See [`Collection::watch_after`].
+    /// See [`Collection::changes`].
     pub async fn watch_after(&self, position: Position) -> Result<BsonWatch<T>> {
         self.0.watch_after(position).await.map(BsonWatch::from)
     }

@@ -69,6 +69,7 @@ impl JettraClient {
     /// Shorthand for `client.database(database).collection(collection)`.
     ///
     /// Prefer [`Database::collection`](crate::Database::collection).
+    #[doc(hidden)]
     pub fn collection<T>(&self, database: impl Into<String>, collection: impl Into<String>) -> Collection<T> {
         Collection {
             client: self.clone(),
@@ -150,10 +151,11 @@ impl<T> Collection<T> {
         self.search("distinct", &[path, filter.to_string()], &[], &self.read).await?.decode(self.codec)
     }
 
-    /// Runs an aggregation pipeline on the collection.
+    /// Runs an aggregation pipeline, such as `json!([{"$match":{"city":"Paris"}}])`, and returns all results.
     ///
     /// # Errors
-    /// See [`JettraClient::aggregate`].
+    /// Code `bad_request` if a stage is invalid or unsupported, or `too_large` if a stage exceeds its memory limit; the
+    /// message names the stage. [`Error::Decode`] if a result does not match `R`.
     pub async fn aggregate<R: DeserializeOwned>(&self, pipeline: impl ToString) -> Result<Vec<R>> {
         self.client
             .run_pipeline(self.place(), pipeline.to_string(), self.collation.as_deref(), &self.read, self.codec)
@@ -209,6 +211,7 @@ impl<T> Collection<T> {
     ///
     /// # Errors
     /// See [`JettraClient::create_index`].
+    #[doc(hidden)]
     pub async fn create_index(&self, paths: &str, options: &IndexOptions) -> Result<StatusAnswer> {
         self.client.create_index(&self.database, &self.name, paths, options).await
     }
@@ -219,6 +222,7 @@ impl<T> Collection<T> {
     ///
     /// # Errors
     /// See [`Error`].
+    #[doc(hidden)]
     pub async fn indexes(&self) -> Result<Vec<IndexView>> {
         self.client.get_indexes(&self.database, &self.name).await
     }
@@ -270,6 +274,7 @@ impl<T> Collection<T> {
     ///
     /// # Errors
     /// See [`JettraClient::watch`].
+    #[doc(hidden)]
     pub async fn watch(&self) -> Result<Watch> {
         self.client.watch(&self.database, &self.name).await
     }
@@ -280,6 +285,7 @@ impl<T> Collection<T> {
     ///
     /// # Errors
     /// Code `compacted` if those changes are no longer retained.
+    #[doc(hidden)]
     pub async fn watch_after(&self, position: Position) -> Result<Watch> {
         self.client.watch_with(&self.database, &WatchOptions::new().collection(&self.name).after(position)).await
     }

@@ -17,6 +17,7 @@ const DATABASE_OPTIONS: &str = "/api/dbs/options";
 /// A node that waits for longer could be taken for an unresponsive one.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
+/// # Databases and collections
 impl JettraClient {
     /// Creates a collection or a view, unless it exists with the same options. The options are those of MongoDB's `create`
     /// as JSON, such as `json!({"capped":true,"size":4096})` or `json!({"viewOn":"users","pipeline":[]})`.
@@ -88,7 +89,7 @@ impl JettraClient {
     ) -> Result<TailBatch<T>> {
         let request =
             place(Request::read("/api/tail"), database, collection).maybe("filter", filter).maybe("after", after);
-        self.call_json(
+        self.call_typed(
             request.param("wait_ms", MAX_WAIT.as_millis().to_string()).without_attempt_timeout().lane(Lane::Dedicated),
         )
         .await

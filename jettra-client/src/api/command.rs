@@ -87,7 +87,7 @@ impl CommandOutput {
     }
 
     pub(super) fn decode<T: DeserializeOwned>(&self, codec: Codec) -> Result<T> {
-        codec.decode_response(&format!("POST {COMMAND}"), self.written, self.json.get().as_bytes())
+        codec.decode_result(&format!("POST {COMMAND}"), self.written, self.json.get().as_bytes())
     }
 
     /// Returns the summary of a command such as an update or a count, or `None` if the result is rows or a document.
@@ -98,6 +98,7 @@ impl CommandOutput {
     }
 }
 
+/// # Plans and large results
 impl JettraClient {
     /// Runs one statement in a database. The statement is SQL (`SELECT …`), JQL (`FIND IN …`) or mongosh syntax
     /// (`db.users.find({…})`). SQL and JQL statements are limited to 64 KiB.
@@ -124,6 +125,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn command(&self, database: &str, command: &str) -> Result<CommandOutput> {
         self.command_with(database, command, &[], &ReadOptions::new()).await
     }
@@ -136,6 +138,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// As [`command`](JettraClient::command).
+    #[doc(hidden)]
     pub async fn command_with(
         &self,
         database: &str,

@@ -34,14 +34,11 @@ pub struct Database {
     read: ReadOptions,
 }
 
-impl JettraClient {
-    /// Returns a handle to a database without sending a request. The first write creates the database.
-    pub fn database(&self, name: impl Into<String>) -> Database {
-        Database { client: self.clone(), name: name.into(), read: ReadOptions::new() }
-    }
-}
-
 impl Database {
+    pub(crate) fn new(client: JettraClient, name: String) -> Database {
+        Database { client, name, read: ReadOptions::new() }
+    }
+
     /// The name of the database.
     pub fn name(&self) -> &str {
         &self.name
@@ -128,10 +125,15 @@ impl Database {
         self.client.delete_database(&self.name).await
     }
 
-    /// Runs a SQL, JQL or mongosh statement. `params` supplies the values of `?`, or of `$1`, `$2` and so on.
+    /// Runs a SQL, JQL or mongosh statement. `params` supplies the values of `?`, or of `$1`, `$2` and so on. Read the
+    /// rows with [`CommandOutput::parse`], and the summary of a write with [`CommandOutput::answer`].
+    ///
+    /// SQL and JQL statements are limited to 64 KiB. A write ignores all [read options](Self::reading) except the
+    /// timeout and strict mode.
     ///
     /// # Errors
-    /// See [`JettraClient::command_with`].
+    /// Code `bad_request` if the statement has a syntax error or is unsupported; the details `line` and `column` locate
+    /// the problem. A valid statement fails with the same codes as the equivalent method of a [`Collection`].
     pub async fn command(&self, statement: &str, params: &[serde_json::Value]) -> Result<CommandOutput> {
         self.client.command_with(&self.name, statement, params, &self.read).await
     }
@@ -139,7 +141,7 @@ impl Database {
     /// Watches the changes to all collections of the database, from now on.
     ///
     /// # Errors
-    /// See [`JettraClient::watch`].
+    /// Code `busy` if the node has too many watchers.
     pub async fn watch(&self) -> Result<Watch> {
         self.client.watch_with(&self.name, &WatchOptions::new()).await
     }

@@ -6,31 +6,10 @@ use serde_json::json;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::{Request, segment};
-use crate::wire::{DatabaseDetails, DatabaseInfo, DropReport};
+use crate::wire::{DatabaseDetails, DropReport};
 
 impl JettraClient {
-    /// Lists the databases that the user may access, sorted by name.
-    ///
-    /// Prefer [`JettraClient::list_database_details`].
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// client.create_database("shop").await?;
-    /// assert!(client.list_databases().await?.iter().any(|database| database.name == "shop"));
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn list_databases(&self) -> Result<Vec<DatabaseInfo>> {
-        self.call_json(Request::read("/api/dbs")).await
-    }
-
-    /// Lists the same databases as [`list_databases`](JettraClient::list_databases), each with its value model.
+    /// Lists the databases that the user may access, sorted by name, each with its value model.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -38,40 +17,7 @@ impl JettraClient {
         self.call_json(Request::read("/api/dbs")).await
     }
 
-    /// Creates a database unless it already exists.
-    ///
-    /// Prefer [`Database::create`](crate::Database::create).
-    ///
-    /// # Errors
-    /// Code `invalid_name` if the name is invalid or reserved.
-    pub async fn create_database(&self, name: &str) -> Result<()> {
-        let request = Request::write(Method::POST, "/api/dbs").json(&json!({"name": name}));
-        self.call(request).await.map(drop)
-    }
-
-    /// Like [`create_database`](JettraClient::create_database), with the engine name that listings report:
-    /// `JettraBasicStore` or `JettraEngineStore`. The name has no effect on storage.
-    ///
-    /// Prefer [`Database::create`](crate::Database::create).
-    ///
-    /// # Errors
-    /// As [`create_database`](JettraClient::create_database).
-    pub async fn create_database_with(&self, name: &str, engine: &str) -> Result<()> {
-        let request = Request::write(Method::POST, "/api/dbs").json(&json!({"name": name, "engine": engine}));
-        self.call(request).await.map(drop)
-    }
-
-    /// Drops a database with all its collections. The call also succeeds if the database does not exist.
-    ///
-    /// Prefer [`Database::drop`](crate::Database::drop).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    pub async fn delete_database(&self, name: &str) -> Result<()> {
-        self.call(Request::write(Method::DELETE, "/api/dbs").param("name", name)).await.map(drop)
-    }
-
-    /// Like [`delete_database`](JettraClient::delete_database), and reports the users who keep access to the name.
+    /// Like [`Database::drop`](crate::Database::drop), and reports the users who keep access to the name.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -106,17 +52,9 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn list_collections(&self, database: &str) -> Result<Vec<String>> {
         self.call_json(Request::read(&format!("/api/dbs/{}/cols", segment(database)?))).await
-    }
-
-    /// Creates a collection unless it already exists.
-    ///
-    /// # Errors
-    /// Code `invalid_name` if a name is invalid or reserved.
-    pub async fn create_collection(&self, database: &str, collection: &str) -> Result<()> {
-        let request = Request::write(Method::POST, "/api/cols");
-        self.call(request.json(&json!({"database": database, "collection": collection}))).await.map(drop)
     }
 
     /// Drops a collection with its documents and indexes. The call also succeeds if the collection does not exist.
@@ -125,6 +63,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
+    #[doc(hidden)]
     pub async fn delete_collection(&self, database: &str, collection: &str) -> Result<()> {
         let request = Request::write(Method::DELETE, "/api/cols");
         self.call(request.param("database", database).param("collection", collection)).await.map(drop)

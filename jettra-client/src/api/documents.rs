@@ -4,79 +4,25 @@ use reqwest::Method;
 use serde_json::value::RawValue;
 
 use super::cluster::found;
-use super::find::{json, query};
+use super::find::json;
 use crate::client::{JettraClient, decode};
 use crate::codec::Codec;
 use crate::document::{Document, DocumentBody};
 use crate::error::Result;
-use crate::options::{QueryOptions, ReadOptions, WriteOptions};
+use crate::options::{ReadOptions, WriteOptions};
 use crate::request::{Request, place};
-use crate::wire::{CountAnswer, Saved, StatusAnswer};
+use crate::wire::{CountAnswer, StatusAnswer};
 
-const DOC: &str = "/api/doc";
+pub(crate) const DOC: &str = "/api/doc";
 
 impl JettraClient {
-    /// Inserts a document, or replaces the one with the same `_id`. The node generates an id if the document has none, and
-    /// creates the database and the collection if they do not exist.
-    ///
-    /// Prefer [`Collection::save`](crate::Collection::save).
-    ///
-    /// # Errors
-    /// Code `bad_request` if `document` is not a JSON object.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// let saved = client.save_document("shop", "users", r#"{"_id":"ada","born":1815}"#).await?;
-    /// assert_eq!(saved.id, "ada");
-    ///
-    /// let named_by_the_node = client.save_document("shop", "users", r#"{"born":1791}"#).await?;
-    /// assert!(!named_by_the_node.id.is_empty());
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn save_document(
-        &self,
-        database: &str,
-        collection: &str,
-        document: impl Into<DocumentBody>,
-    ) -> Result<Saved> {
-        let request = place(Request::write(Method::POST, DOC), database, collection);
-        self.call_json(request.bytes(document.into().into_bytes())).await
-    }
-
-    /// Returns the document with this id, or `None` if it does not exist.
-    ///
-    /// Prefer [`Collection::get`](crate::Collection::get).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// client.save_document("shop", "users", r#"{"_id":"a b&c=d/é","big":18446744073709551616}"#).await?;
-    ///
-    /// let document = client.get_document("shop", "users", "a b&c=d/é").await?.expect("it is there");
-    /// assert!(document.as_str().contains("18446744073709551616"));
-    /// assert!(client.get_document("shop", "users", "nobody").await?.is_none());
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn get_document(&self, database: &str, collection: &str, id: &str) -> Result<Option<Document>> {
-        self.get_document_with(database, collection, id, &ReadOptions::new()).await
-    }
-
     /// As [`get_document`](JettraClient::get_document), with options.
     ///
     /// Prefer [`Collection::get`](crate::Collection::get) with [`Collection::reading`](crate::Collection::reading).
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
+    #[doc(hidden)]
     pub async fn get_document_with(
         &self,
         database: &str,
@@ -106,6 +52,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn update(
         &self,
         database: &str,
@@ -122,6 +69,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `conflict` if the condition in `options` fails.
+    #[doc(hidden)]
     pub async fn update_with(
         &self,
         database: &str,
@@ -155,6 +103,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn patch(
         &self,
         database: &str,
@@ -165,7 +114,7 @@ impl JettraClient {
         self.patch_with(database, collection, id, patch, &WriteOptions::new()).await
     }
 
-    /// As [`patch`](JettraClient::patch), with options.
+    /// Like [`Collection::patch`](crate::Collection::patch), with a condition or a timeout.
     ///
     /// # Errors
     /// Code `not_found` if the document does not exist; `conflict` if the condition in `options` fails.
@@ -181,30 +130,7 @@ impl JettraClient {
         self.write(request.bytes(patch.into().into_bytes())).await
     }
 
-    /// Deletes a document. The call also succeeds if the document does not exist. Its previous
-    /// [versions](JettraClient::versions) remain available for as long as they are retained.
-    ///
-    /// Prefer [`Collection::delete`](crate::Collection::delete).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// client.save_document("shop", "users", r#"{"_id":"ada"}"#).await?;
-    /// client.delete_document("shop", "users", "ada").await?;
-    /// assert!(client.get_document("shop", "users", "ada").await?.is_none());
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn delete_document(&self, database: &str, collection: &str, id: &str) -> Result<()> {
-        self.delete_document_with(database, collection, id, &WriteOptions::new()).await
-    }
-
-    /// As [`delete_document`](JettraClient::delete_document), with options.
+    /// Like [`Collection::delete`](crate::Collection::delete), with a condition or a timeout.
     ///
     /// # Errors
     /// Code `conflict` if the condition in `options` fails.
@@ -219,65 +145,13 @@ impl JettraClient {
         self.call(request.writing(options)).await.map(drop)
     }
 
-    /// Returns one page of a query: by default the first 100 documents in `_id` order. The result is empty if the
-    /// collection does not exist.
-    ///
-    /// Prefer [`Collection::find`](crate::Collection::find).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// use jettra_client::QueryOptions;
-    ///
-    /// for id in ["c", "a", "b"] {
-    ///     client.update("shop", "letters", id, "{}").await?;
-    /// }
-    /// let two = client.query_documents("shop", "letters", &QueryOptions::new().limit(2)).await?;
-    /// assert_eq!(two.iter().map(|document| document.id()).collect::<Vec<_>>(), [Some("a"), Some("b")]);
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn query_documents(
-        &self,
-        database: &str,
-        collection: &str,
-        options: &QueryOptions,
-    ) -> Result<Vec<Document>> {
-        self.call_json(query(database, collection, options, false)?).await
-    }
-
-    /// Returns the number of documents in a collection.
-    ///
-    /// Prefer [`Collection::count`](crate::Collection::count).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// client.save_document("shop", "users", r#"{"_id":"ada"}"#).await?;
-    /// assert_eq!(client.count("shop", "users").await?, 1);
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn count(&self, database: &str, collection: &str) -> Result<u64> {
-        self.count_with(database, collection, None, &ReadOptions::new()).await
-    }
-
     /// Like [`count`](JettraClient::count), with options. With a `filter` (JSON), it counts only the matching documents.
     ///
     /// Prefer [`Collection::count`](crate::Collection::count) with [`Collection::reading`](crate::Collection::reading).
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
+    #[doc(hidden)]
     pub async fn count_with(
         &self,
         database: &str,

@@ -10,10 +10,10 @@ use crate::retry::Safety;
 use crate::wire::PlanReport;
 
 impl JettraClient {
-    /// Like [`explain`](JettraClient::explain), and also returns the rejected plans.
+    /// Runs a query, and returns its plan, its cost and the rejected plans instead of the documents.
     ///
     /// # Errors
-    /// As [`explain`](JettraClient::explain).
+    /// Code `bad_request` if the filter, the sort order or the hint is invalid.
     pub async fn explain_query(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<PlanReport> {
         self.call_json(query(database, collection, options, true)?.without_attempt_timeout()).await
     }
@@ -39,7 +39,7 @@ impl JettraClient {
     /// Runs a pipeline, and returns its plan and cost.
     ///
     /// # Errors
-    /// As [`aggregate`](JettraClient::aggregate).
+    /// As [`Collection::aggregate`](crate::Collection::aggregate).
     pub async fn explain_aggregate(
         &self,
         database: &str,

@@ -77,11 +77,13 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn get_doctor(&self) -> Result<Diagnosis> {
         self.call_json(Request::read("/api/cluster/doctor")).await
     }
 
-    /// Like [`get_doctor`](JettraClient::get_doctor), with the notices that do not affect the cluster's health.
+    /// Runs the cluster's health check. Each finding describes a problem and its remedy, whereas notices do not affect
+    /// the cluster's health. Any node can serve this call.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).

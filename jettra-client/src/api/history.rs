@@ -8,6 +8,7 @@ use crate::error::Result;
 use crate::request::{Request, place};
 use crate::wire::{HistoryReport, Purged, RecoveryWindow, Retention};
 
+/// # History and undo
 impl JettraClient {
     /// The recovery window as the connected node sees it, even without a leader; `None` below feature level 9.
     ///

@@ -46,6 +46,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn create_index(
         &self,
         database: &str,
@@ -62,6 +63,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// As `create_index`.
+    #[doc(hidden)]
     pub async fn create_index_with_report(
         &self,
         database: &str,
@@ -93,7 +95,7 @@ impl JettraClient {
         paths: &str,
         options: &IndexOptions,
     ) -> Result<IndexReport> {
-        self.call_json(creation(database, collection, keys(paths)?, options)?.param("dry_run", "true")).await
+        self.call_json(creation(database, collection, keys(paths)?, options)?.dry_run()).await
     }
 
     /// Lists the indexes of a collection, except the built-in one on `_id`.
@@ -102,6 +104,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`].
+    #[doc(hidden)]
     pub async fn get_indexes(&self, database: &str, collection: &str) -> Result<Vec<IndexView>> {
         self.call_json(place(Request::read(INDEX), database, collection)).await
     }
@@ -112,6 +115,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`].
+    #[doc(hidden)]
     pub async fn get_index_details(&self, database: &str, collection: &str) -> Result<Vec<IndexDetails>> {
         self.call_json(place(Request::read(INDEX), database, collection)).await
     }
@@ -122,6 +126,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`].
+    #[doc(hidden)]
     pub async fn delete_index(&self, database: &str, collection: &str, name: &str) -> Result<()> {
         let request = place(Request::write(Method::DELETE, INDEX), database, collection);
         self.call(request.param("name", name)).await.map(drop)

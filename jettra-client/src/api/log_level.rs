@@ -11,6 +11,7 @@ use crate::wire::LogLevel;
 
 const PATH: &str = "/api/log-level";
 
+/// # Settings and upgrades
 impl JettraClient {
     /// The log level of a member, given by its id or URL. `None` selects the node that serves this client's reads.
     ///

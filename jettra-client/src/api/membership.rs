@@ -14,6 +14,7 @@ use crate::wire::{ChangePlan, ErrorCode, RegisterAnswer, StatusAnswer, StopCheck
 /// The deadline of a membership change. It exceeds the 30 s for which the leader waits for a new member to catch up.
 const CHANGE_DEADLINE: Duration = Duration::from_secs(40);
 
+/// # Membership and leadership
 impl JettraClient {
     /// Checks that the cluster keeps its majority if a member stops. Nothing is changed.
     ///
@@ -40,31 +41,6 @@ impl JettraClient {
         let request = Request::read("/api/cluster/safe-to-stop").param("node", node);
         let response: Response = self.outside().call_json(request).await?;
         Ok(response.check)
-    }
-
-    /// Adds the node at `url` to the cluster as a voter. Registering an existing member changes nothing.
-    ///
-    /// The status is `registered` when the node has caught up and votes. If that takes more than 30 s, the status is
-    /// `joining` and the join continues in the background. The call has a deadline of 40 s instead of the client's.
-    ///
-    /// # Errors
-    /// Code `bad_request` if `url` is invalid or unreachable, or does not lead to a JettraDB node. Code `conflict` if the
-    /// node is standalone, belongs to another cluster, runs an incompatible version, or has the `NodeID` of a member. Code
-    /// `forbidden` if it has a different cluster secret.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let cluster = jettra_client::testing::FakeCluster::start(1).unwrap();
-    /// # let client = cluster.client();
-    /// let answer = client.register("http://localhost:8081").await?;
-    /// assert_eq!(answer.status, "registered");
-    /// assert_eq!(answer.node.expect("the new member").url, "http://localhost:8081");
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn register(&self, url: &str) -> Result<RegisterAnswer> {
-        self.register_as(url, None).await
     }
 
     /// Like [`register`](JettraClient::register), and stores a description that the member list shows.
@@ -137,26 +113,6 @@ impl JettraClient {
         self.call_json(request.with_deadline(CHANGE_DEADLINE)).await
     }
 
-    /// Removes a member, given by its id or URL, from the cluster. If it is the leader, it transfers leadership first.
-    ///
-    /// # Errors
-    /// Code `not_found` if `node` is not a member; `quorum_at_risk` if the remaining voters would have no working majority;
-    /// `conflict` if the member is the leader and no other voter can take over.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let cluster = jettra_client::testing::FakeCluster::start(3).unwrap();
-    /// # let client = cluster.client();
-    /// client.deregister("node3").await?;
-    /// assert_eq!(client.get_federated_nodes().await?.len(), 2);
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn deregister(&self, node: &str) -> Result<StatusAnswer> {
-        self.deregister_with(node, &MembershipOptions::new()).await
-    }
-
     /// As [`deregister`](JettraClient::deregister), with options.
     ///
     /// # Errors
@@ -171,28 +127,6 @@ impl JettraClient {
             }
             answer => answer,
         }
-    }
-
-    /// Shuts down the process of a member, given by its id or URL. The node finishes its in-flight requests, transfers
-    /// leadership if it is the leader, and exits. It remains a member.
-    ///
-    /// The status is `stop_sent`, or `stopped_already` if the node is not running. The client does not retry a request
-    /// that may have been executed.
-    ///
-    /// # Errors
-    /// Code `not_found` if `node` is not a member; `quorum_at_risk` if the remaining voters would have no working majority.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let cluster = jettra_client::testing::FakeCluster::start(3).unwrap();
-    /// # let client = cluster.client();
-    /// assert_eq!(client.stop("node3").await?.status, "stop_sent");
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn stop(&self, node: &str) -> Result<StatusAnswer> {
-        self.stop_with(node, &MembershipOptions::new()).await
     }
 
     /// As [`stop`](JettraClient::stop), with options.
@@ -314,7 +248,7 @@ impl JettraClient {
     /// # Errors
     /// Code `bad_request` if `url` is not a valid node URL.
     pub async fn plan_register_replica(&self, url: &str) -> Result<ChangePlan> {
-        let request = Request::post("/api/cluster/register", Safety::Idempotent).param("dry_run", "true");
+        let request = Request::post("/api/cluster/register", Safety::Idempotent).dry_run();
         self.call_json(request.json(&json!({"url": url, "voter": false}))).await
     }
 
@@ -324,13 +258,12 @@ impl JettraClient {
     /// # Errors
     /// Code `bad_request` if `url` is not a valid node URL.
     pub async fn plan_register(&self, url: &str) -> Result<ChangePlan> {
-        let request = Request::post("/api/cluster/register", Safety::Idempotent).param("dry_run", "true");
+        let request = Request::post("/api/cluster/register", Safety::Idempotent).dry_run();
         self.call_json(request.json(&json!({"url": url}))).await
     }
 
     async fn plan(&self, path: &str, node: &str) -> Result<ChangePlan> {
-        // A dry run is safe to retry, even if the real operation is not.
-        let request = Request::post(path, Safety::Idempotent).param("dry_run", "true");
+        let request = Request::post(path, Safety::Idempotent).dry_run();
         self.call_json(request.json(&json!({"node": node}))).await
     }
 }

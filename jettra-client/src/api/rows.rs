@@ -150,11 +150,11 @@ impl RowStream {
 }
 
 impl JettraClient {
-    /// Like [`command_with`](JettraClient::command_with), but streams a result that consists of rows. The timeout in
+    /// Like [`Database::command`](crate::Database::command), but streams a result that consists of rows. The timeout in
     /// `options` applies to each batch.
     ///
     /// # Errors
-    /// As [`command`](JettraClient::command).
+    /// As that method.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

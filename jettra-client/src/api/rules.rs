@@ -29,6 +29,7 @@ impl JettraClient {
     /// # Errors
     /// Code `conflict` if a condition fails or a unique index is violated; `validation_failed` if a rule is violated. The
     /// detail `operation` is the position of the failed operation, counted from 0.
+    #[doc(hidden)]
     pub async fn batch(&self, operations: impl ToString) -> Result<BatchWritten> {
         let request = Request::write(Method::POST, "/api/batch").bytes(operations.to_string().into());
         self.call_json(request).await

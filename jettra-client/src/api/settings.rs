@@ -72,7 +72,7 @@ impl JettraClient {
     /// # Errors
     /// Code `forbidden` unless the user is an administrator.
     pub async fn plan_upgrade(&self, level: Option<u64>) -> Result<UpgradePlan> {
-        self.call_json(upgrade_request(level).param("dry_run", "true")).await
+        self.call_json(upgrade_request(level).dry_run()).await
     }
 }
 

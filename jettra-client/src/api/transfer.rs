@@ -78,6 +78,7 @@ fn with_parameters(request: Request, parameters: &[(&str, &str)]) -> Result<Requ
     })
 }
 
+/// # Backups and imports
 impl JettraClient {
     /// Imports the documents of a file into a collection. The import is not atomic, and has a deadline of 24 hours.
     ///
@@ -89,6 +90,7 @@ impl JettraClient {
     /// # Errors
     /// [`Error::InvalidInput`] if the file cannot be opened. Code `validation_failed` at the first invalid document, unless
     /// errors are skipped. The details have its `line` and the `count` of earlier documents, which remain imported.
+    #[doc(hidden)]
     pub async fn import_file(
         &self,
         database: &str,
@@ -112,6 +114,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// As [`import_file`](JettraClient::import_file); code `bad_request` if the file is ambiguous.
+    #[doc(hidden)]
     pub async fn import_file_with_report(
         &self,
         database: &str,
@@ -125,8 +128,11 @@ impl JettraClient {
         self.import_source((database, collection), source, parameters).await
     }
 
-    /// Like [`import_file_with_report`](JettraClient::import_file_with_report), for a pipe or any other reader. It is read
-    /// on a thread of its own, in constant memory, and must provide 64 KiB per minute.
+    /// Like [`Collection::import`](crate::Collection::import), for a pipe or any other reader. It is read on a thread
+    /// of its own, in constant memory, and must provide 64 KiB per minute.
+    ///
+    /// `parameters` are those of `POST /api/import`, such as `format`, `mode`, `on_error`, `types` and `encoding`.
+    /// `progress` is called with the number of bytes sent so far.
     ///
     /// # Errors
     /// As that method. A failure of `reader` is [`Error::Disconnected`].
@@ -165,6 +171,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `bad_request` if a parameter is invalid; [`Error::InvalidInput`] for any other value of `encoding`.
+    #[doc(hidden)]
     pub async fn export(&self, database: &str, collection: &str, parameters: &[(&str, &str)]) -> Result<Download> {
         let request = place(Request::read("/api/export"), database, collection).with_deadline(LONG_DEADLINE);
         let request = with_parameters(request, parameters)?;
@@ -224,6 +231,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`].
+    #[doc(hidden)]
     pub async fn backup_schedule(&self) -> Result<BackupSchedule> {
         self.call_json(Request::read("/api/backup/schedule")).await
     }
@@ -238,6 +246,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `bad_request` if `every` is not a duration of at least 10 s, `keep` is 0, or the node cannot access the bucket.
+    #[doc(hidden)]
     pub async fn set_backup_schedule(
         &self,
         every: Option<&str>,
@@ -254,6 +263,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`].
+    #[doc(hidden)]
     pub async fn backup_status(&self) -> Result<BackupStatus> {
         self.call_json(Request::read("/api/backup/schedule")).await
     }
@@ -264,11 +274,13 @@ impl JettraClient {
     ///
     /// # Errors
     /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
+    #[doc(hidden)]
     pub async fn set_backup_policy(&self, policy: &BackupPolicy) -> Result<BackupStatus> {
         Ok(self.replace_backup_schedule(policy).await?.status)
     }
 
-    /// The [status](JettraClient::backup_status) of the schedule, with warnings about parts that were turned off.
+    /// The backup schedule, with the copies in its bucket, the end of its archive, and warnings about parts that were
+    /// turned off.
     ///
     /// # Errors
     /// See [`Error`].
@@ -279,7 +291,8 @@ impl JettraClient {
     /// Replaces the backup schedule, and returns it with warnings about parts that were turned off.
     ///
     /// # Errors
-    /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
+    /// Code `bad_request` if the interval is not a duration of at least 10 s, `keep` is 0, or the node cannot access
+    /// the bucket.
     pub async fn replace_backup_schedule(&self, policy: &BackupPolicy) -> Result<BackupReport> {
         self.call_json(Request::write(Method::PUT, "/api/backup/schedule").json(&json!(policy))).await
     }
@@ -287,7 +300,7 @@ impl JettraClient {
     /// Changes the fields of the backup schedule that `change` names, and keeps the others.
     ///
     /// # Errors
-    /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
+    /// As [`replace_backup_schedule`](Self::replace_backup_schedule).
     pub async fn alter_backup_schedule(&self, change: &BackupScheduleChange) -> Result<BackupReport> {
         self.call_json(Request::write(Method::PATCH, "/api/backup/schedule").json(&json!(change))).await
     }
@@ -318,14 +331,18 @@ impl JettraClient {
     /// # Errors
     /// Code `not_found` if the backup does not exist; `bad_request` if it is corrupt; `conflict` if a single collection is
     /// restored and its name is already in use.
+    #[doc(hidden)]
     pub async fn restore(&self, file: &str, wanted: &Restore) -> Result<Restored> {
         Ok(self.restore_with_report(file, wanted).await?.restored)
     }
 
-    /// Like [`restore`](JettraClient::restore), but also returns the warnings.
+    /// Restores a database or a collection from the backup with this file name. A restored database atomically replaces
+    /// the existing one when the restore completes. A restored collection is added to its database. The call has a
+    /// deadline of 24 hours.
     ///
     /// # Errors
-    /// As [`restore`](JettraClient::restore).
+    /// Code `not_found` if the backup does not exist; `bad_request` if it is corrupt; `conflict` if a single collection
+    /// is restored and its name is already in use.
     pub async fn restore_with_report(&self, file: &str, wanted: &Restore) -> Result<RestoreReport> {
         self.request_restore(json!({ "file": file }), wanted).await
     }
@@ -333,7 +350,8 @@ impl JettraClient {
     /// Restores a database or a collection from the archive of a continuous backup, as of [`Restore::at`] or its end.
     ///
     /// # Errors
-    /// As [`restore`](JettraClient::restore); `bad_request` if the archive does not cover the restore point.
+    /// As [`restore_with_report`](Self::restore_with_report); `bad_request` if the archive does not cover the restore
+    /// point.
     pub async fn restore_from_archive(&self, archive: &Archive, wanted: &Restore) -> Result<RestoreReport> {
         let folder = archive.folder.as_ref().map_or(json!(true), |folder| json!(folder));
         let body = json!({ "archive": folder, "cluster": archive.cluster, "timeline": archive.timeline });
@@ -371,6 +389,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// As [`restore`](JettraClient::restore).
+    #[doc(hidden)]
     pub async fn restore_file(
         &self,
         path: impl AsRef<Path>,
@@ -380,10 +399,11 @@ impl JettraClient {
         Ok(self.restore_file_with_report(path, wanted, tell).await?.restored)
     }
 
-    /// Like [`restore_file`](JettraClient::restore_file), but also returns the warnings.
+    /// Like [`restore_with_report`](Self::restore_with_report), but uploads the backup from a local file. `tell` is
+    /// called with the number of bytes sent so far.
     ///
     /// # Errors
-    /// As [`restore`](JettraClient::restore).
+    /// As that method.
     pub async fn restore_file_with_report(
         &self,
         path: impl AsRef<Path>,
@@ -408,17 +428,19 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `not_found` if no reachable node has the file; `conflict` if the backup is corrupt.
+    #[doc(hidden)]
     pub async fn verify_backup(&self, file: &str) -> Result<BackupVerified> {
         Ok(self.verify_backup_with(file, None).await?.verified)
     }
 
-    /// Like [`verify_backup`](JettraClient::verify_backup), but also checks the content of an encrypted backup, or warns
-    /// that it could not.
+    /// Verifies the checksums of an entire backup. The node that has the file reads it, so nothing is downloaded. The
+    /// content of an encrypted backup is checked with `identities`; without them, the result has a warning.
     ///
     /// # Errors
-    /// As [`verify_backup`](JettraClient::verify_backup); `bad_request` for the wrong keys.
+    /// Code `not_found` if no reachable node has the file; `conflict` if the backup is corrupt; `bad_request` for the
+    /// wrong keys.
     pub async fn verify_backup_with(&self, file: &str, identities: Option<&Identities>) -> Result<BackupVerification> {
-        let mut request = Request::post("/api/backup/verify", Safety::Idempotent).param("file", file);
+        let mut request = Request::post("/api/backup/verify", Safety::Preparatory).param("file", file);
         request.identities = identities.cloned();
         self.call_json(request.with_deadline(LONG_DEADLINE)).await
     }

@@ -18,15 +18,20 @@ impl JettraClient {
     /// # Errors
     /// Code `bad_request` if that point is not retained, `not_found` if the source did not exist then, and `conflict` if
     /// the new name is taken.
+    #[doc(hidden)]
     pub async fn undo(&self, undo: &Undo) -> Result<Restored> {
         Ok(self.undo_with_report(undo, &[]).await?.restored)
     }
 
-    /// Like [`undo`](JettraClient::undo), but also returns the warnings. The collections in `skip` are restored without
-    /// their documents, so that their retention cannot fail the undo of a database.
+    /// Restores a collection or database, dropped or not, as of a point in the recovery window and under a new name.
+    /// [`restoring`](Self::restoring) reports the progress, and dropping the future cancels the restore.
+    ///
+    /// The collections in `skip` are restored without their documents, so that their retention cannot fail the undo of
+    /// a database.
     ///
     /// # Errors
-    /// As [`undo`](JettraClient::undo), and code `not_found` for an unknown name in `skip`.
+    /// Code `bad_request` if that point is not retained; `not_found` if the source did not exist then, or `skip` has an
+    /// unknown name; `conflict` if the new name is taken.
     pub async fn undo_with_report(&self, undo: &Undo, skip: &[&str]) -> Result<RestoreReport> {
         let mut body = json!(undo);
         if !skip.is_empty() {

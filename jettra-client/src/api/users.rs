@@ -20,6 +20,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
+    #[doc(hidden)]
     pub async fn whoami(&self) -> Result<WhoAmI> {
         self.call_json(Request::read("/api/whoami")).await
     }
@@ -30,11 +31,12 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `forbidden` unless the user may manage users.
+    #[doc(hidden)]
     pub async fn users(&self) -> Result<Vec<UserInfo>> {
         self.call_json(Request::read(USERS)).await
     }
 
-    /// Like [`whoami`](Self::whoami), with the roles on each database.
+    /// Returns the client's user, with their databases and their roles on each.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -42,7 +44,7 @@ impl JettraClient {
         self.call_json(Request::read("/api/whoami")).await
     }
 
-    /// Like [`users`](Self::users), with the roles on each database.
+    /// Lists the users, with their databases and their roles on each.
     ///
     /// # Errors
     /// Code `forbidden` unless the user may manage users.
@@ -56,6 +58,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `conflict` if the user already exists.
+    #[doc(hidden)]
     pub async fn create_user(&self, name: &str, password: &str, role: &str, databases: &[&str]) -> Result<()> {
         let user = json!({"username": name, "password": password, "role": role, "allowed_dbs": databases});
         self.call(Request::post(USERS, Safety::Once).json(&user)).await.map(drop)
@@ -68,6 +71,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `not_found` if the user does not exist; `conflict` if the change would demote the last administrator.
+    #[doc(hidden)]
     pub async fn change_user(&self, name: &str, change: impl ToString) -> Result<()> {
         let mut request = Request::post(USERS, Safety::Idempotent).param("id", name);
         request.method = Method::PUT;

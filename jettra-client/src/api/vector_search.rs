@@ -61,7 +61,7 @@ impl<T: DeserializeOwned> Collection<T> {
         raw.codec = Codec::Json;
         let decode = |found: Scored<Document>| {
             let document =
-                self.codec.decode_response("POST /api/aggregate", false, found.document.as_str().as_bytes())?;
+                self.codec.decode_result("POST /api/aggregate", false, found.document.as_str().as_bytes())?;
             Ok(Scored { document, score: found.score })
         };
         raw.aggregate(pipeline).await?.into_iter().map(decode).collect()

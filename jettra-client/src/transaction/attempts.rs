@@ -21,55 +21,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 impl JettraClient {
-    /// Runs `work` in a serializable transaction and commits it. If `work` returns an error, or the future is dropped
-    /// before the commit, nothing is written.
-    ///
-    /// `work` gets the transaction's client; only handles from that client belong to the transaction. It may borrow, and
-    /// may return any error that [`Error`] converts to. After a conflict or the loss of a node, it runs again in a new
-    /// transaction for up to 30 s, so it must not move or change what it captures.
-    ///
-    /// A client runs a [limited number](crate::JettraClientBuilder::max_concurrent_requests) of these transactions at once.
-    /// Others wait for up to 30 s, or the client's deadline if that is longer.
-    ///
-    /// ```no_run
-    /// use jettra_client::{Collection, JettraClient};
-    /// use serde_json::{Value, json};
-    ///
-    /// #[derive(Debug, thiserror::Error)]
-    /// enum SaleError {
-    ///     #[error("sold out")]
-    ///     SoldOut,
-    ///     #[error(transparent)]
-    ///     Database(#[from] jettra_client::Error),
-    /// }
-    ///
-    /// async fn sell(client: &JettraClient, stock: &Collection<Value>, item: &str) -> Result<(), SaleError> {
-    ///     client
-    ///         .run_transaction(async |tx| {
-    ///             let in_stock = json!({"_id": item, "left": {"$gt": 0}});
-    ///             let taken = stock.with_client(&tx).update_one(in_stock, json!({"$inc": {"left": -1}})).await?;
-    ///             if taken.count != Some(1) {
-    ///                 return Err(SaleError::SoldOut);
-    ///             }
-    ///             tx.database("shop").collection("orders").insert_one(&json!({"item": item})).await?;
-    ///             Ok(())
-    ///         })
-    ///         .await
-    /// }
-    /// ```
-    ///
-    /// # Errors
-    /// The error of `work`, or that of the last attempt. [`Error::outcome_unknown`] is true only if a commit was sent and
-    /// its result could not be determined.
-    pub async fn run_transaction<T, E, F>(&self, work: impl FnMut(JettraClient) -> F) -> std::result::Result<T, E>
-    where
-        F: Future<Output = std::result::Result<T, E>>,
-        E: From<Error>,
-    {
-        self.run_guarded(None, work).await
-    }
-
-    /// Like [`run_transaction`](Self::run_transaction), but each attempt begins with `guard` and depends on it.
+    /// Implements [`run_transaction`](Self::run_transaction). Each attempt begins with `guard` and depends on it.
     pub(crate) async fn run_guarded<T, E, F>(
         &self,
         guard: Option<BatchOperation>,
@@ -117,6 +69,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// The error of `work`; code `conflict` if conflicts continue for 30 s.
+    #[doc(hidden)]
     pub async fn transaction<T>(&self, work: impl AsyncFn(&JettraClient) -> Result<T>) -> Result<T> {
         let mut attempts = Attempts::begin(self, Lane::Ordinary).await?;
         loop {

@@ -59,6 +59,7 @@ impl Transaction {
     }
 }
 
+/// # Explicit transactions
 impl JettraClient {
     /// Begins a transaction. Prefer [`run_transaction`](JettraClient::run_transaction), which also retries it.
     ///
@@ -78,12 +79,12 @@ impl JettraClient {
     }
 
     async fn begin_first(&self, control: Control) -> Result<Transaction> {
-        self.send_begin(Request::post(BEGIN, Safety::Idempotent), control).await
+        self.send_begin(Request::post(BEGIN, Safety::Preparatory), control).await
     }
 
     async fn begin_after(&self, failed: &Transaction, control: Control, lane: Lane) -> Result<Transaction> {
         // A second attempt of this request would lose its position in the queue.
-        let request = Request::post(BEGIN, Safety::Idempotent)
+        let request = Request::post(BEGIN, Safety::Preparatory)
             .param("retry", failed.handle.id())
             .without_attempt_timeout()
             .lane(lane);
@@ -101,7 +102,7 @@ impl JettraClient {
         uncancelled(async move {
             let name = request.name();
             let response = client.call(request).await?;
-            let begun: Begun = decode(&name, true, &response.body)?;
+            let begun: Begun = decode(&name, false, &response.body)?;
 
             let handle = Arc::new(TransactionHandle::new(client.inner()?.clone(), begun.id, control));
             Ok(Transaction { client: client.within(handle.clone()), handle, rev: begun.rev })

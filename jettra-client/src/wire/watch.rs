@@ -12,13 +12,13 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
 /// A position in the change feed: immediately after change `n` of revision `rev`.
 ///
 /// The text form is `<rev>.<n>`, or `<rev>` for the position after all changes of that revision. Positions compare in commit
-/// order, and are the same on every node.
+/// order, and are the same on every node. Serde uses the text form, so a position can be a field of a document.
 ///
 /// ```
 /// use jettra_client::wire::Position;
@@ -30,6 +30,7 @@ use serde_json::value::RawValue;
 /// # Ok::<(), jettra_client::wire::NoPosition>(())
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(with = "String"))]
 pub struct Position {
     /// The revision.
     pub rev: u64,
@@ -50,6 +51,18 @@ impl fmt::Display for Position {
             u32::MAX => write!(f, "{}", self.rev),
             n => write!(f, "{}.{n}", self.rev),
         }
+    }
+}
+
+impl Serialize for Position {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for Position {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Position, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
     }
 }
 

@@ -2,9 +2,11 @@
 #![allow(clippy::unwrap_used)]
 
 mod collections;
+mod documentation;
 mod earlier_server;
 mod failover;
 mod later_server;
 mod operations;
+mod outcomes;
 mod queries;
 mod released_api;

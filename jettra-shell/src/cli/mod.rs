@@ -142,6 +142,7 @@ impl Cli {
             is_script: self.scripts.script,
             allows_warnings: self.scripts.no_strict,
             rejects_all_warnings: self.scripts.strict_all,
+            must_find: self.scripts.must_find,
             has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
             ..settings(&self.connection, self.url())?
         })
@@ -174,6 +175,7 @@ pub fn settings(options: &ConnectionOptions, url: Option<&str>) -> Result<Settin
         is_script: false,
         allows_warnings: false,
         rejects_all_warnings: false,
+        must_find: false,
         has_colors: false,
         timeout: timeout(5.0),
         query_timeout: timeout(30.0),

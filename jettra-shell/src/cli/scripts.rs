@@ -36,6 +36,10 @@ pub struct ScriptOptions {
     #[arg(long)]
     pub no_strict: bool,
 
+    /// Fail if a command that deletes, drops, revokes or updates finds nothing; the exit code is 5 with --script
+    #[arg(long)]
+    pub must_find: bool,
+
     /// Define $NAME as a string; may be repeated
     #[arg(long, num_args = 2, value_names = ["NAME", "TEXT"], allow_hyphen_values = true)]
     arg: Vec<String>,

@@ -93,6 +93,12 @@ impl Parameters {
     }
 }
 
+/// The role of the JSON at a position of the arguments.
+pub(super) fn role_of(command: &Command, arguments: &[Word], position: usize) -> Role {
+    let place = Place { command, position, option: option_before(command, &arguments[..position]) };
+    place.role(&arguments[position].text)
+}
+
 /// Whether the word after `before` is the value of one of the options of `repeat`.
 fn is_repeat_option(before: &[Word]) -> bool {
     before.len() % 2 == 1 && before.iter().step_by(2).all(|word| word.text.starts_with("--"))

@@ -3,6 +3,8 @@
 //! A literal cannot break the syntax, but the query language gives `$` a meaning: a key with it is an operator, and in an
 //! expression a string with it is a path. Such a value is used only at a position whose meaning is known.
 
+use std::ops::Range;
+
 use jettra_client::syntax::{Kind, Language};
 
 use super::{Parameter, Parameters};
@@ -45,7 +47,7 @@ const FIELD_ARGUMENTS: [(&str, &str); 10] = [
 
 /// How a value is read at some position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Position {
+pub(super) enum Position {
     /// As it is.
     Data,
     /// In a filter or an update, where keys can be operators.
@@ -56,37 +58,55 @@ enum Position {
     FieldName,
     /// As a whole filter, update, stage or option, which a JSON parameter may provide.
     Structure,
+    /// Anywhere else. The value is bound as at a `Structure`, with a warning if it could be evaluated.
+    Unknown,
+}
+
+/// An occurrence of a parameter.
+pub(super) struct Use<'a> {
+    pub parameter: &'a Parameter,
+    pub position: Position,
+    bytes: Range<usize>,
 }
 
 impl Parameters {
     /// Replaces the parameters in `text`, which is a value with the role `root`, or a call.
     pub(super) fn bind_literals(&self, text: &str, root: Role) -> Result<String, Failure> {
-        let tokens = tokens(text, Language::JavaScript);
-        let mut nesting = Nesting::new(root);
         let mut bound = String::with_capacity(text.len());
         let mut copied = 0;
 
-        for (index, token) in tokens.iter().enumerate() {
-            if let Some(parameter) = self.at(&tokens, index)? {
-                bound += &text[copied..token.start];
-                copied = token.end();
+        for Use { parameter, position, bytes } in self.uses(text, root)? {
+            bound += &text[copied..bytes.start];
+            copied = bytes.end;
 
-                // Two minus signs would start a comment.
-                if bound.ends_with('-') {
-                    bound.push(' ');
-                }
-                bound += &parameter.literal(position(&nesting))?;
-                if bound.len() > MAX_BOUND_BYTES {
-                    return Err(Failure::Message(format!(
-                        "with its parameters, the statement exceeds {MAX_BOUND_BYTES} bytes"
-                    )));
-                }
+            // Two minus signs would start a comment.
+            if bound.ends_with('-') {
+                bound.push(' ');
             }
-            nesting.take(token);
+            bound += &parameter.literal(position)?;
+            if bound.len() > MAX_BOUND_BYTES {
+                return Err(Failure::Message(format!(
+                    "with its parameters, the statement exceeds {MAX_BOUND_BYTES} bytes"
+                )));
+            }
         }
 
         bound += &text[copied..];
         Ok(bound)
+    }
+
+    pub(super) fn uses(&self, text: &str, root: Role) -> Result<Vec<Use<'_>>, Failure> {
+        let tokens = tokens(text, Language::JavaScript);
+        let mut nesting = Nesting::new(root);
+        let mut uses = Vec::new();
+
+        for (index, token) in tokens.iter().enumerate() {
+            if let Some(parameter) = self.at(&tokens, index)? {
+                uses.push(Use { parameter, position: position(&nesting), bytes: token.start..token.end() });
+            }
+            nesting.take(token);
+        }
+        Ok(uses)
     }
 }
 
@@ -98,7 +118,7 @@ impl Parameter {
 
         match position {
             Position::FieldName if self.text.is_some() => Err(self.is_not_a_field()),
-            Position::Structure if is_path => Err(Failure::Message(format!(
+            Position::Structure | Position::Unknown if is_path => Err(Failure::Message(format!(
                 "{name} begins with '$' and could be read as a field here; write the value in the statement"
             ))),
             Position::Operand if let Some(operator) = dollar_strings(json, true).next() => {
@@ -115,7 +135,7 @@ impl Parameter {
 }
 
 /// The strings of a JSON text that begin with `$`, except for the keys of Extended JSON.
-fn dollar_strings(json: &str, only_keys: bool) -> impl Iterator<Item = String> {
+pub(super) fn dollar_strings(json: &str, only_keys: bool) -> impl Iterator<Item = String> {
     let tokens = tokens(json, Language::JavaScript);
     (0..tokens.len()).filter_map(move |index| {
         let token = Some(&tokens[index]).filter(|token| token.kind == Kind::Quoted)?;
@@ -179,8 +199,23 @@ fn position(nesting: &Nesting<'_>) -> Position {
         _ if names_field => Position::FieldName,
         Role::Document => Position::Data,
         Role::Expression | Role::Accumulator | Role::WindowFunction => Position::Expression,
-        _ => Position::Structure,
+        _ if is_structure(nesting, objects.last().copied()) => Position::Structure,
+        _ => Position::Unknown,
     }
+}
+
+/// Whether the position is known to take a whole part of a statement. `object` is the innermost one.
+fn is_structure(nesting: &Nesting<'_>, object: Option<&Scope<'_>>) -> bool {
+    // Parentheses that are not those of a call hide the role of their content.
+    let is_grouping = |scope: &Scope<'_>| scope.bracket == "(" && !scope.name.starts_with(char::is_alphabetic);
+    if nesting.scopes.iter().any(is_grouping) {
+        return false;
+    }
+
+    let Some(object) = object else { return true };
+    object.role == Role::Stage
+        || (object.role == Role::Options && object.name.starts_with('$'))
+        || matches!(nesting.value_role(), Role::Filter | Role::Update | Role::Stage | Role::Paths)
 }
 
 /// The position of a whole argument of a call, if its role does not determine it.

@@ -5,12 +5,14 @@
 //! - `query`: SQL and JQL, whose values the node binds
 //! - `literal`: mongosh and JSON, where a value becomes a literal
 //! - `arguments`: the words of shell commands
+//! - `warnings`: the values that act as wildcards, lists or operators
 
 mod arguments;
 mod literal;
 mod query;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -60,6 +62,12 @@ impl Parameters {
             None => Ok(()),
             Some(_) => Err(format!("the parameter {name} is defined twice")),
         }
+    }
+
+    /// The name, with its `$`, of a parameter that has this text.
+    pub fn name_of_text(&self, text: &str) -> Option<&str> {
+        let parameter = self.0.values().find(|parameter| parameter.text.as_deref() == Some(text))?;
+        Some(&parameter.name)
     }
 
     /// The parameter that a word such as `$id` names, or `None` for any other word.

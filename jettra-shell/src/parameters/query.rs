@@ -76,6 +76,11 @@ impl Parameters {
     }
 }
 
+/// The JSON of a JQL statement that has any, and its role.
+pub(super) fn json_in_jql(query: &str) -> Option<(&str, Role)> {
+    json_of_jql(&tokens(query, Language::Sql)).map(|(start, role)| (&query[start..], role))
+}
+
 /// The offset and the role of the JSON in `INSERT INTO c DOC …` and `AGGREGATE IN c PIPELINE …`.
 fn json_of_jql(tokens: &[Token<'_>]) -> Option<(usize, Role)> {
     let (keyword, role) = match tokens.first()? {

@@ -104,3 +104,52 @@ fn only_an_unquoted_name_at_a_value_is_a_parameter() {
     }
     assert_eq!(bound("find c $j", "", r#"{"a":{"$gt":1}}"#).as_deref(), Ok(r#"c {"a":{"$gt":1}}"#));
 }
+
+#[test]
+fn a_value_that_may_act_as_more_than_a_value_gets_a_warning() {
+    let warnings = |statement: &str, text: &str| {
+        let mut parameters = Parameters::default();
+        parameters.add_text("t", text).unwrap();
+        parameters.add_json("j", r#"{"$concat":["$secret"]}"#).unwrap();
+
+        let input = parse::read(statement);
+        let (command, arguments) = commands::named_by(&input.statements[0]).unwrap();
+        parameters.warnings(command, arguments).join("\n")
+    };
+
+    for (statement, text, expected) in [
+        ("create user eva reader $t", "*", "wildcard"),
+        ("create user eva $t", "read@*", "wildcard"),
+        ("change user eva dbs=$t", "a, *", "wildcard"),
+        ("change user eva dbs=$t", "a,b", "as a list"),
+        ("db.c.dropIndexes($t)", "*", "wildcard"),
+        ("db.grantRolesToUser('eva', [{role: 'read', db: $t}])", "*", "wildcard"),
+        ("backup $t", "", "is empty"),
+        ("restore f d col=$t", "", "is empty"),
+        ("db.c.aggregate([{$project: {z: ($j)}}])", "", "may be evaluated"),
+        ("aggregate c [{$project: {z: [(($j))]}}]", "", "may be evaluated"),
+        ("AGGREGATE IN c PIPELINE [{$project: {z: ($j)}}]", "", "may be evaluated"),
+        ("db.c.aggregate([{$group: {_id: 1, z: {$top: {sortBy: {a: 1}, output: $j}}}}])", "", "may be evaluated"),
+        ("db.c.findAndModify({query: {}, remove: true, fields: {z: $j}})", "", "may be evaluated"),
+    ] {
+        let warning = warnings(statement, text);
+        assert!(warning.contains(expected), "{statement}: {warning:?}");
+    }
+
+    for (statement, text) in [
+        ("create user eva reader $t", "shop"),
+        ("export c $t", "a,b*.json"),
+        ("get c $t", "*"),
+        ("login eva $t", "*"),
+        ("db.c.find({a: $t})", "*"),
+        ("insert c {a: $t, b: $j}", ""),
+        ("find c $j", ""),
+        ("db.c.updateOne($j, $j)", ""),
+        ("db.c.aggregate([$j, {$match: $j}, {$group: $j}, {$project: {z: $j}}])", ""),
+        ("db.c.aggregate({$limit: 1}, {$group: $j})", ""),
+        ("db.c.findAndModify({query: $j, update: $j})", ""),
+        ("db.c.aggregate([{$project: {z: {$literal: ($j)}}}])", ""),
+    ] {
+        assert_eq!(warnings(statement, text), "", "{statement}");
+    }
+}

@@ -2,6 +2,7 @@
 #![cfg(unix)]
 
 mod atomic;
+mod effects;
 mod locks;
 mod manual;
 mod parameters;

@@ -19,6 +19,7 @@ async fn the_code_in_the_guide_runs() {
     let without_spaces = |code: &str| code.split_whitespace().collect::<String>();
     let sources = [
         "jettra-client/examples/guide.rs",
+        "jettra-client/examples/job_queue.rs",
         "examples/orders/src/error.rs",
         "examples/orders/src/shipping.rs",
         "examples/orders/src/shop.rs",
@@ -41,4 +42,17 @@ async fn the_code_in_the_guide_runs() {
     assert!(output.starts_with("pen: 3 left\npen\nSave Some(\"pen\") at "), "{output}");
     assert!(output.ends_with("sold: true\n1 imported, 1 skipped\n"), "{output}");
     assert_eq!(node.get("/api/doc?db=shop&col=stock&id=pen").await.ok()["left"], 10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_job_queue_continues_at_its_stored_position() {
+    for model in ["json", "bson"] {
+        let node = Node::standalone(json!({})).await;
+        node.post("/api/dbs", json!({"name": "bank", "model": model})).await.ok();
+        let dir = tempfile::tempdir().unwrap();
+
+        assert_eq!(run(&node, "job_queue", dir.path()).await, "ada: 5\n");
+        node.post("/api/doc?db=bank&col=jobs", json!({"_id": "between", "account": "bob", "amount": 7})).await.ok();
+        assert_eq!(run(&node, "job_queue", dir.path()).await, "ada: 10\nbob: 7\n");
+    }
 }

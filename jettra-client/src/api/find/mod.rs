@@ -286,6 +286,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn explain(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<Explanation> {
         self.call_json(query(database, collection, options, true)?.without_attempt_timeout()).await
     }
@@ -323,7 +324,7 @@ struct Body<'a> {
 }
 
 /// Builds the request of a query. It is a POST if the query has a filter, which can be very long, or does not fit in a URL.
-pub(super) fn query(database: &str, collection: &str, options: &QueryOptions, explain: bool) -> Result<Request> {
+pub(crate) fn query(database: &str, collection: &str, options: &QueryOptions, explain: bool) -> Result<Request> {
     let request = short_query(database, collection, options, explain)?;
     // An explicit timeout suggests a slow query. Do not abandon it after the attempt timeout to restart it on another node.
     Ok(if options.read.timeout.is_some() { request.without_attempt_timeout() } else { request })

@@ -29,7 +29,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const WATCH: &str = "/api/watch";
 
-/// A feed of committed changes, from [`JettraClient::watch`].
+/// A feed of committed changes, with unparsed documents, from [`Database::watch`](crate::Database::watch) or
+/// [`JettraClient::watch_with`]. For one collection, use [`Collection::changes`](crate::Collection::changes).
 ///
 /// If the connection breaks, the watch resumes at its position, on another node if necessary, so no change is missed or
 /// repeated. Kinds of change that this version of the client does not know are skipped. Dropping the watch closes it.
@@ -62,6 +63,7 @@ struct Connection {
     is_check_due: bool,
 }
 
+/// # Change streams
 impl JettraClient {
     /// Watches a collection. The watch returns every change that is committed after this call returns, in commit order.
     ///
@@ -88,6 +90,7 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(hidden)]
     pub async fn watch(&self, database: &str, collection: &str) -> Result<Watch> {
         self.watch_with(database, &WatchOptions::new().collection(collection)).await
     }
@@ -100,11 +103,12 @@ impl JettraClient {
         self.watch_with("*", options).await
     }
 
-    /// Watches a database or one of its collections, from the present or from [an earlier position](WatchOptions::after).
+    /// Watches a database or one of its collections, from the present or from [an earlier
+    /// position](WatchOptions::after).
     ///
     /// # Errors
-    /// As [`watch`](JettraClient::watch), and code `compacted` if the changes after the position are no longer retained. The
-    /// detail `oldest` is the oldest revision after which a watch can start.
+    /// Code `busy` if the node has too many watchers; `compacted` if the changes after the position are no longer
+    /// retained. The detail `oldest` is then the oldest revision after which a watch can start.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

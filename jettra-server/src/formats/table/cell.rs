@@ -173,23 +173,29 @@ pub(super) fn number(cell: &str, decimal: Decimal) -> Option<String> {
     is_json_number(&json).then_some(json)
 }
 
-/// Completes a number that only a declared column accepts: `.097`, `-,5`, `5.` or `+1`.
+/// Completes a number that only a declared column accepts: `.097`, `-,5`, `5.`, `1.E-3` or `+1`.
 pub(super) fn completed_number(cell: &str) -> Option<String> {
     let unsigned = cell.strip_prefix(['-', '−', '+']).unwrap_or(cell);
     let sign = cell[..cell.len() - unsigned.len()].trim_start_matches('+');
-    let leading_zero = if unsigned.starts_with(['.', ',']) { "0" } else { "" };
-    let trailing_zero = if unsigned.ends_with(['.', ',']) { "0" } else { "" };
+    let (mantissa, exponent) = unsigned.split_at(unsigned.find(['e', 'E']).unwrap_or(unsigned.len()));
+    let leading_zero = if mantissa.starts_with(['.', ',']) { "0" } else { "" };
+    let trailing_zero = if mantissa.ends_with(['.', ',']) { "0" } else { "" };
 
     let is_incomplete = cell.starts_with('+') || !leading_zero.is_empty() || !trailing_zero.is_empty();
-    let starts_with_digit = unsigned.trim_start_matches(['.', ',']).starts_with(|c: char| c.is_ascii_digit());
-    (is_incomplete && starts_with_digit).then(|| format!("{sign}{leading_zero}{unsigned}{trailing_zero}"))
+    let starts_with_digit = mantissa.trim_start_matches(['.', ',']).starts_with(|c: char| c.is_ascii_digit());
+    (is_incomplete && starts_with_digit).then(|| format!("{sign}{leading_zero}{mantissa}{trailing_zero}{exponent}"))
 }
 
-/// Whether the cell is a fraction without a zero before its separator, such as `.097`.
-pub(super) fn is_bare_fraction(cell: &str) -> bool {
+/// Whether the cell is a number only in a declared column, and does not look like a telephone number.
+pub(super) fn is_incomplete_number(cell: &str) -> bool {
+    const MIN_TELEPHONE_DIGITS: usize = 7;
+
     let cell = cell.trim_ascii();
+    let is_telephone = cell.strip_prefix('+').is_some_and(|rest| {
+        rest.bytes().all(|byte| byte.is_ascii_digit() || byte == b' ') && rest.len() >= MIN_TELEPHONE_DIGITS
+    });
     let is_number = |cell: String| number(&cell, Decimal::Point).or_else(|| number(&cell, Decimal::Comma)).is_some();
-    cell.trim_start_matches(['-', '−', '+']).starts_with(['.', ',']) && completed_number(cell).is_some_and(is_number)
+    !is_telephone && completed_number(cell).is_some_and(is_number)
 }
 
 /// Reads `true` and `false` in any case, and the capitals that spreadsheets write in other languages.

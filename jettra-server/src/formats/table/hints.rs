@@ -25,7 +25,7 @@ pub(super) fn warning(column: &Column, cells: &[&str]) -> Option<String> {
         // An `_id` of a `json` database is always text.
         _ if column.name == "_id" && !is_bson => return None,
         Type::String if is_bson && all(&literal::is_hex_id) => kept("possible ObjectIds", "objectId"),
-        Type::String if all(&cell::is_bare_fraction) => kept("numbers", "number"),
+        Type::String if all(&cell::is_incomplete_number) => kept("numbers", "number"),
         Type::String if all(&is_container) => kept("arrays or objects", "json"),
         Type::String if is_bson && all(&is_iso_date) => kept("dates", "date"),
         Type::String if is_bson && 2 * cells.iter().filter(|cell| is_iso_date(cell)).count() >= cells.len() => {

@@ -54,6 +54,10 @@ fn only_a_declared_column_reads_incomplete_numbers() {
         let undeclared = [
             ("r\n.097\n-.5", r#"{"r":".097"}{"r":"-.5"}"#, "types= with number converts them"),
             ("r\n.097\n1.5", r#"{"r":".097"}{"r":"1.5"}"#, "types= sets another type"),
+            ("r\n12.\n-3.", r#"{"r":"12."}{"r":"-3."}"#, "types= with number converts them"),
+            ("r\n1.E-3\n.5e2\n+1.5", r#"{"r":"1.E-3"}{"r":".5e2"}{"r":"+1.5"}"#, "types= with number converts them"),
+            ("r\n+4722334455\n+15551234567", r#"{"r":"+4722334455"}{"r":"+15551234567"}"#, ""),
+            ("r\n1.E\n.e5", r#"{"r":"1.E"}{"r":".e5"}"#, ""),
             ("r\n.com\n.org", r#"{"r":".com"}{"r":".org"}"#, ""),
         ];
         check(model, "format=csv", &undeclared);

@@ -20,6 +20,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [id] = exactly(arguments, &COMMAND)?;
     Ok(match shell.client.kill_operation(id).await? {
         true => Report::status(format!("Killing operation {}", text::plain(id)), "killing"),
-        false => Report::status(format!("Operation {} is not running", text::plain(id)), "not_running"),
+        false => {
+            shell.found_nothing(&format!("operation {id} is not running"))?;
+            Report::status(format!("Operation {} is not running", text::plain(id)), "not_running")
+        }
     })
 }

@@ -1,5 +1,7 @@
 //! `insert <col> <json>`
 
+use std::collections::HashSet;
+
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command, exactly};
@@ -24,6 +26,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let document = relaxed::json(document);
     if document.starts_with('[') {
         let saved = shell.client.save_bulk(shell.database()?, collection, &*document).await?;
+        let distinct = saved.ids.iter().collect::<HashSet<_>>().len();
+        if distinct < saved.ids.len() {
+            let stored = text::counted(distinct as u64, "document");
+            shell
+                .notes
+                .push(format!("the array repeats an _id, and only its last document is stored: {stored} in all"));
+        }
         return Ok(Report::Confirmation(format!("Saved {}", text::counted(saved.count, "document")), json!(saved)));
     }
     let saved = shell.client.save_document(shell.database()?, collection, &*document).await?;

@@ -78,7 +78,7 @@ async fn databases(client: &JettraClient) -> Option<Vec<String>> {
 }
 
 /// The nearest name, ignoring case.
-pub(super) fn nearest_name<'a>(name: &str, existing: &'a [String]) -> Option<&'a String> {
+pub fn nearest_name<'a>(name: &str, existing: &'a [String]) -> Option<&'a String> {
     let lower: Vec<String> = existing.iter().map(|name| name.to_lowercase()).collect();
     let near = nearest(name, lower.iter().map(String::as_str))?;
     existing.iter().find(|name| name.to_lowercase() == near)

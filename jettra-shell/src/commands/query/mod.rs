@@ -7,7 +7,7 @@ pub mod explain;
 pub mod fields;
 pub mod find;
 pub mod it;
-mod missing_collection;
+pub mod missing_collection;
 pub mod sql;
 mod strict;
 mod warnings;

@@ -56,6 +56,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if !response.are_warnings_accepted {
         shell.note_warnings(warning, &collections, is_empty).await;
     }
+    shell.require_match(query, &output)?;
 
     // The node's warning about a field replaces the shell's advice.
     let is_reported = |field: &str| warning.is_some_and(|warning| warning.contains(&format!("a field {field:?}, and")));
