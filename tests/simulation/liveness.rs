@@ -157,7 +157,7 @@ async fn request_unsafe_change(world: &World, machines: &[(Machine, Condition)])
 
     let call = *rng.pick(&["demote", "deregister", "stop"]);
     let target = json!({ "node": rng.pick(&sound).node_id() });
-    if operator::change(world, rng.pick(&sound), call, target.clone()).await {
+    if operator::change(world, sound[0], call, target.clone()).await {
         world.fail(
             "no change costs the majority",
             format!("{call} of {target} succeeded while {broken} voters are down"),
