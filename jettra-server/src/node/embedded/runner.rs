@@ -181,13 +181,7 @@ fn run(options: Options, signals: Signals) -> Outcome {
 
     let deadline = Instant::now() + RELEASE_TIMEOUT;
     runtime.shutdown_timeout(RELEASE_TIMEOUT);
-    let weak = retained.cluster.as_ref().map(|c| (Arc::downgrade(&c.local), Arc::downgrade(&c.peers))); // TEMP
     retained.release();
-    if let Some((l, p)) = weak
-        && l.strong_count() + p.strong_count() > 0
-    {
-        eprintln!("LEAK {} {}", l.strong_count(), p.strong_count());
-    } // TEMP
 
     // A thread outside the runtime, such as that of a canceled backup, may be the last user of a store.
     if released.recv_timeout(deadline.saturating_duration_since(Instant::now())) == Err(RecvTimeoutError::Timeout) {
