@@ -169,7 +169,11 @@ impl Failure {
         };
 
         // These two classes promise that nothing was written.
-        if is_partial && codes != ExitCodes::Basic && matches!(class, Class::Unreachable | Class::NotApplied) {
+        let has_steps = self.layers().any(|layer| matches!(layer, Failure::Resumable { .. }));
+        if is_partial
+            && (has_steps || codes != ExitCodes::Basic)
+            && matches!(class, Class::Unreachable | Class::NotApplied)
+        {
             Class::Other
         } else {
             class

@@ -1,4 +1,4 @@
-//! Ctrl-C and SIGTERM. The shell cancels its statement, cleans up, and then lets the signal end the process.
+//! Ctrl-C, SIGTERM and SIGHUP. The shell cancels its statement, cleans up, and then lets the signal end the process.
 
 use std::io;
 use std::sync::Arc;
@@ -8,6 +8,8 @@ use std::time::Duration;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock};
 
+/// The same on every Unix. Windows has no such signal.
+const SIGHUP: i32 = 1;
 /// After this time a signal ends a shell that is blocked, for example on its output.
 const GRACE: Duration = Duration::from_secs(2);
 
@@ -17,6 +19,8 @@ pub enum Signal {
     Interrupt,
     /// SIGTERM.
     Terminate,
+    /// SIGHUP. Only a command that has something to say before it ends handles it.
+    HangUp,
 }
 
 impl Signal {
@@ -24,6 +28,7 @@ impl Signal {
         match self {
             Signal::Interrupt => SIGINT,
             Signal::Terminate => SIGTERM,
+            Signal::HangUp => SIGHUP,
         }
     }
 
@@ -64,6 +69,7 @@ pub struct Signals(Arc<State>);
 struct State {
     interrupt: Flag,
     terminate: Flag,
+    hang_up: Flag,
     arrival: Notify,
     /// Each [`Cleanup`] holds a read lock.
     cleanups: Arc<RwLock<()>>,
@@ -98,7 +104,7 @@ impl Signals {
 
     pub fn received(&self) -> Option<Signal> {
         let is_received = |signal: &Signal| self.flag(*signal).is_received.load(Ordering::SeqCst);
-        [Signal::Terminate, Signal::Interrupt].into_iter().find(is_received)
+        [Signal::Terminate, Signal::HangUp, Signal::Interrupt].into_iter().find(is_received)
     }
 
     /// Waits until a signal has been received.
@@ -121,6 +127,7 @@ impl Signals {
         match signal {
             Signal::Interrupt => &self.0.interrupt,
             Signal::Terminate => &self.0.terminate,
+            Signal::HangUp => &self.0.hang_up,
         }
     }
 

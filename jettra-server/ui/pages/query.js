@@ -200,8 +200,7 @@ export function queryPage(main, { route }) {
       else if (asked.isStrict && error.details?.warnings) offerToRun(asked, error.details.warnings);
       else refused(asked, error, () => start(isExplained, LOCAL));
       if (error.details?.steps) offerSteps(asked);
-      if (asked.inSteps) offerToContinue();
-      else if ((mine.signal.aborted || error.isUnreachable) && isCommand(asked) && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
+      if (!asked.inSteps && (mine.signal.aborted || error.isUnreachable) && isCommand(asked) && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
       if (here.tx && error.code === "not_found" && error.details.txID !== undefined) {
         kept.tx = null;
         drawTransaction();
@@ -210,6 +209,7 @@ export function queryPage(main, { route }) {
       clearInterval(ticking);
       running = null;
       busy(false);
+      offerToContinue();
     }
   }
 

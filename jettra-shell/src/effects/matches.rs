@@ -12,6 +12,7 @@ use crate::shell::Shell;
 const METHODS: [&str; 7] = ["update", "replaceOne", "delete", "remove", "findOneAnd", "findAndModify", "bulkWrite"];
 /// The beginning of the node's message about the drop of a missing index.
 const NO_INDEX: &str = "There is no index ";
+pub const NO_MATCH: &str = "no document matches, so nothing was changed";
 
 impl Shell {
     /// Checks the output of a statement that has run.
@@ -49,11 +50,7 @@ impl Shell {
             }
         };
 
-        if is_search && is_unmatched {
-            self.found_nothing("no document matches, so nothing was changed")
-        } else {
-            Ok(())
-        }
+        if is_search && is_unmatched { self.found_nothing(NO_MATCH) } else { Ok(()) }
     }
 }
 

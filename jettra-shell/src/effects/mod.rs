@@ -20,6 +20,7 @@ use serde_json::Value;
 pub use claims::claim_of;
 pub use items::Item;
 use items::Listing;
+pub use matches::NO_MATCH;
 
 use crate::failure::Failure;
 use crate::shell::Shell;

@@ -1,5 +1,7 @@
 //! `jettra-shell lock NAME -- COMMAND`: runs a program while this process holds a lock.
 
+#[cfg(unix)]
+mod descendants;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod program;
@@ -14,7 +16,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use jettra_client::{Database, Lock, LockGuard, ValueModel};
+use jettra_client::{Database, Error, Lock, LockGuard, ValueModel};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -78,7 +80,7 @@ pub struct LockOptions {
     #[arg(long)]
     fair: bool,
 
-    /// Hold the lock until the program's whole process group has ended, and kill the group if this process is killed
+    /// Hold the lock until the program and its descendants have ended, and kill them if this process is killed
     #[arg(long)]
     supervise: bool,
 
@@ -109,9 +111,9 @@ pub enum Event<Signal> {
 /// The processes for which the lock is held.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
-    /// After a signal, the rest of the group also gets a limited time to end.
+    /// After a signal, its descendants also get a limited time to end.
     FirstProcess { group_limit: Duration },
-    /// The group also ends with this process.
+    /// The program and its descendants, which also end with this process.
     Group,
 }
 
@@ -214,14 +216,13 @@ async fn acquire_with_note(
     let deadline = options.wait.map(|wait| Instant::now() + wait);
 
     // The acquisition reports or outlasts any other failure of this read.
-    let model = match database.model().await {
-        Err(error @ jettra_client::Error::Connect { .. }) => return Err(error.into()),
-        model => model,
-    };
+    let model = database.model().await;
+    let outage = model.clone().err().filter(|error| matches!(error, Error::Connect { .. } | Error::Timeout { .. }));
 
-    let guard = match options.fair {
-        true => acquire_in_order(lock, deadline, stop).await?,
-        false => acquire(lock, lock.try_acquire().await, deadline, stop).await?,
+    let guard = match outage {
+        _ if options.fair => acquire_in_order(lock, outage.map_or(Ok(None), Err), deadline, stop).await?,
+        Some(error) => acquire(lock, Err(error), deadline, stop).await?,
+        None => acquire(lock, lock.try_acquire().await, deadline, stop).await?,
     };
 
     // Another client may have created the database meanwhile.
@@ -240,10 +241,11 @@ async fn acquire_with_note(
 /// or abandoned lock.
 async fn acquire_in_order(
     lock: &Lock,
+    attempt: jettra_client::Result<Option<LockGuard>>,
     deadline: Option<Instant>,
     stop: &CancellationToken,
 ) -> Result<Option<LockGuard>, Failure> {
-    match acquire(lock, Ok(None), deadline, stop).await? {
+    match acquire(lock, attempt, deadline, stop).await? {
         None if !stop.is_cancelled() => Ok(lock.try_acquire().await?),
         guard => Ok(guard),
     }
@@ -257,7 +259,7 @@ async fn acquire(
     stop: &CancellationToken,
 ) -> Result<Option<LockGuard>, Failure> {
     // The limit is for a holder that is alive. It never cuts the first request short.
-    if matches!(attempt, Err(jettra_client::Error::Connect { .. })) {
+    if matches!(attempt, Err(Error::Connect { .. })) {
         return Ok(attempt?);
     }
 
@@ -301,7 +303,7 @@ async fn supervise(options: &LockOptions, guard: &LockGuard, relay: &mut Relay) 
         }
     };
 
-    loop {
+    let grace = loop {
         tokio::select! {
             biased;
             code = program.wait() => {
@@ -310,23 +312,24 @@ async fn supervise(options: &LockOptions, guard: &LockGuard, relay: &mut Relay) 
                 }
                 return Ok(code?);
             }
-            () = guard.lost() => break,
+            // The holder gives up a fifth of the period before a contender may take over.
+            () = guard.lost() => break options.period / 10,
             event = relay.next() => match event {
                 // The lock stays held until the program has reacted.
                 Event::End(signal) => program.forward(signal),
                 Event::Stop(signal) => {
                     program.suspend(signal, relay).await;
+                    // The next holder may be running already.
                     if guard.is_lost() {
-                        break;
+                        break Duration::ZERO;
                     }
                     program.resume();
                 }
             },
         }
-    }
+    };
 
-    // The holder gives up a fifth of the period before a contender may take over.
-    program.terminate(options.period / 10).await;
+    program.terminate(grace).await;
     print_error(format!("the lock {:?} was lost, so the program was ended", options.name));
     Ok(LOST)
 }

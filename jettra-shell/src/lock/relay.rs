@@ -11,6 +11,16 @@ use tokio::sync::mpsc;
 use super::Event;
 use crate::signals::is_ignored;
 
+/// The signals that other processes send, and that would end this one.
+const ENDINGS: [Signal; 7] = [
+    Signal::SIGINT,
+    Signal::SIGTERM,
+    Signal::SIGHUP,
+    Signal::SIGQUIT,
+    Signal::SIGUSR1,
+    Signal::SIGUSR2,
+    Signal::SIGALRM,
+];
 const MAX_PENDING_SIGNALS: usize = 8;
 
 /// The signals of job control. One that is ignored stays ignored.
@@ -46,8 +56,7 @@ pub struct Relay {
 impl Relay {
     /// A signal that is ignored, as under `nohup`, stays ignored for the program too.
     pub fn new() -> io::Result<Relay> {
-        let signals = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT];
-        let handled = signals.into_iter().filter(|signal| !is_ignored(*signal as i32));
+        let handled = ENDINGS.into_iter().filter(|signal| !is_ignored(*signal as i32));
         let listen = |signal: Signal| Ok((signal, unix::signal(SignalKind::from_raw(signal as i32))?));
         let endings = handled.map(listen).collect::<io::Result<_>>()?;
 

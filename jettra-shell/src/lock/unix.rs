@@ -3,6 +3,7 @@
 //! The program gets a process group of its own, so that a signal reaches its descendants too. Such a group is stopped when it
 //! uses the terminal, and then gets the terminal as from a shell with job control.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
@@ -17,14 +18,16 @@ use nix::unistd::{Pid, getpgid, getpgrp, tcgetpgrp, tcsetpgrp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::Extent;
 use super::relay::with_job_control;
 pub use super::relay::{Relay, block_job_control, signal_code};
 use super::watchdog::Watchdog;
+use super::{Extent, descendants};
 use crate::output;
 use crate::signals::is_ignored;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The watchdog learns of a new process group within this time.
+const WATCHDOG_INTERVAL: Duration = Duration::from_millis(100);
 /// The time in which a program can handle SIGTSTP, for example to stop a process group of its own.
 const STOP_GRACE: Duration = Duration::from_millis(200);
 
@@ -63,7 +66,7 @@ impl Program {
         command.args(arguments).envs(environment.iter().copied()).process_group(0);
         let child = with_job_control(|| command.spawn())?;
         let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
-        if let Some(Err(error)) = watchdog.as_mut().map(|watchdog| watchdog.guard(pid)) {
+        if let Some(Err(error)) = watchdog.as_mut().map(|watchdog| watchdog.guard([pid].into())) {
             killpg(pid, Signal::SIGKILL).ok();
             return Err(error);
         }
@@ -95,12 +98,14 @@ impl Program {
             if self.needs_terminal && self.move_terminal(getpgrp(), self.pid) {
                 self.resume();
             }
+            self.update_watchdog();
 
-            // No event reports the end of a group, or `fg` for a job that is running.
-            let must_poll = self.exit.is_some() || self.needs_terminal;
+            // No event reports the start or the end of a group, or `fg` for a job that is running.
+            let is_urgent = self.exit.is_some() || self.needs_terminal;
+            let interval = if is_urgent { POLL_INTERVAL } else { WATCHDOG_INTERVAL };
             tokio::select! {
                 Some(change) = self.changes.recv() => self.handle_change(change)?,
-                () = tokio::time::sleep(POLL_INTERVAL), if must_poll => {}
+                () = tokio::time::sleep(interval), if is_urgent || self.watchdog.is_some() => {}
                 else => return Err(io::ErrorKind::UnexpectedEof.into()),
             }
         }
@@ -124,6 +129,7 @@ impl Program {
 
         // A process can ignore SIGTSTP.
         self.send(Signal::SIGSTOP);
+        self.update_watchdog();
         self.move_terminal(self.pid, getpgrp());
         relay.stop(signal);
     }
@@ -133,11 +139,14 @@ impl Program {
         self.send(Signal::SIGCONT);
     }
 
-    /// Asks the program and its descendants to end, and kills those that remain after `grace`.
+    /// Asks the program and its descendants to end, and kills those that remain after `grace`. Without a grace, a stopped
+    /// program does not run again.
     pub async fn terminate(mut self, grace: Duration) {
         let deadline = Instant::now() + grace;
         self.changes.close();
-        self.forward(Signal::SIGTERM);
+        if !grace.is_zero() {
+            self.forward(Signal::SIGTERM);
+        }
 
         while self.has_processes() {
             if deadline <= Instant::now() {
@@ -147,13 +156,36 @@ impl Program {
         }
     }
 
-    /// An error means that the group has ended.
+    /// The process groups of the program and its descendants that have not ended.
+    fn groups(&self) -> BTreeSet<Pid> {
+        let mut groups = descendants::groups();
+        groups.retain(|group| self.watchdog.as_ref().is_none_or(|watchdog| watchdog.pid != *group));
+        if killpg(self.pid, None).is_ok() {
+            groups.insert(self.pid);
+        }
+        groups
+    }
+
+    /// An error means that a group has ended.
     fn send(&self, signal: Signal) {
-        killpg(self.pid, signal).ok();
+        // Without supervision, another group may be a daemon that must survive.
+        let reaches_all = self.extent == Extent::Group || matches!(signal, Signal::SIGSTOP | Signal::SIGCONT);
+        let groups = if reaches_all { self.groups() } else { [self.pid].into() };
+        for group in groups {
+            killpg(group, signal).ok();
+        }
     }
 
     fn has_processes(&self) -> bool {
-        killpg(self.pid, None).is_ok()
+        !self.groups().is_empty()
+    }
+
+    /// An error means that the watchdog has been killed.
+    fn update_watchdog(&mut self) {
+        let groups = if self.watchdog.is_some() { self.groups() } else { return };
+        if let Some(watchdog) = &mut self.watchdog {
+            watchdog.guard(groups).ok();
+        }
     }
 
     fn is_over(&self, exit: Exit) -> bool {
@@ -173,11 +205,7 @@ impl Program {
     fn handle_change(&mut self, change: nix::Result<WaitStatus>) -> io::Result<()> {
         let code = match change {
             Ok(WaitStatus::Exited(pid, code)) if pid == self.pid => u8::try_from(code).unwrap_or(1),
-            Ok(WaitStatus::Signaled(pid, signal, _)) if pid == self.pid => {
-                // If the group has the terminal, Ctrl-C reaches it directly.
-                self.is_signaled |= matches!(signal, Signal::SIGINT | Signal::SIGQUIT) && self.has_terminal(self.pid);
-                signal_code(signal)
-            }
+            Ok(WaitStatus::Signaled(pid, signal, _)) if pid == self.pid => signal_code(signal),
             Ok(WaitStatus::Stopped(pid, signal)) if getpgid(Some(pid)) == Ok(self.pid) => {
                 self.handle_stop(signal);
                 return Ok(());
@@ -189,6 +217,9 @@ impl Program {
             Ok(_) | Err(_) => return Ok(()),
         };
 
+        // If the group has the terminal, Ctrl-C reaches it directly.
+        let is_interrupted = [Signal::SIGINT, Signal::SIGQUIT].map(signal_code).contains(&code);
+        self.is_signaled |= is_interrupted && self.has_terminal(self.pid);
         self.exit = Some(Exit { code, at: Instant::now() });
         Ok(())
     }
@@ -231,9 +262,7 @@ impl Drop for Program {
         self.move_terminal(self.pid, getpgrp());
 
         // The id of a group that has ended can be reused.
-        if let Some(watchdog) = self.watchdog.take().filter(|_| !self.has_processes()) {
-            watchdog.dismiss();
-        }
+        self.update_watchdog();
     }
 }
 

@@ -3,18 +3,27 @@
 //! It waits for the end of a pipe. Unlike `PR_SET_PDEATHSIG`, that reaches the program's descendants too, and works on
 //! every Unix.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{ChildStdin, Command, Stdio};
 
 use nix::unistd::Pid;
 
-/// The first line is the process group, and a second line dismisses the watchdog. A service manager sends its signals to
-/// all processes, so they are ignored.
-const SCRIPT: &str = r#"trap '' HUP INT QUIT TERM; read -r group || exit 0; read -r line || kill -s KILL -- "-$group""#;
+/// Each line lists process groups, and the last one applies. A service manager sends its signals to all processes, so they
+/// are ignored.
+const SCRIPT: &str = r#"
+trap '' HUP INT QUIT TERM USR1 USR2 ALRM
+while read -r line; do groups=$line; done
+for group in $groups; do kill -s KILL -- "-$group"; done"#;
 
-/// Dropping the watchdog kills the group that it guards.
-pub struct Watchdog(ChildStdin);
+/// Dropping the watchdog kills the groups that it guards.
+pub struct Watchdog {
+    /// Also the id of its process group.
+    pub pid: Pid,
+    input: ChildStdin,
+    guarded: BTreeSet<Pid>,
+}
 
 impl Watchdog {
     pub fn start() -> io::Result<Watchdog> {
@@ -24,15 +33,18 @@ impl Watchdog {
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
 
         let child = command.spawn().map_err(|error| io::Error::other(format!("--supervise needs /bin/sh: {error}")))?;
-        child.stdin.map(Watchdog).ok_or_else(|| io::ErrorKind::BrokenPipe.into())
+        let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
+        let input = child.stdin.ok_or(io::ErrorKind::BrokenPipe)?;
+        Ok(Watchdog { pid, input, guarded: BTreeSet::new() })
     }
 
-    pub fn guard(&mut self, group: Pid) -> io::Result<()> {
-        self.0.write_all(format!("{group}\n").as_bytes())
-    }
-
-    /// An error means that the watchdog has already ended.
-    pub fn dismiss(mut self) {
-        self.0.write_all(b"\n").ok();
+    /// Replaces the guarded groups.
+    pub fn guard(&mut self, groups: BTreeSet<Pid>) -> io::Result<()> {
+        if groups != self.guarded {
+            let ids: Vec<String> = groups.iter().map(Pid::to_string).collect();
+            self.input.write_all(format!("{}\n", ids.join(" ")).as_bytes())?;
+            self.guarded = groups;
+        }
+        Ok(())
     }
 }

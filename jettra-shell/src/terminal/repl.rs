@@ -155,9 +155,9 @@ fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure
         }
     }
 
-    if shell.signals.received() == Some(Signal::Terminate) {
+    if let Some(signal @ (Signal::Terminate | Signal::HangUp)) = shell.signals.received() {
         runtime.block_on(leave(shell));
-        Signal::Terminate.end_process();
+        signal.end_process();
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use expectrl::session::OsSession;
 use expectrl::{ControlCode, Expect, Session};
-use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM, SIGUSR1};
 
 use super::{User, node_with_both_models};
 use crate::common::{self, LIMIT, eventually, process};
@@ -185,4 +185,27 @@ async fn a_supervised_program_ends_with_a_killed_wrapper() {
     let processes = terminal.pids();
     terminal.enter("kill -KILL %1");
     wait_for_state(&processes, ENDED).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn supervision_covers_a_descendant_in_another_process_group() {
+    let (_node, user) = node_with_both_models().await;
+    user.write("job", "echo $$; exec sleep 600");
+    let command = "timeout 600 sh job; echo done";
+
+    for (signal, code) in [(SIGTERM, 143), (SIGUSR1, 138)] {
+        let mut holder = user.shell(&["lock", "--supervise", "job", "--", "sh", "-c", command]);
+        let job = pids(&holder.line().await);
+        holder.end_by(signal).await.fails(code, "");
+        assert_eq!(state(job[0]), ENDED);
+    }
+
+    user.write("job", "echo \"<$$>\"; exec sleep 600");
+    let mut terminal = Terminal::open(&user);
+    terminal.enter(&format!("jettra-shell lock --timeout 30 --period 3600 --supervise job -- sh -c '{command}'"));
+    let job = terminal.pids();
+    terminal.suspend();
+    wait_for_state(&job, STOPPED).await;
+    terminal.enter("kill -KILL %1");
+    wait_for_state(&job, ENDED).await;
 }

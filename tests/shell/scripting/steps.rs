@@ -4,7 +4,7 @@ use std::slice;
 use std::time::Duration;
 
 use jettra_client::{JettraClient, ReadOptions};
-use nix::sys::signal::Signal::SIGINT;
+use nix::sys::signal::Signal::{self, SIGINT};
 use serde_json::{Value, json};
 
 use super::User;
@@ -142,7 +142,13 @@ fn continuation(message: &str) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_printed_command_continues_after_ctrl_c_during_an_applied_step() {
+async fn the_printed_command_continues_after_a_signal_during_an_applied_step() {
+    continue_after(SIGINT).await;
+    #[cfg(target_os = "linux")]
+    continue_after(Signal::SIGHUP).await;
+}
+
+async fn continue_after(signal: Signal) {
     let (node, user) = filled_node().await;
     let gate = Gate::before(slice::from_ref(&node), &[3]).await;
     let options = ["--no-discovery", "--db", "json", "--arg", "pad", "y", "-c"];
@@ -152,7 +158,10 @@ async fn the_printed_command_continues_after_ctrl_c_during_an_applied_step() {
     let shell = behind_gate.shell(&[&options[..], &[script]].concat());
     gate.admit(3);
     gate.wait_for_response(3).await;
-    let ended = shell.end_by(SIGINT).await.fails(130, "documents done, and one further step may have been applied");
+    let ended = shell
+        .end_by(signal)
+        .await
+        .fails(128 + signal as i32, "documents done, and one further step may have been applied");
 
     let reported: u64 =
         ended.err.strip_prefix("error: cancelled (").unwrap().split(' ').next().unwrap().parse().unwrap();
@@ -172,6 +181,7 @@ async fn a_script_continues_with_the_token_of_its_error() {
     run(&["-c", &format!("begin; steps {INCREMENT}")]).await.fails(1, "a transaction is atomic");
     run(&["--atomic", "-c", &format!("steps {INCREMENT}")]).await.fails(1, "run it separately");
     run(&["-c", &format!("repeat steps {INCREMENT}")]).await.fails(1, "cannot be repeated");
+    run(&["--must-find", "-c", "steps DELETE FROM c WHERE n = 7"]).await.fails(5, "no document matches");
     run(&["-c", "steps --contine 1 DELETE FROM c WHERE TRUE"]).await.fails(1, "usage: steps");
 
     let statement = "db.c.updateMany({}, {$inc: {n: 1}})";

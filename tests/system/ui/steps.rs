@@ -25,7 +25,12 @@ async fn a_large_update_runs_in_steps_and_continues_after_a_reload() {
     browser.press("#result", "Run in steps").await;
     browser.shows("#query-unfinished", "documents done").await;
 
-    run_ok(&node, "shop", "db.c.updateOne({_id: '400'}, {$set: {n: 0}})").await;
+    browser.fill("#query", "db.c.updateOne({_id: '400'}, {$set: {n: 0}})").await;
+    browser.press("main", "Run").await;
+    browser.press("dialog", "Run").await;
+    browser.shows("#result", "1 document updated").await;
+    browser.shows("#query-unfinished", "documents done").await;
+
     browser.client().refresh().await.unwrap();
     browser.press("#query-unfinished", "Continue").await;
     browser.shows("#result", "600 documents updated").await;

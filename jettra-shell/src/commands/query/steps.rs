@@ -2,17 +2,19 @@
 
 use std::cell::Cell;
 
-use jettra_client::{Error, ReadOptions, Steps};
+use jettra_client::{CommandAnswer, Error, ReadOptions, Steps};
 use serde_json::json;
 
 use super::strict;
 use crate::commands::command::Command;
+use crate::effects::NO_MATCH;
 use crate::failure::Failure;
 use crate::language::inspect;
 use crate::output::Report;
 use crate::output::progress::{Progress, with_progress};
 use crate::parameters::BoundQuery;
 use crate::shell::{Interruption, Shell};
+use crate::signals::Signal;
 use crate::text::{self, counted};
 
 /// Runs an update or a delete of any size.
@@ -42,6 +44,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         None => start(shell, &bound).await?,
     };
 
+    // A closed SSH session must leave the token in the script's log. Other systems do not reveal `nohup`.
+    if cfg!(target_os = "linux") && !Signal::HangUp.is_ignored() {
+        shell.signals.end_on(Signal::HangUp)?;
+    }
+
     // A step that is abandoned keeps its token, so a signal need not wait for it.
     let signals = shell.signals.clone();
     let ended = tokio::select! {
@@ -49,7 +56,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ = signals.wait() => Err(cancel(shell, "cancelled")),
         done = finish(&mut steps) => done,
     };
-    ended.map_err(|cause| unfinished(cause, &steps, query, token.is_some()))
+    let totals = ended.map_err(|cause| unfinished(cause, &steps, query, token.is_some()))?;
+
+    // An upsert has written without a match.
+    if steps.matched() == 0 && totals.rev.is_none() {
+        shell.found_nothing(NO_MATCH)?;
+    }
+    Ok(Report::Confirmation(text::plain(&totals.message), json!(totals)))
 }
 
 fn prepare(shell: &Shell, database: &str, query: &BoundQuery<'_>, options: ReadOptions) -> Steps {
@@ -78,7 +91,7 @@ async fn start(shell: &mut Shell, query: &BoundQuery<'_>) -> Result<Steps, Failu
     Ok(checked.output)
 }
 
-async fn finish(steps: &mut Steps) -> Result<Report, Failure> {
+async fn finish(steps: &mut Steps) -> Result<CommandAnswer, Failure> {
     let matched = Cell::new(0);
     let all = async {
         while steps.step().await? {
@@ -87,8 +100,7 @@ async fn finish(steps: &mut Steps) -> Result<Report, Failure> {
         steps.run().await
     };
 
-    let totals = with_progress("documents done", all, async || Some(Progress::Count(matched.get()))).await?;
-    Ok(Report::Confirmation(text::plain(&totals.message), json!(totals)))
+    Ok(with_progress("documents done", all, async || Some(Progress::Count(matched.get()))).await?)
 }
 
 fn cancel(shell: &mut Shell, message: &str) -> Failure {
