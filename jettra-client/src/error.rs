@@ -33,10 +33,12 @@ const DUPLICATE_KEY_ENDINGS: [&str; 3] = [
 /// # let node = jettra_client::testing::FakeNode::start().unwrap();
 /// # let client = node.client();
 /// use jettra_client::{ErrorCode, WriteOptions};
+/// use serde_json::json;
 ///
+/// let users = client.database("shop").collection("users");
 /// let create = WriteOptions::new().if_none_match();
-/// client.update_with("shop", "users", "ada", r#"{"born":1815}"#, &create).await?;
-/// let again = client.update_with("shop", "users", "ada", r#"{"born":1816}"#, &create).await;
+/// users.replace("ada", &json!({"born": 1815}), &create).await?;
+/// let again = users.replace("ada", &json!({"born": 1816}), &create).await;
 ///
 /// let error = again.unwrap_err();
 /// assert_eq!(error.code(), Some(ErrorCode::Conflict));

@@ -80,9 +80,10 @@ impl Consistency {
 /// use jettra_client::{Consistency, ReadOptions};
 ///
 /// // Read the preceding write from any node, without a round trip to the leader.
-/// let saved = client.save_document("shop", "users", r#"{"_id":"ada"}"#).await?;
+/// let users = client.database("shop").collection("users");
+/// let saved = users.save(&serde_json::json!({"_id": "ada"})).await?;
 /// let read = ReadOptions::new().consistency(Consistency::Local).min_index(saved.rev);
-/// assert!(client.get_document_with("shop", "users", "ada", &read).await?.is_some());
+/// assert!(users.reading(read).get("ada").await?.is_some());
 /// # Ok(())
 /// # }
 /// ```
@@ -129,12 +130,14 @@ impl ReadOptions {
 /// # let node = jettra_client::testing::FakeNode::start().unwrap();
 /// # let client = node.client();
 /// use jettra_client::{ErrorCode, WriteOptions};
+/// use serde_json::json;
 ///
-/// let rev = client.update("shop", "stock", "pen", r#"{"left":3}"#).await?;
-/// client.update_with("shop", "stock", "pen", r#"{"left":2}"#, &WriteOptions::new().if_match(rev)).await?;
+/// let stock = client.database("shop").collection("stock");
+/// let rev = stock.save(&json!({"_id": "pen", "left": 3})).await?.rev;
+/// stock.replace("pen", &json!({"left": 2}), &WriteOptions::new().if_match(rev)).await?;
 ///
 /// let stale = WriteOptions::new().if_match(rev);
-/// let lost_race = client.update_with("shop", "stock", "pen", r#"{"left":2}"#, &stale).await;
+/// let lost_race = stock.replace("pen", &json!({"left": 2}), &stale).await;
 /// assert_eq!(lost_race.unwrap_err().code(), Some(ErrorCode::Conflict));
 /// # Ok(())
 /// # }

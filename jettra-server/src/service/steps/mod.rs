@@ -228,7 +228,7 @@ pub(super) fn suggest(error: Error) -> Error {
 
     let mut body = error.into_body();
     body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
-                           steps=start over HTTP or command_in_steps in the Rust client";
+                           steps=start over HTTP, or command_in_steps or update_many_in_steps in the Rust client";
     Error::from(body).with("steps", true)
 }
 
