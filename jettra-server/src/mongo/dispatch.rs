@@ -227,12 +227,12 @@ async fn admit<'a>(
     fields: &Fields<'_>,
     message: &Message<'_>,
     raw: Option<RawBody<'_>>,
-) -> Result<(Option<Pass<'a>>, Option<Charge>)> {
+) -> Result<(Option<Charge>, Option<Pass<'a>>)> {
     // A nested command is a part of an administrative one.
     let is_nested = raw.is_none() && matches!(client.channel, Channel::Connection(_));
     let RawBody { bytes, permit } = raw.unwrap_or_default();
     if command.kind != Kind::Write || is_nested {
-        return Ok((None, memory::reserve_growth(service, bytes).await?));
+        return Ok((memory::reserve_growth(service, bytes).await?, None));
     }
 
     let operations = count_operations(command, fields, message);
@@ -245,8 +245,8 @@ async fn admit<'a>(
         permit,
     };
     context.submitter.get_or_insert_with(|| client.submitter.clone());
-    let (pass, charge) = service.admit_write(context, applicant).await?;
-    Ok((pass, Some(charge)))
+    let (charge, pass) = service.admit_write(context, applicant).await?;
+    Ok((Some(charge), pass))
 }
 
 /// The documents or statements of a write.

@@ -116,33 +116,60 @@ fn a_small_write_and_another_tenant_pass_waiting_bulk_saves() {
     });
 }
 
+/// A write that does not wait with the bulk saves of `shop`.
+#[derive(Debug, Clone, Copy)]
+enum Overtaker {
+    Drop,
+    Transaction,
+    BatchOfTwoDatabases,
+}
+
+impl Overtaker {
+    /// Returns the number of documents that it adds to the collection, or `None` if it removes all.
+    async fn run(self, node: &Node, col: &str) -> Option<usize> {
+        match self {
+            Overtaker::Drop => {
+                node.post("/api/command?db=shop", json!({ "command": format!("db.{col}.drop()") })).await.ok();
+                return None;
+            }
+            Overtaker::Transaction => {
+                let tx = node.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
+                node.post(&format!("/api/doc?db=shop&col={col}&tx={tx}"), json!({})).await.ok();
+                node.post(&format!("/api/tx/commit?txID={tx}"), json!({})).await.ok();
+            }
+            Overtaker::BatchOfTwoDatabases => {
+                let operations = ["other", "shop"].map(|db| json!({ "op": "save", "db": db, "col": col, "doc": {} }));
+                node.post("/api/batch", json!({ "operations": operations })).await.ok();
+            }
+        }
+        Some(1)
+    }
+}
+
 #[test]
 fn an_abandoned_bulk_save_never_follows_a_later_drop_or_transaction() {
     simulate(async |world| {
         let cluster = start(&world).await;
         let node = &cluster.nodes[1];
-        for is_drop in [true, false] {
-            let col = format!("abandoned_{is_drop}");
-            node.post(&format!("/api/doc?db=shop&col={col}"), json!({})).await.ok();
+        for overtaker in [Overtaker::Drop, Overtaker::Transaction, Overtaker::BatchOfTwoDatabases] {
+            // The recent one runs first, and the other is dropped.
+            for (patience, stored) in [(SECOND / 2, 0), (SECOND / 50, DOCUMENTS)] {
+                let col = format!("{overtaker:?}_{stored}");
+                node.post(&format!("/api/doc?db=shop&col={col}"), json!({})).await.ok();
 
-            let later = async {
-                sleep(SECOND / 2).await;
-                assert!(!save(node, &col, SECOND / 2).await);
-                sleep(COST).await;
-                if is_drop {
-                    node.post("/api/command?db=shop", json!({ "command": format!("db.{col}.drop()") })).await.ok();
-                } else {
-                    let tx = node.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
-                    node.post(&format!("/api/doc?db=shop&col={col}&tx={tx}"), json!({})).await.ok();
-                    node.post(&format!("/api/tx/commit?txID={tx}"), json!({})).await.ok();
-                }
-            };
-            // They outlast the abandoned one's wait, so none of them passes it.
-            tokio::join!(join_all((0..60).map(|_| save(node, "items", PATIENT))), later);
+                let later = async {
+                    sleep(SECOND / 2).await;
+                    assert!(!save(node, &col, patience).await);
+                    sleep(SECOND / 50).await;
+                    overtaker.run(node, &col).await
+                };
+                // They outlast the abandoned one's wait, so none of them passes it.
+                let (_, added) = tokio::join!(join_all((0..60).map(|_| save(node, "items", PATIENT))), later);
 
-            sleep(2 * SECOND).await;
-            let count = node.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].clone();
-            assert_eq!(count, if is_drop { 0 } else { 2 });
+                sleep(2 * SECOND).await;
+                let count = node.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].clone();
+                assert_eq!(count, added.map_or(0, |added| 1 + stored + added), "{col}");
+            }
         }
     });
 }

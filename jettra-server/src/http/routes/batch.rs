@@ -1,5 +1,6 @@
 //! `POST /api/batch`: atomic writes to any collections.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -48,6 +49,15 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
     if writes.is_empty() {
         return Err(Error::bad_request("operations: the list is empty"));
     }
+
+    // The batch has waited only with the writes of one database.
+    let databases: BTreeSet<&str> = writes.iter().map(|write| write.db.as_str()).collect();
+    for db in databases {
+        if !app.service.has_queued_for(&request.context, db) {
+            app.service.overtake_waiting_writes(&request.context.call, db).await;
+        }
+    }
+
     let is_one = writes.len() == 1;
     let written =
         documents::write_batch(&app.service, &request.context, writes).await.map_err(|error| match error.code() {

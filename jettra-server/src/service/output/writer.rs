@@ -47,7 +47,7 @@ pub(super) struct Writer {
 
 impl Writer {
     pub fn new(service: &Service, context: &Context, namespace: Namespace, model: ValueModel) -> Result<Writer> {
-        service.overtake_waiting_writes(&context.principal.name, namespace.0.as_str());
+        service.announce_write(&context.principal.name, namespace.0.as_str());
 
         let models = AssumedModels::with_default(model);
         models.assume(&namespace.0, Some(model));

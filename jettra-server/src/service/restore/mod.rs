@@ -82,7 +82,7 @@ pub(super) fn restore(
         }
     }
 
-    service.overtake_waiting_writes(&call.principal, options.db.as_str());
+    service.announce_write(&call.principal, options.db.as_str());
     let job = Job { service, call, options, is_cancelled };
     match origin {
         Origin::File(path) => job.restore_file(path),

@@ -1,5 +1,9 @@
 //! The consumers of a node's shared memory.
 
+const MAX_MEDIUM_BYTES: usize = 1 << 20;
+/// The decoded form of a write of 1,000 ordinary documents.
+pub const MAX_MEDIUM_DECODED_BYTES: usize = 4 << 20;
+
 /// What a charge pays for.
 ///
 /// A request takes its charges in the order of this list, and at most one of each class. A class that serves started
@@ -83,6 +87,11 @@ impl Class {
             Class::Response => 256 << 10,
             _ => 0,
         }
+    }
+
+    /// Charges up to this cost may use the memory that large ones leave.
+    pub(super) fn max_medium_bytes(self) -> usize {
+        if self == Class::Decoded { MAX_MEDIUM_DECODED_BYTES } else { MAX_MEDIUM_BYTES }
     }
 
     /// Whether it serves a request that has already been admitted.

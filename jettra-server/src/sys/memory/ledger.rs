@@ -11,7 +11,6 @@ use super::class::Class;
 
 /// The reserve of each class that has small charges.
 const SMALL_RESERVE_BYTES: usize = 6 << 20;
-const MAX_MEDIUM_BYTES: usize = 1 << 20;
 /// Large charges leave this fraction of the memory, and of the limit of their class.
 const HEADROOM_DIVISOR: usize = 16;
 const PASSING_DIVISOR: usize = 4;
@@ -98,13 +97,21 @@ impl<T> Ledger<T> {
 
     /// Records a new charge, unless it has to wait.
     pub fn try_grant(&mut self, class: Class, bytes: usize, can_grow: CanGrow<'_>) -> Option<Grant> {
-        let wanted = self.price(class, bytes);
-        if self.queues.contains_key(&(class, wanted.size)) {
+        self.offer(self.price(class, bytes), can_grow).inspect(|grant| self.add(*grant))
+    }
+
+    /// Whether a new charge need not wait. For `is_insistent`, see [`Ledger::insist`].
+    pub fn would_grant(&self, class: Class, bytes: usize, is_insistent: bool, can_grow: CanGrow<'_>) -> bool {
+        self.offer(Grant { is_insistent, ..self.price(class, bytes) }, can_grow).is_some()
+    }
+
+    fn offer(&self, wanted: Grant, can_grow: CanGrow<'_>) -> Option<Grant> {
+        if self.queues.contains_key(&(wanted.class, wanted.size)) {
             return None;
         }
 
         let passes = self.queues.keys().any(|(_, size)| *size == Size::Large);
-        self.fit(wanted, passes, can_grow).inspect(|grant| self.add(*grant))
+        self.fit(wanted, passes, can_grow)
     }
 
     /// Records memory that is in use already, whatever the limits are.
@@ -188,10 +195,12 @@ impl<T> Ledger<T> {
     /// A request that is larger than a limit still runs, with few others beside it.
     fn price(&self, class: Class, bytes: usize) -> Grant {
         let cost = bytes.saturating_mul(class.weight()).min(self.limits.max_charge());
-        let size = match cost {
-            _ if bytes <= class.max_small_bytes() => Size::Small,
-            ..=MAX_MEDIUM_BYTES => Size::Medium,
-            _ => Size::Large,
+        let size = if bytes <= class.max_small_bytes() {
+            Size::Small
+        } else if cost <= class.max_medium_bytes() {
+            Size::Medium
+        } else {
+            Size::Large
         };
         let counted = bytes.min(self.limits.of(class)).max(1);
         Grant { class, size, counted, cost, is_reserved: false, is_passing: false, is_insistent: false }

@@ -19,7 +19,7 @@ use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-pub use self::class::Class;
+pub use self::class::{Class, MAX_MEDIUM_DECODED_BYTES};
 use self::ledger::{Grant, Ledger, Position};
 use super::environment::Host;
 use crate::error::{Error, Result};
@@ -119,6 +119,11 @@ impl Memory {
     pub fn try_acquire(self: &Arc<Self>, class: Class, bytes: usize) -> Option<Charge> {
         let grant = self.ledger.lock().try_grant(class, bytes, &|bytes| self.can_grow(bytes))?;
         Some(Charge { memory: self.clone(), grant })
+    }
+
+    /// Whether a charge that has `waited` in another queue would be granted now.
+    pub fn would_grant(&self, class: Class, bytes: usize, waited: Duration) -> bool {
+        self.ledger.lock().would_grant(class, bytes, waited >= MAX_FIRST_CHARGE_WAIT, &|bytes| self.can_grow(bytes))
     }
 
     /// Waits to charge `bytes`. The caller should not hold the data while it waits.

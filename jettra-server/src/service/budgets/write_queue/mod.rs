@@ -27,15 +27,15 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::order::{Class, MAX_WEIGHT, Order, STANDING, Verdict, Write};
+use self::order::{Class, MAX_WEIGHT, MemoryState, Order, STANDING, Verdict, Write};
 use super::permit::Permit;
 use super::work::{COMMAND_COPIES, SMALL_WORK_BYTES};
-use crate::cluster::missed_deadline;
+use crate::cluster::{Call, missed_deadline};
 use crate::error::Result;
 use crate::limits;
 use crate::service::{Context, Service};
 use crate::sys::log_limiter::LogLimiter;
-use crate::sys::memory::{self, Charge};
+use crate::sys::memory::{self, Charge, Memory};
 
 /// The command of a bulk write should take [`STANDING`] and this many commits, so that a slow network stays busy.
 const TARGET_COMMITS: u32 = 4;
@@ -46,9 +46,10 @@ const MAX_ORDERED_WEIGHT: usize = SMALL_WORK_BYTES >> 10;
 /// The memory of an operation beside its text: for as long as its request runs, and in its step.
 const OPERATION_BYTES: usize = 320;
 const STEP_OPERATION_BYTES: usize = 768;
+const HEAD_START_POLL: Duration = Duration::from_millis(5);
 
 pub(in crate::service) struct WriteQueue {
-    order: Mutex<Order<oneshot::Sender<()>>>,
+    order: Mutex<Order<oneshot::Sender<Charge>>>,
     /// Held by the one waiter that lets the order see time pass.
     ticker: tokio::sync::Mutex<()>,
     drops: LogLimiter,
@@ -81,7 +82,7 @@ pub struct Applicant<'a> {
     pub permit: Option<&'a mut Permit>,
 }
 
-/// A write's position in the queue, and then its part of the window and its memory. Dropping it frees them.
+/// A write's position in the queue, and then its part of the window. Dropping it frees that.
 pub struct Pass<'a> {
     service: &'a Service,
     write: Write,
@@ -89,7 +90,7 @@ pub struct Pass<'a> {
     /// Set if it has entered the order.
     number: Option<u64>,
     /// Set while it waits. The channel closes if it is dropped.
-    start: Option<oneshot::Receiver<()>>,
+    start: Option<oneshot::Receiver<Charge>>,
 }
 
 impl WriteQueue {
@@ -106,12 +107,37 @@ impl Submitter {
     }
 }
 
+/// A write with this much time `left` spends only a part of it waiting for another client's abandoned write.
+fn max_hold(left: Duration) -> Duration {
+    left / 4
+}
+
 fn hash(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
 }
 
+impl Applicant<'_> {
+    /// The memory that it needs beyond the charge of its body.
+    fn lacking_bytes(&self) -> usize {
+        let step_bytes = self.operations.min(limits::BULK_DOCUMENTS) * STEP_OPERATION_BYTES;
+        let needed = COMMAND_COPIES * self.bytes + self.growth_bytes + self.operations * OPERATION_BYTES + step_bytes;
+        needed.saturating_sub(self.permit.as_ref().map_or(0, |permit| permit.bytes()))
+    }
+}
+
+impl MemoryState for Memory {
+    fn is_short(&self) -> bool {
+        Memory::is_short(self)
+    }
+
+    fn has_room(&self, bytes: usize, waited: Duration) -> bool {
+        bytes <= SMALL_WORK_BYTES || self.would_grant(memory::Class::Decoded, bytes, waited)
+    }
+}
+
 impl Service {
-    /// Waits until a write may be decoded. It must hold the results until it has ended. Its default timeout begins then.
+    /// Waits until a write may be decoded. Its default timeout begins then. It must hold the results until it has ended, and
+    /// drop them in their order, so that the next write finds the memory free.
     ///
     /// # Errors
     /// `timeout` if it cannot start in time or is dropped; `busy`; `no_leader`. Nothing was written then.
@@ -119,62 +145,91 @@ impl Service {
         &self,
         context: &mut Context,
         mut applicant: Applicant<'_>,
-    ) -> Result<(Option<Pass<'_>>, Charge)> {
-        let mut pass = None;
+    ) -> Result<(Charge, Option<Pass<'_>>)> {
         if context.transaction.is_some() {
-            // An open transaction is started work.
-            self.overtake_waiting_writes(&context.principal.name, applicant.db);
-        } else {
-            let write = self.classify(context, &applicant);
-            let since = Instant::now();
-            let started = if self.write_queue.order.lock().try_start(write, since) {
-                Pass { service: self, write, since, number: None, start: None }
-            } else {
-                self.wait_for_turn(context, &mut applicant, write).boxed().await?
-            };
-
-            if let Some(submitter) = &context.submitter {
-                submitter.must_finish.fetch_or(write.class != Class::Ordered, Relaxed);
-                *submitter.started.lock() = Some((write, started.since));
-            }
-            pass = Some(started);
+            return Ok((self.admit_in_transaction(context, &applicant).boxed().await?, None));
         }
 
-        let Applicant { bytes, growth_bytes, operations, permit, .. } = applicant;
-        let step_bytes = operations.min(limits::BULK_DOCUMENTS) * STEP_OPERATION_BYTES;
-        let needed = COMMAND_COPIES * bytes + growth_bytes + operations * OPERATION_BYTES + step_bytes;
-        let lacking = needed.saturating_sub(permit.map_or(0, |permit| permit.bytes()));
-        if lacking <= SMALL_WORK_BYTES {
-            return Ok((pass, self.memory().force(memory::Class::SmallWrite, lacking)));
-        }
+        let write = self.classify(context, &applicant);
+        let (charge, pass) = match self.try_start(write) {
+            Some(started) => started,
+            None => self.wait_for_turn(context, &mut applicant, write).boxed().await?,
+        };
 
         if let Some(submitter) = &context.submitter {
-            submitter.must_finish.store(true, Relaxed);
+            submitter.must_finish.fetch_or(write.class != Class::Ordered || write.bytes > SMALL_WORK_BYTES, Relaxed);
+            *submitter.started.lock() = Some((write, pass.since));
         }
-        let since = Instant::now();
-        let patience = if context.has_timeout { context.call.left() } else { self.max_queue_wait(context) };
-        let early = self.early_rejection().filter(|wait| pass.is_some() && *wait < patience);
-
-        let charge = self.memory().acquire(memory::Class::Decoded, lacking, early.unwrap_or(patience)).await;
-        let charge =
-            charge.map_err(|busy| if context.has_timeout && early.is_none() { missed_deadline() } else { busy })?;
-        context.discount_wait(since.elapsed());
-        Ok((pass, charge))
+        Ok((charge, Some(pass)))
     }
 
-    /// Announces a write that does not pass the queue, such as an import or a drop, so that no abandoned write follows it.
-    pub(in crate::service) fn overtake_waiting_writes(&self, user: &str, db: &str) {
-        self.change_order(|order| order.overtake(hash((user, db))));
+    fn try_start(&self, write: Write) -> Option<(Charge, Pass<'_>)> {
+        let since = Instant::now();
+        let mut order = self.write_queue.order.lock();
+        let is_started = self.memory().has_room(write.bytes, Duration::ZERO) && order.try_start(write, since);
+        is_started.then(|| (self.charge(write.bytes), Pass { service: self, write, since, number: None, start: None }))
+    }
+
+    /// Charges the memory of a write that starts.
+    fn charge(&self, bytes: usize) -> Charge {
+        let class = if bytes <= SMALL_WORK_BYTES { memory::Class::SmallWrite } else { memory::Class::Decoded };
+        self.memory().force(class, bytes.min(self.memory().limits().max_charge()))
+    }
+
+    /// An open transaction is started work. It waits only for memory, which it gets before the queue does.
+    async fn admit_in_transaction(&self, context: &mut Context, applicant: &Applicant<'_>) -> Result<Charge> {
+        self.overtake_waiting_writes(&context.call, applicant.db).await;
+        let bytes = applicant.lacking_bytes();
+        if bytes <= SMALL_WORK_BYTES {
+            return Ok(self.charge(bytes));
+        }
+
+        let since = Instant::now();
+        let patience = if context.has_timeout { context.call.left() } else { self.max_queue_wait(context) };
+        let charge = self.memory().acquire(memory::Class::Decoded, bytes, patience).await;
+        let charge = charge.map_err(|busy| if context.has_timeout { missed_deadline() } else { busy })?;
+        context.discount_wait(since.elapsed());
+        Ok(charge)
+    }
+
+    /// Announces a write that does not wait in its tenant's queue, such as a drop, so that no abandoned write follows it. One that
+    /// is too recent to be dropped goes first.
+    pub async fn overtake_waiting_writes(&self, call: &Call, db: &str) {
+        let tenant = self.announce_write(&call.principal, db);
+        let end = Instant::now() + max_hold(call.left());
+        while Instant::now() < end && self.write_queue.order.lock().has_head_start(tenant, Instant::now()) {
+            tokio::time::sleep(HEAD_START_POLL).await;
+        }
+    }
+
+    /// Whether the request has passed the queue as a write to `db`.
+    pub fn has_queued_for(&self, context: &Context, db: &str) -> bool {
+        let started = context.submitter.as_ref().and_then(|submitter| *submitter.started.lock());
+        started.is_some_and(|(write, _)| write.tenant == hash((context.principal.name.as_str(), db)))
+    }
+
+    /// Like [`Self::overtake_waiting_writes`], for a job that has long work ahead of its first write. Returns the tenant.
+    pub(in crate::service) fn announce_write(&self, user: &str, db: &str) -> u64 {
+        let tenant = hash((user, db));
+        self.change_order(|order| order.overtake(tenant));
+        tenant
     }
 
     fn classify(&self, context: &Context, applicant: &Applicant<'_>) -> Write {
         let tenant = hash((context.principal.name.as_str(), applicant.db));
         let weight = BASE_WEIGHT + applicant.operations + (applicant.bytes >> 10);
+        let bytes = applicant.lacking_bytes();
         if !applicant.is_bulk && !self.config.reject_writes_early {
-            return Write { tenant, class: Class::Ordered, weight: weight.min(MAX_ORDERED_WEIGHT) };
+            return Write { tenant, class: Class::Ordered, weight: weight.min(MAX_ORDERED_WEIGHT), bytes };
         }
-        let class = if weight < MAX_WEIGHT { Class::Bulk } else { Class::LongBulk };
-        Write { tenant, class, weight: weight.min(MAX_WEIGHT) }
+
+        // A write waits for the end of others of its flow, so those are of similar size.
+        let class = match weight / MAX_WEIGHT {
+            0 => Class::Bulk,
+            1..10 => Class::LongBulk,
+            _ => Class::VeryLongBulk,
+        };
+        Write { tenant, class, weight: weight.min(MAX_WEIGHT), bytes }
     }
 
     fn target_latency(&self) -> Duration {
@@ -183,14 +238,14 @@ impl Service {
     }
 
     /// Changes the order, and ends the waits that are over afterwards.
-    fn change_order<T>(&self, change: impl FnOnce(&mut Order<oneshot::Sender<()>>) -> T) -> T {
+    fn change_order<T>(&self, change: impl FnOnce(&mut Order<oneshot::Sender<Charge>>) -> T) -> T {
         let mut order = self.write_queue.order.lock();
         let waiting = order.waiting();
         let result = change(&mut order);
-        while let Some(verdict) = order.pop(Instant::now(), || self.memory().is_short()) {
-            if let Verdict::Start(handle) = verdict {
+        while let Some(verdict) = order.pop(Instant::now(), &**self.memory()) {
+            if let Verdict::Start(handle, write) = verdict {
                 // A pass withdraws its handle before it drops the receiver.
-                handle.send(()).ok();
+                handle.send(self.charge(write.bytes)).ok();
             }
         }
         if order.waiting() != waiting {

@@ -1,6 +1,6 @@
 //! Decides which writes start, and which abandoned ones are dropped. It reads no clock and wakes no task.
 //!
-//! A write starts once its *window* has room. The tenant with the fewest started writes goes next, and normally with its
+//! A write starts once its *window* has room and its memory is free. The tenant with the fewest started writes goes next, and normally with its
 //! oldest. While a tenant's bulk writes stand and some are given up, the newest goes first instead, because its client is the
 //! most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at Scale". A client that has outwaited
 //! those that gave up is evidently patient, and is passed no more.
@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use crate::sys::memory::MAX_MEDIUM_DECODED_BYTES;
 
 /// A write that has waited this long shows overload. Its client has also outlasted those that close right after sending.
 pub(super) const STANDING: Duration = Duration::from_millis(100);
@@ -40,6 +42,8 @@ pub(super) enum Class {
     Bulk,
     /// A bulk write of [`MAX_WEIGHT`], which may run for long.
     LongBulk,
+    /// One of ten times that size.
+    VeryLongBulk,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +52,15 @@ pub(super) struct Write {
     pub class: Class,
     /// Its part of the window: about one for each operation and for each KiB.
     pub weight: usize,
+    /// The memory that it takes when it starts.
+    pub bytes: usize,
+}
+
+/// The node's memory, as far as it decides about starts.
+pub(super) trait MemoryState {
+    fn is_short(&self) -> bool;
+    /// Whether a write that has `waited` can have `bytes` now.
+    fn has_room(&self, bytes: usize, waited: Duration) -> bool;
 }
 
 pub(super) struct Waiter<T> {
@@ -55,6 +68,8 @@ pub(super) struct Waiter<T> {
     /// Hashes of its connection and its session. It does not pass a write that shares one.
     pub sources: [Option<u64>; 2],
     pub since: Instant,
+    /// How long it can afford to wait for the end of an abandoned write.
+    pub max_hold: Duration,
     pub handle: T,
 }
 
@@ -68,9 +83,8 @@ pub(super) struct Step {
     pub is_given_up: bool,
 }
 
-#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict<T> {
-    Start(T),
+    Start(T, Write),
     Drop(T),
 }
 
@@ -96,7 +110,7 @@ struct Flow {
 
 #[derive(Default)]
 struct Tenant {
-    flows: [Flow; 3],
+    flows: [Flow; 4],
     abandoned: BTreeSet<u64>,
     /// The abandoned writes that have started, with the end of their [`HEAD_START`].
     head_starts: BTreeMap<u64, Instant>,
@@ -173,6 +187,11 @@ impl<T> Order<T> {
             self.counter += 1;
             tenant.newest_started = self.counter;
         }
+    }
+
+    /// Whether an abandoned write of the tenant has started and should end before later ones start.
+    pub fn has_head_start(&self, tenant: u64, now: Instant) -> bool {
+        self.tenants.get(&tenant).is_some_and(|tenant| tenant.head_starts.values().any(|end| now < *end))
     }
 
     /// Queues a write. Returns its number, and the time that it is expected to take once it has started.
@@ -255,10 +274,10 @@ impl<T> Order<T> {
     }
 
     /// The next write whose wait is over. Call this until it returns `None` after every change, and as time passes.
-    pub fn pop(&mut self, now: Instant, is_memory_short: impl Fn() -> bool) -> Option<Verdict<T>> {
+    pub fn pop(&mut self, now: Instant, memory: &impl MemoryState) -> Option<Verdict<T>> {
         self.waiters.first_key_value()?;
         if let Some(&oldest) = self.abandoned.first()
-            && (self.abandoned.len() > MAX_ABANDONED || is_memory_short())
+            && (self.abandoned.len() > MAX_ABANDONED || memory.is_short())
         {
             return self.withdraw(oldest).map(Verdict::Drop);
         }
@@ -267,17 +286,24 @@ impl<T> Order<T> {
 
         let passed = self.tenants.values().find_map(|tenant| tenant.abandoned.range(..tenant.newest_started).next());
         let number = match passed {
-            Some(&number) if self.has_stood(number, now) => return self.withdraw(number).map(Verdict::Drop),
+            Some(&number) if self.has_stood(number, now) || !self.has_memory(self.first_of(number), now, memory) => {
+                return self.withdraw(number).map(Verdict::Drop);
+            }
             // Its client has closed right after sending, so it cannot have been seen to leave before the later write started.
             Some(&number) => number,
-            None => self.next_turn(now)?,
+            None => self.next_turn(now, memory)?,
         };
 
         let first = self.first_of(number);
-        if first != number && self.abandoned.contains(&first) && self.has_stood(first, now) {
+        if self.must_drop(first, number, now) {
             return self.withdraw(first).map(Verdict::Drop);
         }
-        self.start(first, now).map(Verdict::Start)
+        self.start(first, now)
+    }
+
+    /// Whether `first` is dropped, and not started, to make way for `number`.
+    fn must_drop(&self, first: u64, number: u64, now: Instant) -> bool {
+        first != number && self.abandoned.contains(&first) && self.has_stood(first, now)
     }
 
     /// Doubles the window of bulk writes if those that fill it leave the log unused.
@@ -290,13 +316,30 @@ impl<T> Order<T> {
     }
 
     /// The write whose turn it is, among those of all flows.
-    fn next_turn(&self, now: Instant) -> Option<u64> {
+    fn next_turn(&self, now: Instant, memory: &impl MemoryState) -> Option<u64> {
         let flows = self.tenants.values().flat_map(|tenant| tenant.flows.iter().map(move |flow| (tenant, flow)));
-        let turns = flows.filter_map(|(tenant, flow)| {
-            let number = self.next_of(tenant, flow, now)?;
-            (!self.is_held(self.first_of(number), now)).then_some((flow.started, tenant.last_turn, number))
-        });
-        turns.min().map(|(_, _, number)| number)
+        let mut turns: Vec<_> = flows
+            .filter_map(|(tenant, flow)| Some((flow.started, tenant.last_turn, self.next_of(tenant, flow, now)?)))
+            .collect();
+        turns.sort_unstable();
+
+        // Once a write lacks memory, only modest ones pass it, so that it does not starve.
+        let mut max_bytes = usize::MAX;
+        for (_, _, number) in turns {
+            let first = self.first_of(number);
+            if self.must_drop(first, number, now) {
+                return Some(number);
+            }
+
+            if self.is_held(first, now) || self.waiters[&first].write.bytes > max_bytes {
+                continue;
+            }
+            if self.has_memory(first, now, memory) {
+                return Some(number);
+            }
+            max_bytes = MAX_MEDIUM_DECODED_BYTES;
+        }
+        None
     }
 
     /// The write that a flow would start now.
@@ -327,8 +370,10 @@ impl<T> Order<T> {
 
     /// Whether a write waits for the end of an abandoned one.
     fn is_held(&self, number: u64, now: Instant) -> bool {
-        let tenant = &self.tenants[&self.waiters[&number].write.tenant];
-        !self.abandoned.contains(&number) && tenant.head_starts.range(..number).any(|(_, end)| now < *end)
+        let Waiter { write, since, max_hold, .. } = self.waiters[&number];
+        let tenant = &self.tenants[&write.tenant];
+        let can_wait = now - since < max_hold && !self.abandoned.contains(&number);
+        can_wait && tenant.head_starts.range(..number).any(|(_, end)| now < *end)
     }
 
     /// A waiting write that `number` may not pass.
@@ -348,11 +393,16 @@ impl<T> Order<T> {
         window.weight < window.limit || window.writes < self.min_writes || fits_spare
     }
 
+    fn has_memory(&self, number: u64, now: Instant, memory: &impl MemoryState) -> bool {
+        let waiter = &self.waiters[&number];
+        memory.has_room(waiter.write.bytes, now - waiter.since)
+    }
+
     fn has_stood(&self, number: u64, now: Instant) -> bool {
         now - self.waiters[&number].since >= STANDING
     }
 
-    fn start(&mut self, number: u64, now: Instant) -> Option<T> {
+    fn start(&mut self, number: u64, now: Instant) -> Option<Verdict<T>> {
         let is_abandoned = self.abandoned.contains(&number);
         let Waiter { write, handle, .. } = self.remove(number)?;
         let flow = self.flow(write);
@@ -364,7 +414,7 @@ impl<T> Order<T> {
         if is_abandoned {
             tenant.head_starts.insert(number, now + HEAD_START);
         }
-        Some(handle)
+        Some(Verdict::Start(handle, write))
     }
 
     fn add_started(&mut self, write: Write, now: Instant) -> &mut Tenant {

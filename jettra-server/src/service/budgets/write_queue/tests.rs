@@ -5,19 +5,37 @@ use proptest::prelude::*;
 use tokio::time::Instant;
 
 use super::order::{
-    Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, Order, STANDING, Step,
-    Verdict, Waiter, Write,
+    Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, MemoryState, Order, STANDING,
+    Step, Verdict, Waiter, Write,
 };
 
 const MIN_WRITES: usize = 2;
-const BULK: Write = Write { tenant: 1, class: Class::LongBulk, weight: MAX_WEIGHT };
-const SMALL: Write = Write { tenant: 1, class: Class::Ordered, weight: 5 };
+const BULK: Write = Write { tenant: 1, class: Class::LongBulk, weight: MAX_WEIGHT, bytes: 0 };
+const SMALL: Write = Write { tenant: 1, class: Class::Ordered, weight: 5, bytes: 0 };
+const MIB: usize = 1 << 20;
+const MEMORY_BYTES: usize = 100 * MIB;
+
+struct Memory {
+    is_short: bool,
+    free_bytes: usize,
+}
+
+impl MemoryState for Memory {
+    fn is_short(&self) -> bool {
+        self.is_short
+    }
+
+    fn has_room(&self, bytes: usize, _: Duration) -> bool {
+        bytes <= self.free_bytes
+    }
+}
 
 /// A node whose writes end in the order in which they start. Writes are named by their order of arrival.
 struct Node {
     order: Order<usize>,
     now: Instant,
-    is_memory_short: bool,
+    memory: Memory,
+    max_hold: Duration,
     /// Each write, with its number in the queue.
     writes: Vec<(Write, u64)>,
     running: VecDeque<usize>,
@@ -34,7 +52,8 @@ impl Node {
         Node {
             order,
             now,
-            is_memory_short: false,
+            memory: Memory { is_short: false, free_bytes: MEMORY_BYTES },
+            max_hold: Duration::MAX,
             writes: Vec::new(),
             running: VecDeque::new(),
             started: Vec::new(),
@@ -53,7 +72,8 @@ impl Node {
 
     fn send_in_session(&mut self, write: Write, session: Option<u64>) -> usize {
         let handle = self.writes.len();
-        let (number, _) = self.order.push(Waiter { write, sources: [None, session], since: self.now, handle });
+        let waiter = Waiter { write, sources: [None, session], since: self.now, max_hold: self.max_hold, handle };
+        let (number, _) = self.order.push(waiter);
         self.writes.push((write, number));
         self.dispatch();
         handle
@@ -78,6 +98,7 @@ impl Node {
         for _ in 0..count {
             let Some(write) = self.running.pop_front() else { return };
             let (write, number) = self.writes[write];
+            self.memory.free_bytes += write.bytes;
             self.order.finish(write, Some(number), Duration::ZERO);
             self.dispatch();
         }
@@ -94,9 +115,10 @@ impl Node {
     }
 
     fn dispatch(&mut self) {
-        while let Some(verdict) = self.order.pop(self.now, || self.is_memory_short) {
+        while let Some(verdict) = self.order.pop(self.now, &self.memory) {
             match verdict {
-                Verdict::Start(write) => {
+                Verdict::Start(write, Write { bytes, .. }) => {
+                    self.memory.free_bytes -= bytes;
                     self.running.push_back(write);
                     self.started.push(write);
                 }
@@ -201,6 +223,53 @@ fn a_write_outside_the_queue_ends_the_wait_of_its_tenants_abandoned_ones() {
     node.disconnect(3);
     assert_eq!(node.dropped, [2, 3]);
     assert_eq!(node.started, [recent]);
+    assert!(node.order.has_head_start(BULK.tenant, node.now));
+
+    node.finish(usize::MAX);
+    assert!(!node.order.has_head_start(BULK.tenant, node.now));
+}
+
+#[test]
+fn a_write_with_little_time_does_not_wait_for_a_whole_head_start() {
+    let mut node = Node::overloaded(0);
+    let abandoned = node.send(BULK);
+    node.disconnect(abandoned);
+    node.max_hold = STANDING;
+    let small = node.send(SMALL);
+    assert_eq!(node.started, [abandoned]);
+
+    node.wait(STANDING);
+    assert_eq!(node.started, [abandoned, small]);
+}
+
+#[test]
+fn only_modest_writes_pass_one_that_lacks_memory() {
+    let mut node = Node::new();
+    let needing = |tenant, mebibytes| Write { tenant, bytes: mebibytes * MIB, ..BULK };
+    for (tenant, mebibytes) in [(1, 60), (2, 60), (3, 10), (4, 2)] {
+        node.send(needing(tenant, mebibytes));
+    }
+    assert_eq!(node.started, [0, 3]);
+
+    node.finish(1);
+    assert_eq!(node.started, [0, 3, 1, 2]);
+}
+
+#[test]
+fn a_write_that_lacks_memory_keeps_its_order_or_is_dropped() {
+    let mut node = Node::new();
+    node.send(Write { tenant: 2, bytes: MEMORY_BYTES, ..BULK });
+    let abandoned = node.send(Write { bytes: 10 * MIB, ..BULK });
+    node.wait(STANDING);
+    node.disconnect(abandoned);
+
+    let unacknowledged = node.send(Write { bytes: 10 * MIB, ..SMALL });
+    let later = node.send(SMALL);
+    assert_eq!(node.started, [0]);
+    assert_eq!(node.dropped, [abandoned]);
+
+    node.finish(1);
+    assert_eq!(node.started, [0, unacknowledged, later]);
 }
 
 #[test]
@@ -231,7 +300,7 @@ fn abandoned_writes_give_way_to_their_limit_and_to_a_shortage_of_memory() {
     (3..MAX_ABANDONED + 4).for_each(|write| node.disconnect(write));
     assert_eq!(node.dropped, [3]);
 
-    node.is_memory_short = true;
+    node.memory.is_short = true;
     node.finish(usize::MAX);
     assert_eq!(node.started, [2]);
     assert_eq!(node.dropped.len(), MAX_ABANDONED + 1);
@@ -303,8 +372,9 @@ proptest! {
             match action {
                 0..=4 => {
                     let write = [SMALL, SMALL, BULK, BULK, Write { class: Class::Bulk, weight: 300, ..BULK }];
+                    let bytes = [0, MIB, 40 * MIB][choice as usize % 3];
                     sessions.push(Some(10 * tenant + choice).filter(|_| choice < 3));
-                    node.send_in_session(Write { tenant, ..write[action as usize] }, sessions[sessions.len() - 1]);
+                    node.send_in_session(Write { tenant, bytes, ..write[action as usize] }, sessions[sessions.len() - 1]);
                 }
                 5 => node.finish(1),
                 6 => node.now += STANDING / 2,

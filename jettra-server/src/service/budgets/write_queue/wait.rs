@@ -7,13 +7,13 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::order::{Class, STANDING, Waiter, Write};
-use super::{Applicant, Pass, hash};
+use super::{Applicant, Pass, hash, max_hold};
 use crate::cluster::{count_rejection, missed_deadline, queue_full};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::service::{Context, Service};
 use crate::state::RequestKey;
-use crate::sys::memory;
+use crate::sys::memory::{self, Charge};
 
 /// The memory of a waiting request without its body. One that has lost its HTTP connection has no other limit.
 const WAITER_BYTES: usize = 8 << 10;
@@ -51,8 +51,8 @@ impl Service {
         &self,
         context: &mut Context,
         applicant: &mut Applicant<'_>,
-        write: Write,
-    ) -> Result<Pass<'_>> {
+        mut write: Write,
+    ) -> Result<(Charge, Pass<'_>)> {
         if self.write_queue.order.lock().waiting() >= self.memory().limits().shared / 2 / WAITER_BYTES {
             return Err(queue_full());
         }
@@ -63,22 +63,30 @@ impl Service {
         };
         let sources = [submitter.connection.map(hash), session.map(|id| hash((&context.principal.name, id)))];
 
+        // A bulk write may wait for long, and holds only its raw bytes meanwhile.
+        let mut raw_bytes = WAITER_BYTES + applicant.bytes + applicant.operations * WAITING_OPERATION_BYTES;
+        if let Some(permit) = &mut applicant.permit {
+            if write.class != Class::Ordered {
+                permit.reduce_to(raw_bytes);
+            }
+            raw_bytes = raw_bytes.saturating_sub(permit.bytes());
+        }
+        write.bytes = applicant.lacking_bytes();
+
         let since = Instant::now();
+        let max_hold = max_hold(self.early_rejection().unwrap_or(Duration::MAX).min(context.call.left()));
         let (handle, receiver) = oneshot::channel();
-        let (number, duration) = self.change_order(|order| order.push(Waiter { write, sources, since, handle }));
+        let waiter = Waiter { write, sources, since, max_hold, handle };
+        let (number, duration) = self.change_order(|order| order.push(waiter));
+
         let mut pass = Pass { service: self, write, since, number: Some(number), start: None };
         let start = pass.start.insert(receiver);
-        if start.try_recv().is_ok() {
+        if let Ok(charge) = start.try_recv() {
             pass.start = None;
-            return Ok(pass);
+            return Ok((charge, pass));
         }
 
         submitter.must_finish.store(true, Relaxed);
-        let mut raw_bytes = WAITER_BYTES + applicant.bytes + applicant.operations * WAITING_OPERATION_BYTES;
-        if let Some(permit) = &mut applicant.permit {
-            permit.reduce_to(raw_bytes);
-            raw_bytes -= permit.bytes();
-        }
         let _raw = self.memory().force(memory::Class::SmallWrite, raw_bytes);
 
         let departure = async {
@@ -87,22 +95,20 @@ impl Service {
             std::future::pending().await
         };
         let mut progress = Progress::new(self);
-        let is_started = tokio::select! {
+        let started = tokio::select! {
             biased;
-            started = start => started.is_ok(),
+            started = start => started,
             never = departure, if write.class != Class::Ordered => never,
             never = self.tick() => match never {},
             error = self.end_of_patience(context, duration, &mut progress) => return Err(error),
         };
-        if !is_started {
-            return Err(self.report_drop());
-        }
+        let charge = started.map_err(|_| self.report_drop())?;
 
         pass.start = None;
         pass.since = Instant::now();
         progress.update(self);
         context.discount_wait(progress.seen - since);
-        Ok(pass)
+        Ok((charge, pass))
     }
 
     /// Lets the order decide again while no write arrives or ends. One waiter at a time does that for all.
@@ -141,7 +147,7 @@ impl Service {
     }
 
     /// The wait after which `RejectWritesEarly` rejects a write, if that is set.
-    pub(super) fn early_rejection(&self) -> Option<Duration> {
+    fn early_rejection(&self) -> Option<Duration> {
         self.config.reject_writes_early.then(|| self.target_latency())
     }
 

@@ -141,7 +141,7 @@ impl Loader {
         skips: bool,
         model: ValueModel,
     ) -> Self {
-        service.overtake_waiting_writes(&call.principal, place.0.as_str());
+        service.announce_write(&call.principal, place.0.as_str());
         Loader {
             writer: JobWriter::new(&service.cluster),
             service,
