@@ -30,7 +30,7 @@ use std::time::Duration;
 use jettra_server::environment::{self, Backend, Blocking, Host};
 
 use self::device::{Device, Handle};
-use self::volume::Volume;
+use self::volume::{Node, Volume};
 use crate::world::{DATA_DIR, Hardware};
 
 /// A machine's disk. Clones share it, and no method needs a runtime.
@@ -142,6 +142,13 @@ impl Disk {
     /// Deletes a file or a directory of a stopped node.
     pub fn remove(&self, path: &str) {
         self.0.state.lock().volume.remove(path.as_ref()).unwrap();
+    }
+
+    /// Whether the node has stored the addresses of several members.
+    pub fn knows_other_members(&self) -> bool {
+        let volume = &mut self.0.state.lock().volume;
+        let Ok(inode) = volume.find(&Path::new(DATA_DIR).join("members.json")) else { return false };
+        matches!(volume.node(inode), Node::File(json) if String::from_utf8_lossy(json).matches("raftId").count() > 1)
     }
 
     /// Leaves the marker of a node that has found its state corrupt, so that its next start replaces that state.
