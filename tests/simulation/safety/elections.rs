@@ -30,6 +30,7 @@ fn one_leader_per_term(events: &[Event]) -> Result<(), String> {
 /// within `election_timeout`, unless the leader has begun a transfer.
 fn leases_outlast_restarts(events: &[Event], election_timeout: Duration) -> Result<(), String> {
     let mut released_terms = BTreeSet::new();
+    let mut led_terms = BTreeSet::new();
     let mut recovered = BTreeMap::new();
 
     for event in events {
@@ -41,16 +42,20 @@ fn leases_outlast_restarts(events: &[Event], election_timeout: Duration) -> Resu
                 recovered.insert(event.machine, event);
             }
             "vote" => {
+                // A vote in a term that has its leader elects nobody. A node stores one when it fetches a state of that term.
+                let new = Vote::of(event);
+                if new.is_committed {
+                    led_terms.insert(new.term);
+                }
                 let Some(start) = recovered.remove(&event.machine) else { continue };
                 let old = Vote::of(start);
-                let new = Vote::of(event);
 
                 // The first node to store a committed vote is the leader itself, which has promised nothing.
                 let leader = events.iter().find(|other| other.kind == "vote" && other.detail == start.detail);
                 let was_follower = old.is_committed && leader.is_some_and(|leader| leader.machine != event.machine);
                 let is_bound =
                     was_follower && event.at < start.at + election_timeout && !released_terms.contains(&old.term);
-                if is_bound && !new.is_committed && new.term == old.term + 1 && new.node != old.node {
+                if is_bound && !led_terms.contains(&new.term) && new.term == old.term + 1 && new.node != old.node {
                     return Err(format!("\n{start}\n{event}"));
                 }
             }
