@@ -7,7 +7,7 @@
 //! If no connection can be evicted, a few reserved slots admit new ones, which may be probes, nodes or administrators.
 //! Other users get `busy` on those slots.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +24,8 @@ const RESERVED_SLOTS: usize = 16;
 const EVICTABLE_AFTER: Duration = Duration::from_secs(10);
 /// How often to check for an evictable connection while all slots are taken.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A search of all connections that has found no idle one is not repeated for this long.
+const SEARCH_PAUSE: Duration = Duration::from_millis(10);
 
 /// The unit of the per-address limit: an IPv4 address, or an IPv6 /64, which is the usual allocation to one customer.
 type Network = [u8; 16];
@@ -42,7 +44,12 @@ struct Inner {
     last: u64,
     all: BTreeMap<u64, Arc<Connection>>,
     by_network: HashMap<Network, usize>,
-    extra: usize,
+    /// Those in the reserved slots.
+    extra: BTreeSet<u64>,
+    /// Includes every connection that has not authenticated.
+    unauthenticated: BTreeSet<u64>,
+    /// When the last search found no idle connection.
+    searched_at: Option<Instant>,
 }
 
 /// A connection's slot, which is released on drop.
@@ -66,7 +73,7 @@ impl ConnectionSlots {
     pub async fn room(&self) {
         loop {
             {
-                let inner = self.inner.lock();
+                let mut inner = self.inner.lock();
                 if inner.all.len() < self.most + RESERVED_SLOTS || inner.weakest(|_| true).is_some() {
                     return;
                 }
@@ -88,21 +95,26 @@ impl ConnectionSlots {
         }
         if inner.all.len() >= self.most {
             // Spare the reserved slots until they are all taken, so that their clients have time to authenticate.
-            let usual = inner.weakest(|one| !one.is_extra());
-            let any = || inner.weakest(|_| true).filter(|_| inner.all.len() >= self.most + RESERVED_SLOTS);
-            if let Some(weakest) = usual.or_else(any) {
+            let mut weakest = inner.weakest(|one| !one.is_extra());
+            if weakest.is_none() && inner.all.len() >= self.most + RESERVED_SLOTS {
+                weakest = inner.weakest(|_| true);
+            }
+            if let Some(weakest) = weakest {
                 inner.cut(weakest);
             }
         }
         let is_extra = inner.all.len() >= self.most;
         let connection = Arc::new(Connection::new(peer, is_extra));
         inner.last += 1;
-        inner.extra += usize::from(is_extra);
         if let Some(network) = network {
             *inner.by_network.entry(network).or_default() += 1;
         }
         let number = inner.last;
         inner.all.insert(number, connection.clone());
+        inner.unauthenticated.insert(number);
+        if is_extra {
+            inner.extra.insert(number);
+        }
         metrics::gauge!("jettra_connections").set(inner.all.len() as f64);
         Some(Slot { places: self.clone(), number, connection })
     }
@@ -132,13 +144,25 @@ impl ConnectionSlots {
 
 impl Inner {
     /// Returns the first connection to evict among those that match `of`.
-    fn weakest(&self, of: impl Fn(&Connection) -> bool) -> Option<u64> {
-        self.all
-            .iter()
-            .filter(|(_, one)| of(one))
-            .filter_map(|(number, one)| Some((eviction_order(one)?, *number)))
-            .min()
-            .map(|(_, number)| number)
+    ///
+    /// Rejected clients reconnect at once. If each of them cost a search of all connections, a full node would stay overloaded.
+    fn weakest(&mut self, of: impl Fn(&Connection) -> bool) -> Option<u64> {
+        let all = &self.all;
+        let first = |candidates: Vec<((u8, Instant), u64)>| {
+            candidates.into_iter().filter(|(_, number)| of(&all[number])).min().map(|(_, number)| number)
+        };
+        let ranked = |number: &u64| Some((eviction_order(&all[number])?, *number));
+
+        self.unauthenticated.retain(|number| all[number].auth_level() == AuthLevel::Nothing);
+        let weakest = first(self.unauthenticated.iter().filter_map(ranked).collect());
+        if weakest.is_some() || self.searched_at.is_some_and(|time| time.elapsed() < SEARCH_PAUSE) {
+            return weakest;
+        }
+
+        let idle: Vec<_> =
+            all.keys().filter_map(ranked).filter(|(_, one)| !self.unauthenticated.contains(one)).collect();
+        self.searched_at = idle.is_empty().then(Instant::now);
+        first(idle)
     }
 
     /// Evicts a connection. Its slot is free immediately, although its task closes the socket later.
@@ -159,13 +183,11 @@ impl Inner {
                 self.by_network.remove(&network);
             }
         }
-        if connection.is_extra() {
-            self.extra -= 1;
-        } else if self.extra > 0
-            && let Some(next) = self.all.values().find(|one| one.is_extra())
+        self.unauthenticated.remove(&number);
+        if !self.extra.remove(&number)
+            && let Some(next) = self.extra.pop_first()
         {
-            next.is_no_longer_extra();
-            self.extra -= 1;
+            self.all[&next].is_no_longer_extra();
         }
         metrics::gauge!("jettra_connections").set(self.all.len() as f64);
         Some(connection)
