@@ -18,11 +18,13 @@ pub const SMALL_RESPONSE_BYTES: usize = 16 << 10;
 pub struct Permit {
     charge: Charge,
     _quota: QuotaPermit,
+    /// The time that its request has waited for it.
+    pub waited: Duration,
 }
 
 impl From<Charge> for Permit {
     fn from(charge: Charge) -> Self {
-        Permit { charge, _quota: None }
+        Permit { charge, _quota: None, waited: Duration::ZERO }
     }
 }
 
@@ -52,7 +54,8 @@ impl Payer<'_> {
     pub fn try_reserve(&self, bytes: usize) -> Option<Permit> {
         let quota = self.quota.map(|(quota, name)| quota.try_acquire_for(name, bytes.div_ceil(1024)));
         let quota = quota.transpose().ok()?;
-        Some(Permit { charge: self.service.memory().try_acquire(self.class, bytes)?, _quota: quota })
+        let charge = self.service.memory().try_acquire(self.class, bytes)?;
+        Some(Permit { charge, _quota: quota, waited: Duration::ZERO })
     }
 
     /// Waits to charge `bytes`.
@@ -77,6 +80,6 @@ impl Payer<'_> {
             own = Some(quota.acquire_for(name, bytes.div_ceil(1024), timeout).await?);
         }
         let charge = memory.acquire(self.class, bytes, timeout.saturating_sub(started.elapsed())).await?;
-        Ok(Permit { charge, _quota: own })
+        Ok(Permit { charge, _quota: own, waited: started.elapsed() })
     }
 }

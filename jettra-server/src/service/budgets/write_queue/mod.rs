@@ -18,6 +18,7 @@ mod wait;
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -88,9 +89,15 @@ pub struct Pass<'a> {
     write: Write,
     since: Instant,
     /// Set if it has entered the order.
-    number: Option<u64>,
+    entry: Option<Entry>,
     /// Set while it waits. The channel closes if it is dropped.
     start: Option<oneshot::Receiver<Charge>>,
+}
+
+struct Entry {
+    number: u64,
+    arrival: Instant,
+    submitter: Arc<Submitter>,
 }
 
 impl WriteQueue {
@@ -167,7 +174,7 @@ impl Service {
         let since = Instant::now();
         let mut order = self.write_queue.order.lock();
         let is_started = self.memory().has_room(write.bytes, Duration::ZERO) && order.try_start(write, since);
-        is_started.then(|| (self.charge(write.bytes), Pass { service: self, write, since, number: None, start: None }))
+        is_started.then(|| (self.charge(write.bytes), Pass { service: self, write, since, entry: None, start: None }))
     }
 
     /// Charges the memory of a write that starts.
@@ -257,16 +264,22 @@ impl Service {
 
 impl Drop for Pass<'_> {
     fn drop(&mut self) {
+        let number = self.entry.as_ref().map(|entry| entry.number);
         self.service.change_order(|order| {
             // Starts are sent under the lock, so none can arrive after the withdrawal.
-            if let Some((number, mut start)) = self.number.zip(self.start.take()) {
+            if let Some((number, mut start)) = number.zip(self.start.take()) {
                 order.note_loss(number, Instant::now());
                 order.withdraw(number);
                 if start.try_recv().is_err() {
                     return;
                 }
             }
-            order.finish(self.write, self.number, self.since.elapsed());
+
+            // If the wait leaves clients too little time, they give up only after the start, and every write is wasted.
+            if let Some(entry) = self.entry.as_ref().filter(|entry| entry.submitter.departure.is_cancelled()) {
+                order.note_impatience(self.write, entry.arrival.elapsed(), Instant::now());
+            }
+            order.finish(self.write, number, self.since.elapsed());
         });
     }
 }

@@ -67,7 +67,9 @@ pub(super) struct Waiter<T> {
     pub write: Write,
     /// Hashes of its connection and its session. It does not pass a write that shares one.
     pub sources: [Option<u64>; 2],
+    /// When it entered the queue, and when its client began to wait, which is earlier if its body has waited for memory.
     pub since: Instant,
+    pub arrival: Instant,
     /// How long it can afford to wait for the end of an abandoned write.
     pub max_hold: Duration,
     pub handle: T,
@@ -99,7 +101,7 @@ struct Window {
 struct Flow {
     waiting: BTreeSet<u64>,
     started: usize,
-    /// When a waiting write was last given up, and the longest wait of those that were given up recently.
+    /// When a write that had to wait was last given up, and the longest wait of those that were given up recently.
     lost_at: Option<Instant>,
     patience: Duration,
     /// The starts since its oldest write had a turn.
@@ -219,10 +221,16 @@ impl<T> Order<T> {
 
     /// Records that a waiting write is given up.
     pub fn note_loss(&mut self, number: u64, now: Instant) {
-        let Some(&Waiter { write, since, .. }) = self.waiters.get(&number) else { return };
+        if let Some(&Waiter { write, arrival, .. }) = self.waiters.get(&number) {
+            self.note_impatience(write, now - arrival, now);
+        }
+    }
+
+    /// Records that the client of a waiting or started write has given up after `patience`.
+    pub fn note_impatience(&mut self, write: Write, patience: Duration, now: Instant) {
         let flow = self.flow(write);
         let earlier = if is_recent(flow.lost_at, now) { flow.patience } else { Duration::ZERO };
-        flow.patience = earlier.max(now - since);
+        flow.patience = earlier.max(patience);
         flow.lost_at = Some(now);
     }
 
@@ -347,11 +355,11 @@ impl<T> Order<T> {
         let first_ordered = tenant.flows[Class::Ordered as usize].waiting.first();
         let eligible = flow.waiting.range(..=first_ordered.copied().unwrap_or(u64::MAX));
         let oldest = *eligible.clone().next()?;
-        let Waiter { write, since, .. } = self.waiters[&oldest];
+        let Waiter { write, arrival, .. } = self.waiters[&oldest];
         if !self.fits(write, flow.started == 0) {
             return None;
         }
-        let may_give_up = is_recent(flow.lost_at, now) && now - since <= flow.patience + flow.patience / 4;
+        let may_give_up = is_recent(flow.lost_at, now) && now - arrival <= flow.patience + flow.patience / 4;
         if write.class == Class::Ordered || !may_give_up || flow.passes == MAX_PASSES {
             return Some(oldest);
         }

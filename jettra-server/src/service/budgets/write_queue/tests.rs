@@ -72,7 +72,14 @@ impl Node {
 
     fn send_in_session(&mut self, write: Write, session: Option<u64>) -> usize {
         let handle = self.writes.len();
-        let waiter = Waiter { write, sources: [None, session], since: self.now, max_hold: self.max_hold, handle };
+        let waiter = Waiter {
+            write,
+            sources: [None, session],
+            since: self.now,
+            arrival: self.now,
+            max_hold: self.max_hold,
+            handle,
+        };
         let (number, _) = self.order.push(waiter);
         self.writes.push((write, number));
         self.dispatch();
@@ -145,6 +152,14 @@ fn the_newest_go_first_after_a_disconnect_and_the_oldest_has_a_share() {
     assert_eq!(passing, Vec::from_iter((7..22).rev()));
     assert_eq!(rest, [2, 6, 4, 3]);
     assert_eq!(node.dropped, [5]);
+}
+
+#[test]
+fn the_newest_go_first_if_clients_give_up_only_after_their_start() {
+    let mut node = Node::overloaded(5);
+    node.order.note_impatience(BULK, STANDING, node.now);
+    node.finish(usize::MAX);
+    assert_eq!(node.started, [6, 5, 4, 3, 2]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::order::{Class, STANDING, Waiter, Write};
-use super::{Applicant, Pass, hash, max_hold};
+use super::{Applicant, Entry, Pass, hash, max_hold};
 use crate::cluster::{count_rejection, missed_deadline, queue_full};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
@@ -74,12 +74,15 @@ impl Service {
         write.bytes = applicant.lacking_bytes();
 
         let since = Instant::now();
+        let body_wait = applicant.permit.as_ref().map_or(Duration::ZERO, |permit| permit.waited);
+        let arrival = since.checked_sub(body_wait).unwrap_or(since);
         let max_hold = max_hold(self.early_rejection().unwrap_or(Duration::MAX).min(context.call.left()));
         let (handle, receiver) = oneshot::channel();
-        let waiter = Waiter { write, sources, since, max_hold, handle };
+        let waiter = Waiter { write, sources, since, arrival, max_hold, handle };
         let (number, duration) = self.change_order(|order| order.push(waiter));
 
-        let mut pass = Pass { service: self, write, since, number: Some(number), start: None };
+        let entry = Entry { number, arrival, submitter: submitter.clone() };
+        let mut pass = Pass { service: self, write, since, entry: Some(entry), start: None };
         let start = pass.start.insert(receiver);
         if let Ok(charge) = start.try_recv() {
             pass.start = None;
