@@ -34,7 +34,7 @@ pub(in crate::service) async fn run(
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         spec.collated(source.collation()).check_matches(&view.database, executor, &col, time)
     });
-    Ok(checked.await?.value)
+    checked.await.map(drop)
 }
 
 impl UpdateSpec {

@@ -100,7 +100,7 @@ async fn finish(steps: &mut Steps) -> Result<CommandAnswer, Failure> {
         steps.run().await
     };
 
-    Ok(with_progress("documents done", all, async || Some(Progress::Count(matched.get()))).await?)
+    with_progress("documents done", all, async || Some(Progress::Count(matched.get()))).await
 }
 
 fn cancel(shell: &mut Shell, message: &str) -> Failure {
