@@ -10,22 +10,35 @@ import { button } from "../../dialog.js";
 import { h } from "../../dom.js";
 import { counted } from "../../format.js";
 
+/**
+ * @typedef {{ text: string, db: string, token: string, count: number }} Run
+ * @typedef {{ text: string, db: string, token?: string, count?: number, isStrict?: boolean, here?: { tx?: string } }} Asked
+ * @typedef {Error & { code: string, details?: { resumable?: boolean } }} Failure
+ */
+
 // The token is stored before each step, so a run can also continue after a reload.
 const UNFINISHED = storageKey("jettra-steps");
 const TRANSIENT = ["busy", "no_leader", "timeout", "unavailable", "unreachable"];
 const MAX_ATTEMPTS = 5;
 const RETRY_DELAY_MS = 1000;
 
-export const unfinished = () => JSON.parse(sessionStorage.getItem(UNFINISHED));
+/** @returns {Run | null} */
+export const unfinished = () => JSON.parse(sessionStorage.getItem(UNFINISHED) ?? "null");
 const forget = () => sessionStorage.removeItem(UNFINISHED);
 session.addEventListener("change", () => { if (session.mode === "signed-out" && session.hasLeft) forget(); });
 
-// A token's step is applied once, however often it is sent.
+/**
+ * A token's step is applied once, however often it is sent.
+ * @param {Asked} asked
+ * @param {{ steps: string, strict?: string | null }} options
+ * @param {AbortSignal} signal
+ */
 async function send({ text, db, here }, options, signal) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await api.request("POST", "/api/command", { query: { db, tx: here?.tx, timeout: "60s", ...options }, body: { command: text }, signal });
-    } catch (error) {
+    } catch (thrown) {
+      const error = /** @type {Failure} */ (thrown);
       if (error.message.startsWith("POST /api/command takes no parameter")) {
         throw new ApiError("bad_request", "The node is older than 0.7.0, and cannot run a statement in steps.");
       }
@@ -35,8 +48,13 @@ async function send({ text, db, here }, options, signal) {
   }
 }
 
+/**
+ * @param {Asked} asked
+ * @param {{ signal: AbortSignal, onProgress: (run: Run) => void }} options
+ */
 export async function runInSteps(asked, { signal, onProgress }) {
-  let totals = { next: asked.token, count: asked.count };
+  /** @type {{ next?: string, count: number, message?: string }} */
+  let totals = { next: asked.token, count: asked.count ?? 0 };
   let warning = null;
   if (!asked.token) ({ data: totals, warning } = await send(asked, { steps: "start", strict: asked.isStrict ? "all" : null }, signal));
 
@@ -46,7 +64,8 @@ export async function runInSteps(asked, { signal, onProgress }) {
     onProgress(run);
     try {
       totals = (await send(asked, { steps: run.token }, signal)).data;
-    } catch (error) {
+    } catch (thrown) {
+      const error = /** @type {Failure} */ (thrown);
       if (error.details?.resumable === false) {
         forget();
         error.message += ` (${counted(run.count, "document")} done)`;
@@ -59,6 +78,7 @@ export async function runInSteps(asked, { signal, onProgress }) {
   return { message: totals.message, count: totals.count, warning };
 }
 
+/** @param {(run: Run) => void} onContinue */
 export function unfinishedView(onContinue) {
   const run = unfinished();
   if (!run) return null;
