@@ -126,14 +126,14 @@ enum Overtaker {
 
 impl Overtaker {
     /// Returns the number of documents that it adds to the collection, or `None` if it removes all.
-    async fn run(self, node: &Node, col: &str) -> Option<usize> {
+    /// `tx` is an open transaction, because beginning one would outlast a recent write's grace.
+    async fn run(self, node: &Node, col: &str, tx: &str) -> Option<usize> {
         match self {
             Overtaker::Drop => {
                 node.post("/api/command?db=shop", json!({ "command": format!("db.{col}.drop()") })).await.ok();
                 return None;
             }
             Overtaker::Transaction => {
-                let tx = node.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
                 node.post(&format!("/api/doc?db=shop&col={col}&tx={tx}"), json!({})).await.ok();
                 node.post(&format!("/api/tx/commit?txID={tx}"), json!({})).await.ok();
             }
@@ -156,12 +156,13 @@ fn an_abandoned_bulk_save_never_follows_a_later_drop_or_transaction() {
             for (patience, stored) in [(SECOND / 2, 0), (SECOND / 50, DOCUMENTS)] {
                 let col = format!("{overtaker:?}_{stored}");
                 node.post(&format!("/api/doc?db=shop&col={col}"), json!({})).await.ok();
+                let tx = node.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
 
                 let later = async {
                     sleep(SECOND / 2).await;
                     assert!(!save(node, &col, patience).await);
                     sleep(SECOND / 50).await;
-                    overtaker.run(node, &col).await
+                    overtaker.run(node, &col, &tx).await
                 };
                 // They outlast the abandoned one's wait, so none of them passes it.
                 let (_, added) = tokio::join!(join_all((0..60).map(|_| save(node, "items", PATIENT))), later);
