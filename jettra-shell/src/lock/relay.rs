@@ -37,15 +37,10 @@ pub fn block_job_control() -> io::Result<()> {
     Ok(job_control().thread_block()?)
 }
 
-/// Runs `start`, whose child must not inherit the blocked signals.
-pub fn with_job_control<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    let signals = job_control();
-    signals.thread_unblock()?;
-    let started = start();
-
-    // This cannot fail for a set that could be unblocked, and the child must not be lost.
-    signals.thread_block().ok();
-    started
+/// The signal mask for a child, which must not inherit the blocked signals of job control.
+pub fn child_mask() -> io::Result<SigSet> {
+    let blocked = job_control();
+    Ok(SigSet::thread_get_mask()?.iter().filter(|signal| !blocked.contains(*signal)).collect())
 }
 
 pub struct Relay {

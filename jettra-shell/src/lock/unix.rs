@@ -3,22 +3,22 @@
 //! The program gets a process group of its own, so that a signal reaches its descendants too. Such a group is stopped when it
 //! uses the terminal, and then gets the terminal as from a shell with job control.
 
-use std::collections::BTreeSet;
-use std::ffi::OsString;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::{CString, OsString};
 use std::fs::File;
 use std::io;
-use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawnp};
 use nix::sys::signal::{SigSet, Signal, kill, killpg};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpgid, getpgrp, tcgetpgrp, tcsetpgrp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::relay::with_job_control;
+use super::relay::child_mask;
 pub use super::relay::{Relay, block_job_control, signal_code};
 use super::watchdog::Watchdog;
 use super::{Extent, descendants};
@@ -55,17 +55,13 @@ pub struct Program {
 
 impl Program {
     pub fn start(command_line: &[OsString], environment: &[(&str, &str)], extent: Extent) -> io::Result<Program> {
-        let (program, arguments) = command_line.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         let mut watchdog = None;
         if extent == Extent::Group {
             adopt_orphans();
             watchdog = Some(Watchdog::start()?);
         }
 
-        let mut command = Command::new(program);
-        command.args(arguments).envs(environment.iter().copied()).process_group(0);
-        let child = with_job_control(|| command.spawn())?;
-        let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
+        let pid = spawn(command_line, environment)?;
         if let Some(Err(error)) = watchdog.as_mut().map(|watchdog| watchdog.guard([pid].into())) {
             killpg(pid, Signal::SIGKILL).ok();
             return Err(error);
@@ -264,6 +260,34 @@ impl Drop for Program {
         // The id of a group that has ended can be reused.
         self.update_watchdog();
     }
+}
+
+/// Starts a program in a process group of its own, with `environment` added to that of this process.
+///
+/// The standard library cannot set a child's signal mask. If this process unblocked the signals instead, a Ctrl-Z at that
+/// moment would stop only itself.
+fn spawn(command_line: &[OsString], environment: &[(&str, &str)]) -> io::Result<Pid> {
+    let arguments = command_line.iter().map(|word| CString::new(word.as_bytes())).collect::<Result<Vec<_>, _>>()?;
+    let program = arguments.first().ok_or(io::ErrorKind::InvalidInput)?;
+
+    let mut variables: BTreeMap<OsString, OsString> = std::env::vars_os().collect();
+    variables.extend(environment.iter().map(|(name, value)| (name.into(), value.into())));
+    let entries =
+        variables.iter().map(|(name, value)| CString::new([name.as_bytes(), b"=", value.as_bytes()].concat()));
+    let entries = entries.collect::<Result<Vec<_>, _>>()?;
+
+    // Rust's runtime ignores SIGPIPE, which the program must not inherit.
+    let mut attributes = PosixSpawnAttr::init()?;
+    attributes.set_pgroup(Pid::from_raw(0))?;
+    attributes.set_sigmask(&child_mask()?)?;
+    attributes.set_sigdefault(&SigSet::from(Signal::SIGPIPE))?;
+    attributes.set_flags(
+        PosixSpawnFlags::POSIX_SPAWN_SETPGROUP
+            | PosixSpawnFlags::POSIX_SPAWN_SETSIGMASK
+            | PosixSpawnFlags::POSIX_SPAWN_SETSIGDEF,
+    )?;
+
+    Ok(posix_spawnp(program, &PosixSpawnFileActions::init()?, &attributes, &arguments, &entries)?)
 }
 
 /// Makes this process reap the descendants whose parents end. In a container, the first process may never do so, and a
