@@ -9,12 +9,6 @@ use crate::error::Result;
 use crate::raft::Committed;
 use crate::service::{Context, Service};
 
-/// A write of this weight has one or a few small operations.
-const MAX_LIGHT_WEIGHT: usize = 8;
-/// Rejecting a light write costs about as much as running it. With the usual target, the retries of rejected ones could delay
-/// every command beyond it, and keep the window at its minimum.
-const LIGHT_TARGET_FACTOR: u32 = 5;
-
 /// A command in flight. Dropping it ends the measurement.
 pub(in crate::service) struct StepTimer<'a> {
     service: &'a Service,
@@ -55,11 +49,7 @@ impl Drop for StepTimer<'_> {
 
         let has_left = context.submitter.as_ref().is_some_and(|submitter| submitter.departure.is_cancelled());
         let is_given_up = has_left || (context.has_timeout && context.call.left().is_zero());
-
-        let mut target = self.service.target_latency();
-        if self.service.config.reject_writes_early && step.weight <= MAX_LIGHT_WEIGHT {
-            target *= LIGHT_TARGET_FACTOR;
-        }
+        let target = self.service.target_latency();
         self.service.change_order(|order| order.end_step(Step { is_given_up, ..step }, target, Instant::now()));
     }
 }
