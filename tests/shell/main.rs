@@ -20,7 +20,6 @@ mod files;
 mod key_files;
 mod migrate;
 mod operations;
-mod passwords;
 mod person;
 mod presentation;
 mod program;

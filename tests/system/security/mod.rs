@@ -3,7 +3,6 @@
 mod auth;
 mod legacy_restore;
 mod peers;
-mod rotation;
 mod tls;
 mod tls_failures;
 mod users;

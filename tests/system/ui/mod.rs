@@ -12,7 +12,6 @@ mod connect;
 mod data;
 mod import;
 mod outage;
-mod passwords;
 mod plans;
 mod query;
 mod roles;

@@ -16,7 +16,6 @@ use super::missing_backups;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::{BEGUN, CATCH_UP, RETRY, REVISION, is_needed, maker, own_files, what};
 use crate::backup::repository::Repository;
-use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::BACKUP_FAILED;
@@ -53,9 +52,6 @@ impl PeriodicTask for Backups {
         let (_, _, view) = observe(&cx.local, consensus);
         let is_maker = maker(&view) == Some(consensus.id());
         missing_backups::check(cx, consensus, &events).await;
-        if every.is_zero() || !is_maker {
-            cx.local.failures.clear(&Task::BACKUP);
-        }
         if every.is_zero() {
             self.failed = None;
             if is_maker {
@@ -69,7 +65,7 @@ impl PeriodicTask for Backups {
         if !is_due || !may_try || !is_maker || !may_write(cx, consensus).await {
             return;
         }
-        match cx.local.failures.track(&Task::BACKUP, make(cx, consensus).await) {
+        match make(cx, consensus).await {
             Ok(()) => {
                 self.failed = None;
                 cx.events.end_alarm(&events, BACKUP_FAILED, None, "scheduled backups are succeeding again").await;
@@ -113,16 +109,13 @@ async fn may_write(cx: &TaskContext, consensus: &Consensus) -> bool {
 
 /// Deletes this node's expired files.
 async fn tidy(cx: &TaskContext, consensus: &Consensus, local: &BackupView) {
-    if expired(cx, consensus, local).is_empty() {
-        cx.local.failures.clear(&Task::BACKUP_EXPIRY);
-    } else if may_write(cx, consensus).await
+    if !expired(cx, consensus, local).is_empty()
+        && may_write(cx, consensus).await
         && let Some(view) = local.confirm(cx, consensus).await
     {
         for name in expired(cx, consensus, &view) {
             tracing::info!(name, "deleting an expired backup");
-            if let Err(error) = cx.backups.remove(&name).await {
-                cx.local.failures.fail(&Task::BACKUP_EXPIRY, &error);
-            }
+            cx.backups.remove(&name).await;
         }
     }
 }

@@ -9,7 +9,6 @@ use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
-use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::report::Report;
 use crate::raft::Consensus;
@@ -53,8 +52,7 @@ impl PeriodicTask for WindowKeeper {
         } else {
             return;
         };
-        let submitted = cx.writer.submit(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await;
-        if let Err(error) = cx.local.failures.track(&Task::RECOVERY_WINDOW, submitted) {
+        if let Err(error) = cx.writer.submit(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await {
             tracing::debug!(%error, "the recovery window was not advanced; retrying");
         }
     }

@@ -12,7 +12,6 @@ mod commands;
 mod cursors;
 mod databases;
 mod documents;
-mod erasure;
 mod federated;
 pub(super) mod health;
 mod history;
@@ -66,7 +65,6 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         indexes::ROUTES,
         activity::ROUTES,
         history::ROUTES,
-        erasure::ROUTES,
         commands::ROUTES,
         cursors::ROUTES,
         cluster_stream::ROUTES,

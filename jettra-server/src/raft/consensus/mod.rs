@@ -9,7 +9,6 @@
 //! - `upkeep`: log retention
 
 mod batcher;
-mod cleanup;
 mod elections;
 mod membership;
 mod propose;

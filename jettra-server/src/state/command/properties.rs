@@ -56,7 +56,6 @@ impl Op {
             | Op::ClusterUpdateNode { .. }
             | Op::SetUser { .. }
             | Op::SetVerifier { .. }
-            | Op::NotePasswordUse { .. }
             | Op::DeleteUser { .. }
             | Op::TokenIssue { .. }
             | Op::TokenRenew { .. }

@@ -56,8 +56,6 @@ pub enum Saved {
         collection: CollectionId,
         /// The limits.
         retention: Retention,
-        /// The revision of the last erasure of its documents, or 0.
-        erased: u64,
     },
     Index {
         id: u64,
@@ -233,9 +231,8 @@ impl Saved {
             });
         }
         if collection == system::RETENTION {
-            let policy: Policy = system::parse(&body, "a retention policy")?;
-            let collection = CollectionId(parse_id(id).ok_or_else(broken)?);
-            return Ok(Saved::Retention { collection, retention: policy.own, erased: policy.erased });
+            let retention = system::parse::<Policy>(&body, "a retention policy")?.own;
+            return Ok(Saved::Retention { collection: CollectionId(parse_id(id).ok_or_else(broken)?), retention });
         }
         if system::is_system(collection) {
             return Ok(Saved::Other);

@@ -136,7 +136,7 @@ impl Stage<'_> {
     }
 
     /// Subtracts a replaced version from the scrub's sum, if the scrub has passed it.
-    pub(super) fn scrub_out(&mut self, collection: CollectionId, id: &str, rev: u64, body: &[u8]) {
+    fn scrub_out(&mut self, collection: CollectionId, id: &str, rev: u64, body: &[u8]) {
         for change in self.scrub.changes_for(collection, id.as_bytes(), id) {
             change.remove(id, rev, body);
         }
@@ -150,7 +150,7 @@ impl Stage<'_> {
         }
     }
 
-    pub(super) fn put_envelope(
+    fn put_envelope(
         &mut self,
         collection: CollectionId,
         id: &str,

@@ -1,23 +1,16 @@
 //! Turns an `s3://bucket/folder` URL into a client.
 //!
-//! - `client`: follows the keys in files as they are replaced
 //! - `environment`: validates the `AWS_*` variables
-//! - `transport`: limits and normalizes responses; `page`: those of listings
-//! - `trust`: reads `AWS_CA_BUNDLE`
+//! - `transport`: limits and normalizes responses
 
-mod client;
 mod environment;
-mod page;
 mod transport;
-mod trust;
 
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path as Key;
-use object_store::{Certificate, ClientConfigKey, RetryConfig};
+use object_store::{ClientConfigKey, RetryConfig};
 
-pub use self::client::{Client, Store};
 use self::environment::Environment;
-pub use self::page::PageEnd;
 use self::transport::Connector;
 use super::supervise::panic_text;
 
@@ -47,16 +40,13 @@ pub fn parse(url: &str) -> Result<(&str, Key), String> {
 ///
 /// # Errors
 /// The URL or the environment is invalid. The message names the variable.
-pub fn open(url: &str) -> Result<(Client, Key), String> {
+pub fn open(url: &str) -> Result<(AmazonS3, Key), String> {
     let (bucket, folder) = parse(url)?;
-    Ok((Client::new(bucket)?, folder))
+    let store = Environment::load()?.configure(|builder| build(builder, bucket))?;
+    Ok((store, folder))
 }
 
-fn connect(environment: &Environment, bucket: &str, roots: &[Certificate]) -> Result<AmazonS3, String> {
-    environment.configure(|builder| build(builder, bucket, roots))
-}
-
-fn build(builder: AmazonS3Builder, bucket: &str, roots: &[Certificate]) -> Result<AmazonS3, String> {
+fn build(builder: AmazonS3Builder, bucket: &str) -> Result<AmazonS3, String> {
     let builder = builder
         .with_bucket_name(bucket)
         // Not every store supports bulk deletes.
@@ -64,7 +54,7 @@ fn build(builder: AmazonS3Builder, bucket: &str, roots: &[Certificate]) -> Resul
         .with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), REQUEST_TIMEOUT)
         // More retries would outlast the callers' time limits, which would hide the cause of a failure.
         .with_retry(RetryConfig { max_retries: 4, ..RetryConfig::default() })
-        .with_http_connector(Connector { roots: roots.to_vec() });
+        .with_http_connector(Connector);
 
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| builder.build())) {
         Ok(built) => built.map_err(|e| e.to_string()),
