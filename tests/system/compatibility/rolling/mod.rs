@@ -164,7 +164,8 @@ async fn assert_lease_reads_are_fresh(cluster: &Cluster, counter: &mut u64) {
                 assert_eq!(response.ok(), value, "{} served a stale lease read", node.id);
                 served += 1;
             } else {
-                response.error("no_leader");
+                // This limit is too short to show that the leader has failed, which only the old nodes claim.
+                response.error(if response.status == 504 { "timeout" } else { "no_leader" });
             }
         }
     }
