@@ -160,8 +160,8 @@ fn the_client_has_the_password_and_the_certificates_of_the_node() {
         assert!(node.url().starts_with("https://localhost:"), "{node:?}");
 
         users(&node).save(&json!({ "_id": "ada" })).await.unwrap();
-        let stranger = node.client_builder().credentials("admin", "another password").build().unwrap();
-        let error = stranger.get_cluster().await.unwrap_err();
+        let wrong_login = node.client_builder().credentials("admin", "another password").build().unwrap();
+        let error = wrong_login.get_cluster().await.unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::Unauthorized), "{error}");
         node.shutdown().await.unwrap();
     });

@@ -33,7 +33,7 @@ impl StatementDigest {
         })
     }
 
-    /// Detects a damaged token, and the token of another statement. It is no signature: a token grants nothing.
+    /// Detects a damaged token, and the token of another statement. It is not a signature: a token grants nothing.
     fn checksum(&self, fields: &str) -> String {
         blake3::keyed_hash(&self.0, fields.as_bytes()).to_hex()[..CHECKSUM_DIGITS].to_owned()
     }

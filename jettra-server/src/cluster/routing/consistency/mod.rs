@@ -209,7 +209,7 @@ impl ReadBarrier {
         } else {
             let limit = call.left();
             let Ok(index) = tokio::time::timeout(limit, self.read_index(lease)).await else {
-                // Such a short wait is no evidence against the leader.
+                // Such a short wait does not show that the leader has failed.
                 let is_short = limit < self.local.options().raft.election_min / 2;
                 return Err(if is_short { timed_out(consensus, UNCONFIRMED) } else { unconfirmed() });
             };

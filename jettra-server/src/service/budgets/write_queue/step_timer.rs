@@ -35,7 +35,7 @@ impl Service {
 impl StepTimer<'_> {
     /// Ends the measurement with the command's result.
     pub fn stop(mut self, result: &Result<Committed>) {
-        // A wait for a lease is no sign of load.
+        // A wait for a lease does not indicate load.
         if let Some(step) = &mut self.step {
             step.started += result.as_ref().map_or(Duration::ZERO, |committed| committed.waited);
         }
