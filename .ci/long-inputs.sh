@@ -52,7 +52,8 @@ inputs_of() {
         simulation | determinism | injected-bugs:simulation) inputs+=("${simulation[@]}") ;;
         power-soak | injected-bugs:power) inputs+=("${rust[@]}" tests/{power,workload/seed.rs}) ;;
         faults:* | bit-flips | injected-bugs:faults | sled:faults) inputs+=("${faults[@]}") ;;
-        system-soak | unattended | rolling-upgrade | sled:system) inputs+=("${system[@]}") ;;
+        system-soak) inputs+=("${system[@]}" docs/operate/rotation.md) ;;
+        unattended | rolling-upgrade | sled:system) inputs+=("${system[@]}") ;;
         shipped) inputs+=("${system[@]}" "${shipped[@]}") ;;
         degraded:*) inputs+=("${system[@]}" "${shell[@]}" "${drivers[@]}" tests/degraded) ;;
         shell-soak) inputs+=("${shell[@]}") ;;

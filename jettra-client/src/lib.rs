@@ -226,8 +226,8 @@ pub use options::{
 };
 #[cfg(feature = "client")]
 pub use spec::{
-    ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions, IndexSpec, NewUser, Similarity,
-    UserRole, UserUpdate, VectorSearch,
+    ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions, IndexSpec, NewUser,
+    PasswordChangeOptions, Similarity, UserRole, UserUpdate, VectorSearch,
 };
 #[cfg(feature = "test-database")]
 pub use test_database::TestDatabase;
@@ -246,13 +246,13 @@ pub use import::ImportReport;
 #[doc(no_inline)]
 pub use wire::{
     AuditPage, AutopilotChange, AutopilotStatus, BackupFile, BackupMade, BackupPolicy, BackupReport,
-    BackupScheduleChange, BackupVerification, BatchWritten, BulkSaved, BulkWriteResult, ChangePlan, ClusterEvent,
-    ClusterHealth, ClusterView, CollectionDescription, CollectionInfo, CollectionPath, CommandAnswer, ContentionList,
-    DatabaseDetails, DatabaseInfo, DropReport, Explanation, FederatedNode, FederatedView, HealthReport, HistoryReport,
-    IndexDetails, IndexReport, IndexUsageList, JobList, LoginAnswer, MachineMetrics, NodeReport, OperationList,
-    PlacementChange, PlanReport, Purged, RecoveryWindow, RegisterAnswer, RestoreReport, Retention, RoleGrant,
-    RulesChecked, Saved, SlowQueryList, StatusAnswer, StopCheck, TailBatch, TransferAnswer, Undo, UpgradeAnswer,
-    UpgradePlan, WhoAmI,
+    BackupScheduleChange, BackupVerification, BatchWritten, BulkSaved, BulkWriteResult, ChangePlan, CleanupStatus,
+    ClusterEvent, ClusterHealth, ClusterView, CollectionDescription, CollectionInfo, CollectionPath, CommandAnswer,
+    ContentionList, DatabaseDetails, DatabaseInfo, DropReport, Erased, Explanation, FederatedNode, FederatedView,
+    HealthReport, HistoryReport, IndexDetails, IndexReport, IndexUsageList, JobList, LoginAnswer, MachineMetrics,
+    NodeReport, OperationList, PlacementChange, PlanReport, Purged, RecoveryWindow, RegisterAnswer, RestoreReport,
+    ResumePoint, RetainedPassword, Retention, RoleGrant, RulesChecked, Saved, SlowQueryList, StatusAnswer, StopCheck,
+    TailBatch, TransferAnswer, Undo, UpgradeAnswer, UpgradePlan, WhoAmI,
 };
 
 // Applications often have types with these names, which `use jettra_client::*` would make ambiguous.

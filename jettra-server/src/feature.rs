@@ -323,6 +323,16 @@ pub const SECOND_HASHES: u64 = 12;
 pub const MEMBER_CAPACITY: u64 = 13;
 /// From this level on, a member's document keeps the alias under which it was registered.
 pub const MEMBER_ALIASES: u64 = 13;
+/// From this level on, there is the setting `changeStreamMs`.
+pub const STREAM_RETENTION: u64 = 13;
+/// From this level on, the head of an archive names the newest segments.
+pub const RECENT_SEGMENTS: u64 = 13;
+/// From this level on, a user can have a retained password, and a SCRAM verifier keeps its salt and its previous keys.
+pub const RETAINED_PASSWORDS: u64 = 13;
+/// From this level on, an erasure can request that every member cleans its files, and the members report that.
+pub const FILE_CLEANUP: u64 = 13;
+/// From this level on, single documents can be erased with their versions, changes and stored results.
+pub const ERASURE: u64 = 13;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

@@ -145,8 +145,8 @@ fn scram(input: &[u8]) {
     let mut lines = input.splitn(2, |byte| *byte == b'\n');
     if let Ok(first) = crate::auth::scram::ClientFirst::parse(lines.next().unwrap_or_default()) {
         let random = crate::sys::environment::Random::system();
-        let challenge = first.challenge(crate::auth::scram::decoy(b"salt"), &random);
-        assert!(challenge.verify(lines.next().unwrap_or_default()).is_none());
+        let challenge = first.challenge(&crate::auth::scram::without_keys(b"salt"), &random);
+        assert!(challenge.verify(lines.next().unwrap_or_default(), &crate::auth::scram::decoy()).is_none());
     }
 }
 

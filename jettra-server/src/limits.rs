@@ -118,6 +118,8 @@ pub const TOKEN_LONGEST_MS: u64 = 12 * 60 * 60 * 1000;
 
 /// Logins in one answer.
 pub const LOGINS: usize = 10_000;
+/// Only administrators create users beyond this number.
+pub(crate) const USERS: usize = 10_000;
 
 /// How long a request waits for a registration or a promotion. After that, the change continues in the background.
 pub const JOIN: Duration = Duration::from_secs(30);

@@ -54,6 +54,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The history on {{ $labels.instance }} has reached recoveryWindowBytes, so an undo cannot go back as far as configured."
+      - alert: JettraLimitNearlyReached
+        expr: max by (job, limit) (jettra_limit_used{when_full="rejects"} / jettra_limit_max) >= 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}; run cluster doctor."
+      - alert: JettraTaskKeepsFailing
+        expr: jettra_task_failing_seconds > 600
+        labels: { severity: warning }
+        annotations:
+          summary: "The task {{ $labels.task }} keeps failing on {{ $labels.instance }}; run cluster doctor."
       - alert: JettraStorageFull
         expr: rate(jettra_requests_total{status="507"}[5m]) > 0 or rate(jettra_mongo_commands_total{result="OutOfDiskSpace"}[5m]) > 0
         labels: { severity: critical }

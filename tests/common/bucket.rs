@@ -36,8 +36,20 @@ struct Content {
     files: BTreeMap<String, Bytes>,
     /// The files that are listed, but cannot be read.
     denied: BTreeSet<String>,
+    denies_deletes: bool,
     /// The number of listings of backups that each access key has started.
     listings: BTreeMap<String, usize>,
+    /// The access keys that the store no longer knows.
+    revoked: BTreeSet<String>,
+    /// The method and the URL of each request.
+    requests: Vec<String>,
+    /// A part of a method and a URL, and the status and error code with which such requests fail.
+    rejections: BTreeMap<String, (StatusCode, &'static str)>,
+    requires_checksums: bool,
+    /// The parts of the multipart uploads in progress, by their path and number.
+    uploads: BTreeMap<String, BTreeMap<u32, Bytes>>,
+    /// While listings are late, the files that they may show.
+    listed: Option<BTreeSet<String>>,
     quirk: Option<Quirk>,
     /// A part of the URLs whose reads fail with 503, and the number of failures that are left.
     outage: (String, usize),
@@ -49,6 +61,8 @@ pub enum Quirk {
     LastToken(String),
     /// The response announces more bytes than fit into memory, and keeps sending.
     EndlessBody,
+    /// Pages are sorted and truncated, but have no continuation token.
+    NoToken { honours_start_after: bool },
 }
 
 impl Bucket {
@@ -86,7 +100,11 @@ impl Bucket {
 
     /// Stores an empty file.
     pub fn put(&self, path: &str) {
-        self.content.lock().files.insert(path.to_owned(), Bytes::new());
+        self.write(path, Bytes::new());
+    }
+
+    pub fn write(&self, path: &str, bytes: Bytes) {
+        self.content.lock().files.insert(path.to_owned(), bytes);
     }
 
     pub fn copy(&self, from: &str, to: &str) {
@@ -103,9 +121,44 @@ impl Bucket {
         self.content.lock().denied.insert(path.to_owned());
     }
 
+    /// Rejects or allows all deletions, as a policy without `s3:DeleteObject` does.
+    pub fn deny_deletes(&self, is_denied: bool) {
+        self.content.lock().denies_deletes = is_denied;
+    }
+
     /// Fails the next `count` reads whose URL contains `part`, as a store that is temporarily unavailable does.
     pub fn interrupt(&self, part: &str, count: usize) {
         self.content.lock().outage = (part.to_owned(), count);
+    }
+
+    /// Rejects the access key `key` from now on.
+    pub fn revoke(&self, key: &str) {
+        self.content.lock().revoked.insert(key.to_owned());
+    }
+
+    /// Fails the requests whose method and URL contain `part`, such as `PUT` or `partNumber=2`.
+    pub fn reject(&self, part: &str, status: u16, code: &'static str) {
+        self.content.lock().rejections.insert(part.to_owned(), (StatusCode::from_u16(status).unwrap(), code));
+    }
+
+    pub fn end_rejections(&self) {
+        self.content.lock().rejections.clear();
+    }
+
+    /// Rejects writes without a checksum, as a bucket with Object Lock does.
+    pub fn require_checksums(&self) {
+        self.content.lock().requires_checksums = true;
+    }
+
+    /// Omits the files that are created from now on from listings.
+    pub fn delay_listings(&self) {
+        let mut content = self.content.lock();
+        content.listed = Some(content.files.keys().cloned().collect());
+    }
+
+    /// The number of requests whose method and URL contain `part`.
+    pub fn requests(&self, part: &str) -> usize {
+        self.content.lock().requests.iter().filter(|request| request.contains(part)).count()
     }
 
     pub fn set_quirk(&self, quirk: Quirk) {
@@ -146,6 +199,23 @@ async fn respond(
     let path = path.trim_start_matches('/');
 
     let mut content = bucket.content.lock();
+    let request = format!("{method} {uri}");
+    content.requests.push(request.clone());
+    if content.revoked.contains(key) {
+        return error(StatusCode::FORBIDDEN, "InvalidAccessKeyId", "");
+    }
+    if let Some((_, (status, code))) = content.rejections.iter().find(|(part, _)| request.contains(part.as_str())) {
+        return error(*status, code, "");
+    }
+    if content.requires_checksums && method == Method::PUT && header("x-amz-checksum-sha256").is_empty() {
+        let message = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock \
+                       parameters";
+        return error(StatusCode::BAD_REQUEST, "InvalidRequest", message);
+    }
+    if query.contains_key("uploads") || query.contains_key("uploadId") {
+        return content.upload(&method, path, &query, body);
+    }
+
     let (part, failures) = &mut content.outage;
     if method == Method::GET && *failures > 0 && uri.to_string().contains(part.as_str()) {
         *failures -= 1;
@@ -154,6 +224,7 @@ async fn respond(
 
     match method {
         Method::PUT => drop(content.files.insert(path.to_owned(), body)),
+        Method::DELETE if content.denies_deletes => return denial,
         Method::DELETE => drop(content.files.remove(path)),
         Method::GET if content.denied.contains(path) => return denial,
         _ if path.is_empty() => return content.list(key, &query),
@@ -162,7 +233,36 @@ async fn respond(
     [("etag", "\"1\"")].into_response()
 }
 
+fn error(status: StatusCode, code: &str, message: &str) -> Response {
+    (status, format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>")).into_response()
+}
+
 impl Content {
+    /// A request of a multipart upload.
+    fn upload(&mut self, method: &Method, path: &str, query: &BTreeMap<String, String>, body: Bytes) -> Response {
+        if query.contains_key("uploads") {
+            self.uploads.insert(path.to_owned(), BTreeMap::new());
+            return "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"
+                .into_response();
+        }
+        let Some(parts) = self.uploads.get_mut(path) else { return error(StatusCode::NOT_FOUND, "NoSuchUpload", "") };
+
+        if method == Method::PUT {
+            let number = &query["partNumber"];
+            parts.insert(number.parse().unwrap(), body);
+            return [("etag", number.clone())].into_response();
+        }
+        if method == Method::POST {
+            // The client's list of tags decides the order.
+            let list = String::from_utf8(body.into()).unwrap();
+            let tags = list.split("<ETag>").skip(1).map(|rest| rest.split('<').next().unwrap().parse::<u32>().unwrap());
+            let file = tags.map(|tag| &parts[&tag][..]).collect::<Vec<_>>().concat();
+            self.files.insert(path.to_owned(), file.into());
+        }
+        self.uploads.remove(path);
+        "<CompleteMultipartUploadResult><ETag>1</ETag></CompleteMultipartUploadResult>".into_response()
+    }
+
     /// Like a directory bucket, it does not list in ascending order. Its pages are short, and include sub-folders.
     fn list(&mut self, key: &str, query: &BTreeMap<String, String>) -> Response {
         let prefix = query.get("prefix").map_or("", String::as_str);
@@ -171,16 +271,26 @@ impl Content {
             *self.listings.entry(key.to_owned()).or_default() += 1;
         }
 
-        let is_listed = |name: &String| name.starts_with(prefix) && token.is_none_or(|last| name < last);
-        let files: Vec<_> = self.files.iter().rev().filter(|(name, _)| is_listed(name)).collect();
+        let is_listed = |name: &String| {
+            name.starts_with(prefix)
+                && token.is_none_or(|last| name < last)
+                && self.listed.as_ref().is_none_or(|listed| listed.contains(name))
+        };
+        let mut files: Vec<_> = self.files.iter().rev().filter(|(name, _)| is_listed(name)).collect();
         let next = match &self.quirk {
             Some(Quirk::EndlessBody) => return endless_body(),
+            Some(Quirk::NoToken { honours_start_after }) => {
+                let start = query.get("start-after").filter(|_| *honours_start_after);
+                files.retain(|(name, _)| start.is_none_or(|start| *name > start));
+                files.reverse();
+                None
+            }
             _ if files.len() > PAGE => Some(files[PAGE - 1].0),
             Some(Quirk::LastToken(token)) => Some(token),
             None => None,
         };
 
-        let mut list = "<ListBucketResult>".to_owned();
+        let mut list = format!("<ListBucketResult><IsTruncated>{}</IsTruncated>", files.len() > PAGE);
         if let Some(next) = next {
             write!(list, "<NextContinuationToken>{next}</NextContinuationToken>").unwrap();
         }

@@ -14,6 +14,9 @@ tests:
       - { series: 'jettra_log_fsync_seconds_bucket{le="1", job="jettra"}', values: 0+100x61 }
       - { series: 'jettra_log_fsync_seconds_bucket{le="+Inf", job="jettra"}', values: 0+100x61 }
       - { series: 'jettra_recovery_window_shortened{job="jettra"}', values: 0x30 1x30 }
+      - { series: 'jettra_limit_used{limit="databases", when_full="rejects", job="jettra"}', values: 799x30 800x30 }
+      - { series: 'jettra_limit_max{limit="databases", when_full="rejects", job="jettra"}', values: 1000x61 }
+      - { series: 'jettra_task_failing_seconds{task="bucket_expiry", job="jettra"}', values: 0x30 60+60x30 }
       - { series: 'jettra_requests_total{status="507", job="jettra"}', values: 0x30 1+1x30 }
       - { series: 'jettra_backup_age_seconds{job="jettra"}', values: 3000x30 8000x30 }
       - { series: 'jettra_backup_interval_seconds{job="jettra"}', values: 3600x61 }
@@ -39,6 +42,8 @@ tests:
           - { labels: '{alertname="JettraFrequentElections"}', value: 1 }
           - { labels: '{alertname="JettraSlowDisk"}', value: 1 }
           - { labels: '{alertname="JettraRecoveryWindowShortened"}', value: 1 }
+          - { labels: '{alertname="JettraLimitNearlyReached"}', value: 1 }
+          - { labels: '{alertname="JettraTaskKeepsFailing"}', value: 1 }
           - { labels: '{alertname="JettraStorageFull"}', value: 1 }
           - { labels: '{alertname="JettraBackupOverdue"}', value: 1 }
           - { labels: '{alertname="JettraOffSiteCopyOverdue"}', value: 1 }

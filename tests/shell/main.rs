@@ -20,6 +20,7 @@ mod files;
 mod key_files;
 mod migrate;
 mod operations;
+mod passwords;
 mod person;
 mod presentation;
 mod program;

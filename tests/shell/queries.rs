@@ -248,6 +248,19 @@ async fn find_and_modify_prints_a_document_and_a_bulk_write_its_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn documents_are_erased_by_their_typed_ids() {
+    let node = Node::standalone(json!({})).await;
+    let id = "0123456789abcdef01234567";
+    node.post("/api/dbs", json!({"name": "typed", "model": "bson"})).await.ok();
+    node.post("/api/docs?db=typed&col=people", json!([{"_id": {"$oid": id}}, {"_id": 5}, {"_id": "5"}])).await.ok();
+
+    let output = printed(&node, &format!("erase documents typed people ObjectId({id}) 5 absent")).await;
+    assert!(output.contains("Erased 2 of 3 documents"), "{output}");
+    assert_eq!(node.get("/api/query?db=typed&col=people").await.ok(), json!([{"_id": "5"}]));
+    assert!(run(&node, "erase documents typed people").await.2.contains("erase documents <db>"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn history_is_measured_limited_and_purged() {
     let node = Node::standalone(json!({})).await;
     node.post("/api/doc?db=shop&col=items", "{}").await.ok();
@@ -257,6 +270,28 @@ async fn history_is_measured_limited_and_purged() {
         assert!(output.contains(part), "{part}: {output}");
     }
     assert!(run(&node, "set retention items age=5").await.2.contains("invalid limit"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_resume_point_follows_the_last_lost_version() {
+    let node = Node::standalone(json!({})).await;
+    let rev = node.put("/api/doc?db=shop&col=items&id=a", "{}").await.ok()["rev"].clone();
+    node.put("/api/doc?db=shop&col=items&id=a", json!({ "n": 1 })).await.ok();
+
+    let output = printed(&node, "set retention items versions=0\nshow resume point shop items").await;
+    assert!(output.contains(&format!("resumes after position {rev},")), "{output}");
+    assert!(run(&node, "show resume point a b c").await.2.contains("show resume point [db] [col]"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_nearly_reached_limit_is_a_note_and_keeps_the_exit_code_of_the_doctor() {
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/doc?db=shop&col=items", "{}").await.ok();
+    node.put("/api/cluster/settings", json!({ "maxDatabases": 1 })).await.ok();
+
+    let (code, output, notes) = run(&node, "cluster doctor").await;
+    assert!(notes.contains("1 of 1") && notes.contains("maxDatabases"), "{notes}");
+    assert_eq!(code, 0, "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -50,7 +50,7 @@ export c c.json; import c.json copy
 backup shop; show backups; schedule backups never; alter backup schedule keep=3; show backup schedule
 verify backup missing.zip; fetch backup missing.zip copy.zip; drop backup missing.zip
 restore missing.zip other; restore ./c.json other; undo shop missing at=1 as=back; show restores
-show storage; set retention c versions=1; purge history shop
+show storage; show resume point; set retention c versions=1; erase documents shop c a; purge history shop; purge history shop c --clean; show cleanup
 drop col c; drop db shop
 create user ada admin
 login ada first-password

@@ -7,7 +7,10 @@ use crate::error::{Error, Result};
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::settings::Identity;
+use crate::spec::PasswordChangeOptions;
 use crate::wire::{Login, LoginAnswer};
+
+const CHANGE_PASSWORD: &str = "/api/change-password";
 
 impl JettraClient {
     /// Exchanges the user name and password for a token, which this client and its clones send with later requests. When
@@ -127,7 +130,7 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn change_password(&self, old: &str, new: &str) -> Result<()> {
-        self.set_own_password(json!({"oldPassword": old, "newPassword": new}), new).await
+        self.change_password_with(old, new, &PasswordChangeOptions::new()).await
     }
 
     /// Like [`change_password`](Self::change_password), but the user's tokens, logged-in MongoDB connections and
@@ -136,19 +139,40 @@ impl JettraClient {
     /// # Errors
     /// As [`change_password`](Self::change_password); code `conflict` below feature level 10.
     pub async fn rotate_password(&self, old: &str, new: &str) -> Result<()> {
-        self.set_own_password(json!({"oldPassword": old, "newPassword": new, "keepConnections": true}), new).await
+        self.change_password_with(old, new, &PasswordChangeOptions::new().keep_connections()).await
     }
 
-    async fn set_own_password(&self, body: serde_json::Value, new: &str) -> Result<()> {
+    /// Like [`change_password`](Self::change_password), with options such as retaining the old password.
+    ///
+    /// # Errors
+    /// As [`change_password`](Self::change_password). Retaining fails with the code `conflict` below feature level 13, or
+    /// `bad_request` on a server before 0.7.0, and then changes nothing.
+    pub async fn change_password_with(&self, old: &str, new: &str, options: &PasswordChangeOptions) -> Result<()> {
         let known = self.inner()?.identity().credentials.clone().map(|(user, _)| user);
         // The change revokes the token, so the client needs the user name, which a token does not reveal.
         let user = match known {
             Some(user) => user,
             None => self.whoami().await?.username,
         };
-        let request = Request::post("/api/change-password", Safety::Once);
+
+        let mut body = json!({"oldPassword": old, "newPassword": new});
+        if options.keep_connections {
+            body["keepConnections"] = true.into();
+        }
+        let request = Request::post(CHANGE_PASSWORD, Safety::Once)
+            .maybe("retain_old_password", options.retain_old_password.then_some(true))
+            .maybe("retain_for_ms", options.retain_for_ms);
         self.call(request.json(&body)).await?;
         *self.inner()?.identity() = Identity { credentials: Some((user, new.to_owned())), token: None };
         Ok(())
+    }
+
+    /// Ends the retained password of the client's user, and the logins that were made with it.
+    ///
+    /// # Errors
+    /// Code `unauthorized` or `forbidden` if `current` is not the current password.
+    pub async fn discard_old_password(&self, current: &str) -> Result<()> {
+        let request = Request::post(CHANGE_PASSWORD, Safety::Idempotent).param("discard_old_password", "true");
+        self.call(request.json(&json!({"oldPassword": current}))).await.map(drop)
     }
 }

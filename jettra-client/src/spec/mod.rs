@@ -7,5 +7,5 @@ mod vector;
 
 pub use file::{ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions};
 pub use index::IndexSpec;
-pub use user::{NewUser, UserRole, UserUpdate};
+pub use user::{NewUser, PasswordChangeOptions, UserRole, UserUpdate};
 pub use vector::{Similarity, VectorSearch};

@@ -1,6 +1,7 @@
 //! New users and changes to users.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -88,6 +89,12 @@ pub struct UserUpdate {
     revoke: Vec<RoleGrant>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     keep_connections: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    retain_old_password: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retain_for_ms: Option<u64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    discard_old_password: bool,
 }
 
 impl UserUpdate {
@@ -138,6 +145,65 @@ impl UserUpdate {
     pub fn keep_connections(self) -> Self {
         Self { keep_connections: true, ..self }
     }
+
+    /// Keeps the current password and its logins valid in addition to the new [`password`](Self::password), until it is
+    /// [discarded](Self::discard_old_password). Needs feature level 13.
+    ///
+    /// ```
+    /// use jettra_client::UserUpdate;
+    ///
+    /// let first = UserUpdate::new().password("battery staple").retain_old_password();
+    /// // Once every client has the new password:
+    /// let second = UserUpdate::new().discard_old_password();
+    /// ```
+    pub fn retain_old_password(self) -> Self {
+        Self { retain_old_password: true, ..self }
+    }
+
+    /// Like [`retain_old_password`](Self::retain_old_password), but the old password expires after `period`.
+    pub fn retain_old_password_for(self, period: Duration) -> Self {
+        Self { retain_for_ms: Some(millis(period)), ..self }
+    }
+
+    /// Ends the retained password and its logins. Those of the current password stay valid.
+    pub fn discard_old_password(self) -> Self {
+        Self { discard_old_password: true, ..self }
+    }
+}
+
+/// Options for [`JettraClient::change_password_with`](crate::JettraClient::change_password_with).
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct PasswordChangeOptions {
+    pub(crate) keep_connections: bool,
+    pub(crate) retain_old_password: bool,
+    pub(crate) retain_for_ms: Option<u64>,
+}
+
+impl PasswordChangeOptions {
+    /// Starts with a change that ends the old password and all logins.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// See [`UserUpdate::keep_connections`].
+    pub fn keep_connections(self) -> Self {
+        Self { keep_connections: true, ..self }
+    }
+
+    /// See [`UserUpdate::retain_old_password`].
+    pub fn retain_old_password(self) -> Self {
+        Self { retain_old_password: true, ..self }
+    }
+
+    /// See [`UserUpdate::retain_old_password_for`].
+    pub fn retain_old_password_for(self, period: Duration) -> Self {
+        Self { retain_for_ms: Some(millis(period)), ..self }
+    }
+}
+
+fn millis(period: Duration) -> u64 {
+    u64::try_from(period.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Keeps a password out of `Debug` output.

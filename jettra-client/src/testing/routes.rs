@@ -25,6 +25,9 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
         "GET" => read(store, place, call),
         "POST" if call.path == "/api/query" => queries::query(store, call).unwrap_or_else(|error| error),
         "POST" if call.path == "/api/aggregate" => queries::aggregate(store, call).unwrap_or_else(|error| error),
+        "POST" if call.path == "/api/history/erase" => {
+            Reply::json(&json!({"rev": 0, "documents": 0, "changes": 0, "results": 0}))
+        }
         "POST" if call.path == "/api/history/purge" => Reply::json(&json!({"rev": 0, "copies": []})),
         "PUT" if ["/api/cluster/settings", "/api/history/retention"].contains(&call.path.as_str()) => {
             Reply::json(&serde_json::from_str::<Value>(&call.body).unwrap_or_default())
@@ -111,6 +114,8 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
         "/api/jobs" => Reply::json(&json!({"jobs": [], "missingNodes": []})),
         "/api/contention" => Reply::json(&json!({"queries": [], "missingNodes": []})),
         "/api/history" => Reply::json(&json!({"collections": [], "purging": false})),
+        "/api/watch/oldest" => Reply::json(&json!({"position": "0", "time": 0, "exact": true})),
+        "/api/history/cleanup" => Reply::json(&json!({"complete": true, "members": [], "remaining": []})),
         "/api/index/usage" => Reply::json(&json!({"indexes": [], "missingNodes": []})),
         "/api/cluster" => cluster(store, place),
         "/api/cluster/settings" => Reply::json(&json!({"maxVersions": 100})),
@@ -202,6 +207,9 @@ fn write(store: &mut Store, call: &Call) -> Reply {
         ("POST", "/api/change-password") => {
             if call.field("oldPassword") != store.password {
                 return Reply::error(ErrorCode::Unauthorized, "the old password is wrong");
+            }
+            if call.params.keys().any(|name| name.starts_with("retain_") || name.starts_with("discard_")) {
+                return Reply::error(ErrorCode::BadRequest, "the in-memory node does not retain passwords");
             }
             store.password = call.field("newPassword");
             store.tokens.clear();

@@ -148,8 +148,14 @@ pub struct BackupReport {
     #[serde(flatten)]
     pub status: BackupStatus,
     /// The parts of the schedule that were turned off or reset in the last 7 days, unless that was acknowledged.
+    /// Problems with the bucket follow, and begin with `bucket: `.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+}
+
+impl BackupReport {
+    /// The beginning of a warning about the bucket. Such a warning cannot be acknowledged.
+    pub const BUCKET_PREFIX: &'static str = "bucket: ";
 }
 
 impl From<BackupStatus> for BackupReport {

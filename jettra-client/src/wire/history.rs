@@ -74,6 +74,21 @@ pub struct HistoryReport {
     pub purging: bool,
 }
 
+/// The result of an erasure of documents.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct Erased {
+    /// The revision that has completed the erasure, and has requested the cleanup of the members' files.
+    pub rev: u64,
+    /// The number of ids that had a document, a previous version or a change.
+    pub documents: u64,
+    /// The number of changes that have lost their ids and values.
+    pub changes: u64,
+    /// The number of records for retried writes that have lost an id, a document or the text of an error.
+    pub results: u64,
+}
+
 /// The result of a purge.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]

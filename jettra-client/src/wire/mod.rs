@@ -7,6 +7,7 @@ mod activity;
 mod audit;
 mod autopilot;
 mod backup;
+mod cleanup;
 mod cluster;
 mod collection;
 mod contention;
@@ -23,6 +24,7 @@ mod index;
 mod jobs;
 mod query;
 mod report;
+mod resume_point;
 mod rules;
 mod transaction;
 mod undo;
@@ -41,6 +43,7 @@ pub use backup::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
     BackupVerification, BackupVerified, LastBackup, Restored,
 };
+pub use cleanup::{CleanupStatus, MemberCleanup, UncleanedPlace};
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
@@ -54,17 +57,18 @@ pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
 pub use faults::NodeFault;
 pub use health::{ClusterHealth, LogLevel, StopCheck};
-pub use history::{CollectionUsage, HistoryReport, Purged, RecoveryWindow, RemainingCopy, Retention};
+pub use history::{CollectionUsage, Erased, HistoryReport, Purged, RecoveryWindow, RemainingCopy, Retention};
 pub use import::{ImportError, Imported};
 pub use index::{IndexDetails, IndexReport, IndexState, IndexView, TtlReport};
 pub use jobs::{BackgroundJob, JobList};
 pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanReport, RejectedPlan, ScanPlan};
 pub use report::NodeReport;
+pub use resume_point::ResumePoint;
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
 pub use undo::{PastPoint, RestoreReport, Undo};
 pub use upgrade::{ChangedDefinition, FeatureLevel, MemberVersion, UpgradePlan};
-pub use user::{Account, RoleGrant, UserInfo, WhoAmI};
+pub use user::{Account, RetainedPassword, RoleGrant, UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 
 use serde::{Deserialize, Serialize};

@@ -68,4 +68,30 @@ pub struct Account<U> {
     /// All roles. Empty if `user` describes them completely.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RoleGrant>,
+    /// The user's old password, while it is still valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retained_password: Option<RetainedPassword>,
+}
+
+/// An old password that is valid in addition to the current one. Times are in milliseconds since 1970.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct RetainedPassword {
+    /// When the password was replaced.
+    pub since: u64,
+    /// When it expires. Absent if it is valid until it is discarded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<u64>,
+    /// The last request on any node with this password or one of its logins, to within 10 s. Absent if there was none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_used: Option<u64>,
+}
+
+impl RetainedPassword {
+    /// For servers.
+    #[doc(hidden)]
+    pub fn new(since: u64, expires: Option<u64>, last_used: Option<u64>) -> Self {
+        Self { since, expires, last_used }
+    }
 }

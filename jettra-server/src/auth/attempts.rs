@@ -93,13 +93,38 @@ impl Attempts {
         Attempts { began: Instant::now(), key: random.bytes(), drained_at: Mutex::default() }
     }
 
+    /// A second count, which starts at zero.
+    pub fn sibling(&self) -> Self {
+        Attempts { began: self.began, key: self.key, drained_at: Mutex::default() }
+    }
+
     /// Counts an attempt, or returns the time until one is allowed.
     pub fn take(&self, user: &str, from: Network) -> Result<(), Duration> {
         self.take_at(self.began.elapsed(), user, from)
     }
 
+    /// Like [`Self::take`], but counts nothing.
+    pub fn check(&self, user: &str, from: Network) -> Result<(), Duration> {
+        self.with_capacity(&mut self.drained_at.lock(), self.began.elapsed(), user, from).map(drop)
+    }
+
     fn take_at(&self, now: Duration, user: &str, from: Network) -> Result<(), Duration> {
         let mut drained_at = self.drained_at.lock();
+        for counted in self.with_capacity(&mut drained_at, now, user, from)? {
+            let until = drained_at.entry(counted).or_default();
+            *until = (*until).max(now) + counted.pace().1;
+        }
+        Ok(())
+    }
+
+    /// The buckets of an attempt, or the time until both have capacity for it.
+    fn with_capacity(
+        &self,
+        drained_at: &mut HashMap<Bucket, Duration>,
+        now: Duration,
+        user: &str,
+        from: Network,
+    ) -> Result<[Bucket; 2], Duration> {
         if drained_at.len() + 3 > MAX_BUCKETS {
             drained_at.retain(|_, until| *until > now);
         }
@@ -107,6 +132,7 @@ impl Attempts {
         let both = self
             .counted(user, from)
             .map(|counted| if is_full && !drained_at.contains_key(&counted) { Bucket::Overflow } else { counted });
+
         for counted in both {
             let (burst, every) = counted.pace();
             let until = drained_at.get(&counted).copied().unwrap_or_default().max(now);
@@ -115,11 +141,7 @@ impl Attempts {
                 return Err(wait);
             }
         }
-        for counted in both {
-            let until = drained_at.entry(counted).or_default();
-            *until = (*until).max(now) + counted.pace().1;
-        }
-        Ok(())
+        Ok(both)
     }
 
     /// Refunds an attempt that was correct or was not checked.

@@ -9,7 +9,8 @@
 //! - Users, password hashes and revocations are replicated. Caches and rate limits are local.
 //! - This node's users may be outdated. A command therefore carries the user's revision, and `apply` checks it again.
 //! - A request outlasts a change of its user only if its [`Authorization`] can be renewed.
-//! - A token is valid for one revision of its user, which advances with every change that removes a permission.
+//! - A token is valid for one revision of its user, which advances with every change that removes a permission. A retained
+//!   password has a revision of its own, so its logins end with it.
 //! - A member whose state is not open never assumes protected mode.
 //! - An unknown user costs the same work and gets the same error as a wrong password.
 //!
@@ -18,18 +19,21 @@
 //! # Layout
 //!
 //! - `origin`: the local user behind a connection; `page`: defenses against cross-site requests and DNS rebinding
-//! - `password`: hashing, and the cache of correct passwords; [`scram`], `scram_login`: MongoDB logins
+//! - `password`: hashing, and the cache of its results; [`scram`], `scram_login`: MongoDB logins
 //! - `attempts`, `rate_limit`: limits on wrong passwords and on logins
+//! - `retained`: a user's second password during a rotation; `configured`: `AdminPassword`
 //! - `principal`: the caller and their permissions
 //! - `users`, `role_change`: creating and changing users; `token`, `logins`: tokens and their records
 
 mod attempts;
+mod configured;
 mod logins;
 mod origin;
 mod page;
 mod password;
 mod principal;
 mod rate_limit;
+mod retained;
 mod role_change;
 pub mod scram;
 mod scram_login;
@@ -39,6 +43,7 @@ mod users;
 pub use origin::{FarEnd, Origin};
 pub use page::{check_host, check_one_host, check_page, host_of};
 pub use principal::{Principal, roles_with};
+pub use retained::OldPasswordOptions;
 pub use role_change::{RoleChange, parse_grant};
 pub use scram_login::{ScramExchange, ScramLogin};
 pub use users::UserChange;
@@ -59,7 +64,7 @@ use self::token::Renewals;
 use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
-use crate::state::{Authorization, Command, NewUser, Op, State, User};
+use crate::state::{Authorization, Command, NewUser, OldPassword, Op, State, User};
 use crate::sys::opaque::Opaque;
 use crate::sys::task;
 use jettra_client::wire::{ErrorCode, LoginAnswer};
@@ -73,9 +78,18 @@ pub struct PasswordChange<'a> {
     /// By default the caller.
     pub user: Option<&'a str>,
     pub old: Option<&'a str>,
-    pub new: &'a str,
+    /// May be absent if the change only discards the retained password.
+    pub new: Option<&'a str>,
     /// See [`UserChange::keeps_connections`].
     pub keeps_connections: bool,
+    pub old_password: OldPasswordOptions,
+}
+
+/// A caller whom a password has authenticated.
+struct PasswordLogin {
+    principal: Principal,
+    /// The stored hash that the password has matched.
+    password_hash: String,
 }
 
 /// Whether a request failed because its user or token changed after authentication.
@@ -99,6 +113,8 @@ pub struct Auth {
     configured: Option<String>,
     verifier: Verifier,
     renewals: Renewals,
+    /// The uses of retained passwords that are being recorded.
+    retained_uses: Renewals,
     verifier_checks: VerifierChecks,
     /// Limits each user's logins, because every login is stored until it expires.
     logins: UserRateLimit,
@@ -128,6 +144,7 @@ impl Auth {
             configured,
             verifier,
             renewals: Renewals::default(),
+            retained_uses: Renewals::default(),
             verifier_checks: VerifierChecks::default(),
             logins,
             ends,
@@ -300,19 +317,22 @@ impl Auth {
         match credentials {
             Credentials::Token(text) => self.by_token(text, basis).await,
             Credentials::Password { name, password } => {
-                let principal = self.by_password(name, password, origin, basis).await?;
-                self.ensure_verifier(&principal, password).await;
-                Ok(principal)
+                let login = self.by_password(name, password, origin, basis).await?;
+                self.ensure_verifier(&login, password).await;
+                Ok(login.principal)
             }
         }
+    }
+
+    /// Catches up with the leader, and returns whether that has succeeded in time.
+    async fn catch_up(&self) -> bool {
+        self.cluster.ready_to_read(&Call::internal(CATCH_UP_TIMEOUT), Consistency::Linearizable, None).await.is_ok()
     }
 
     /// Catches up with the leader, and returns whether the users now differ from `known`.
     fn users_changed_after_catch_up<'a>(&'a self, known: &'a Arc<BTreeMap<String, User>>) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let call = Call::internal(CATCH_UP_TIMEOUT);
-            self.cluster.ready_to_read(&call, Consistency::Linearizable, None).await.is_ok()
-                && self.state().is_some_and(|state| !Arc::ptr_eq(&state.users(), known))
+            self.catch_up().await && self.state().is_some_and(|state| !Arc::ptr_eq(&state.users(), known))
         })
     }
 
@@ -323,7 +343,7 @@ impl Auth {
         password: &'a str,
         origin: &'a Origin,
         basis: Basis,
-    ) -> BoxFuture<'a, Result<Principal>> {
+    ) -> BoxFuture<'a, Result<PasswordLogin>> {
         Box::pin(async move {
             self.check_password(name, password, origin, basis).await.inspect_err(|error| {
                 let actor = Actor { user: name, address: Some(origin.address), protocol: Protocol::Http };
@@ -332,22 +352,46 @@ impl Auth {
         })
     }
 
-    async fn check_password(&self, name: &str, password: &str, origin: &Origin, basis: Basis) -> Result<Principal> {
+    async fn check_password(&self, name: &str, password: &str, origin: &Origin, basis: Basis) -> Result<PasswordLogin> {
         let starting = || Error::unavailable("this node is starting: try again in a moment");
         let mut users = self.state().ok_or_else(starting)?.users();
-        let checked = self.verifier.verify(name, password, users.get(name), origin.address).await;
-        if let Err(e) = checked {
-            // The password may have just been changed through another node. The attempt is counted in either case.
-            let may_be_new = e.code() == ErrorCode::Unauthorized && basis == Basis::Cluster;
-            if !may_be_new || !self.users_changed_after_catch_up(&users).await {
-                return Err(e);
-            }
+        let mut login = self.match_password(name, password, users.get(name), origin).await?;
+
+        // The password may have just been changed through another node. The guess is counted in either case.
+        if login.is_none() && basis == Basis::Cluster && self.users_changed_after_catch_up(&users).await {
             users = self.state().ok_or_else(starting)?.users();
-            self.verifier.verify(name, password, users.get(name), origin.address).await?;
+            login = self.match_password(name, password, users.get(name), origin).await?;
         }
-        let user = users.get(name);
-        let user = user.ok_or_else(|| Error::forbidden(format!("user {name:?} was removed during the request")))?;
-        Ok(Principal::of(name, user))
+        login.ok_or_else(|| self.verifier.reject(name, origin.address))
+    }
+
+    /// Compares `password` with the valid passwords of `user`.
+    async fn match_password(
+        &self,
+        name: &str,
+        password: &str,
+        user: Option<&User>,
+        origin: &Origin,
+    ) -> Result<Option<PasswordLogin>> {
+        let retained = user.and_then(|user| self.valid_retained(user));
+        let mut hashes = Vec::new();
+        hashes.extend(user.map(|user| user.password_hash.as_str()));
+        hashes.extend(retained.map(|old| old.password_hash.as_str()));
+
+        let matched = self.verifier.verify(name, password, &hashes, origin.address).await?;
+        let Some((user, password_hash)) = user.zip(matched) else { return Ok(None) };
+
+        let principal = self.password_id_of(user, password_hash).and_then(|id| self.principal_of(name, user, id));
+        Ok(principal.map(|principal| PasswordLogin { principal, password_hash: password_hash.to_owned() }))
+    }
+
+    /// The caller who has logged in with the password that has `password_id`; `None` if that login has ended.
+    fn principal_of(&self, name: &str, user: &User, password_id: &str) -> Option<Principal> {
+        let retained = user.retained.as_ref().filter(|old| old.logins.password_id == password_id);
+        if retained.is_some_and(|old| !self.use_retained(name, old)) {
+            return None;
+        }
+        Principal::of(name, user, password_id)
     }
 
     async fn by_token(self: &Arc<Self>, text: &str, basis: Basis) -> Result<Principal> {
@@ -356,11 +400,16 @@ impl Auth {
         let valid = token::check(&state, text, now)?;
         let mut users = state.users();
         // The token may be newer than this node's copy of its user.
-        let is_behind = users.get(&valid.user).is_none_or(|user| user.rev < valid.user_rev);
+        let is_behind = users.get(&valid.user).is_none_or(|user| user.changed < valid.user_rev);
         if is_behind && basis == Basis::Cluster && self.users_changed_after_catch_up(&users).await {
             users = self.state().map_or(users, |state| state.users());
         }
-        let user = users.get(&valid.user).filter(|user| user.rev == valid.user_rev);
+        let user = users.get(&valid.user).filter(|user| {
+            // If both passwords have this revision, the token may belong to either.
+            let retained = user.retained.as_ref().filter(|old| old.logins.rev == valid.user_rev);
+            let retained = retained.filter(|_| user.rev != valid.user_rev);
+            user.accepts_rev(valid.user_rev) && retained.is_none_or(|old| self.use_retained(&valid.user, old))
+        });
         let user = user.ok_or_else(|| Error::unauthorized("the token has expired or was revoked: log in again"))?;
         let renewal = valid.renewal(now).map(|expires_ms| Op::TokenRenew {
             id: valid.id.clone(),
@@ -398,25 +447,30 @@ impl Auth {
         self.check_mode_is_known()?;
         self.wait_until_set().await?;
         self.cluster.routing.reads.wait_for_identity(SETUP_TIMEOUT).await;
-        let principal = if self.is_protected_mode() {
+        let (principal, password_hash) = if self.is_protected_mode() {
             origin.check_owner().await?;
             let credentials = Credentials::Password { name: name.to_owned(), password: password.to_owned() };
-            self.in_protected_mode(Some(credentials), origin, Basis::Cluster).await?
+            (self.in_protected_mode(Some(credentials), origin, Basis::Cluster).await?, None)
         } else {
-            self.by_password(name, password, origin, Basis::Cluster).await?
+            let login = self.by_password(name, password, origin, Basis::Cluster).await?;
+            (login.principal, Some(login.password_hash))
         };
         let state = self.cluster.state()?;
         let user = state.user(&principal.name);
-        let rev = user.as_ref().map_or(0, |u| u.rev);
+        let rev = match &user {
+            // In protected mode the password was not necessarily checked.
+            Some(user) if principal.rev == 0 => user.rev,
+            Some(user) => principal.authorization.login_rev(user).unwrap_or(principal.rev),
+            None => 0,
+        };
         let now = self.cluster.time_ms();
         let (token, record) = token::issue(&state, &principal.name, rev, now, &self.cluster.environment().random)?;
         if user.is_some() {
             self.logins.note(&principal.name)?;
             self.record_login(&state, &principal.name, record).await?;
         }
-        // In protected mode the password was not necessarily checked.
-        if let Some(user) = user.filter(|user| user.rev == principal.rev && principal.name == name) {
-            self.store_verifier(name, password, user.password_hash).await;
+        if let Some(password_hash) = password_hash {
+            self.store_verifier(name, password, password_hash).await;
         }
 
         let actor = Actor { user: &principal.name, address: Some(origin.address), protocol: Protocol::Http };
@@ -473,7 +527,7 @@ impl Auth {
     }
 
     /// Sets a user's password. `old` is required unless an administrator changes another user's, so that a stolen token
-    /// cannot take over its account.
+    /// cannot take over its account. Neither can a retained password.
     ///
     /// # Errors
     /// `unauthorized` for a wrong old password, `bad_request` for an invalid new one, and the errors of a write.
@@ -484,59 +538,66 @@ impl Auth {
         change: PasswordChange<'_>,
         origin: &Origin,
     ) -> Result<()> {
-        let PasswordChange { user, old, new, keeps_connections } = change;
+        let PasswordChange { user, old, new, keeps_connections, old_password } = change;
         let name = user.unwrap_or(&caller.name);
         if name != caller.name {
             caller.require(Permission::Administer)?;
         }
-        check_fitness("newPassword", new)?;
+        let old_password = old_password.check(new.is_some())?;
+        match new {
+            Some(new) => check_fitness("newPassword", new)?,
+            None if old_password == OldPassword::Discard => {}
+            None => return Err(Error::bad_request("newPassword is missing")),
+        }
+
         let protected = self.is_protected_mode();
         let administers = name != caller.name;
-        let needs_old = !protected && (!administers || old.is_some());
-        if needs_old {
-            let old = old.ok_or_else(|| Error::bad_request("oldPassword is missing"))?;
-            self.by_password(name, old, origin, Basis::Cluster).await?;
+        if !protected && (!administers || old.is_some()) {
+            self.check_current_password(name, old, origin).await?;
         }
+
         let state = self.cluster.state()?;
-        let (roles, rev) = match state.user(name) {
+        let known = state.user(name);
+        let roles = match &known {
             // With any other role, protected mode would never end.
-            Some(user) if protected && name == ADMIN => (Arc::new(Roles::admin()), Some(user.changed)),
-            Some(user) => (user.roles, Some(user.changed)),
-            None if name == ADMIN => (Arc::new(Roles::admin()), None),
+            _ if name == ADMIN && (protected || known.is_none()) && old_password == OldPassword::Replace => {
+                Arc::new(Roles::admin())
+            }
+            Some(user) => user.roles.clone(),
+            None if name == ADMIN => {
+                return Err(Error::bad_request("admin has no old password yet: set the first one"));
+            }
             None => return Err(Error::not_found(format!("there is no user {name:?}"))),
         };
-        let password_hash = self.verifier.hash(new).await?;
+        let current_hash = known.as_ref().map_or("", |user| &user.password_hash);
+        let password_hash = match new {
+            Some(new) => self.hash_new(new, current_hash, old_password).await?,
+            None => current_hash.to_owned(),
+        };
+
         let keeps_logins = keeps_connections && !protected;
-        let user = NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins };
+        let user =
+            NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins, old_password };
         // Must not undo a concurrent change or deletion of the user.
-        let expected = rev.filter(|_| state.feature_level() >= crate::feature::USERS);
-        let op = Op::SetUser { user, only_if_no_admin: protected, expected };
-        let done = self.cluster.write(call, &Command::new(op)).await?;
-        done.outcome.into_result()?;
-        // The next request to this node must see the new password.
-        self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
-        self.store_verifier(name, new, password_hash).await;
+        let expected = known.map(|user| user.changed).filter(|_| state.feature_level() >= crate::feature::USERS);
+        self.run((call, None), Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
+        if let Some(new) = new {
+            self.store_verifier(name, new, password_hash).await;
+        }
         Ok(())
     }
 
-    /// Stores `AdminPassword` unless an administrator already has a password. Retries until it succeeds.
-    pub async fn set_configured_password(self: Arc<Self>) {
-        let Some(password) = self.configured.clone() else { return };
-        loop {
-            let state = self.state().filter(|s| s.cluster_id().is_some());
-            if state.is_some() && !self.is_protected_mode() {
-                return;
-            }
-            if state.is_some() {
-                let call = Call::internal(Duration::from_secs(10));
-                let change = PasswordChange { new: &password, ..PasswordChange::default() };
-                match self.change_password(&Principal::admin(), &call, change, &Origin::internal()).await {
-                    Ok(()) => return,
-                    Err(e) => tracing::info!(error = %e, "failed to set AdminPassword; retrying"),
-                }
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+    async fn check_current_password(&self, name: &str, given: Option<&str>, origin: &Origin) -> Result<()> {
+        let given = given.ok_or_else(|| Error::bad_request("oldPassword is missing"))?;
+        let login = self.by_password(name, given, origin, Basis::Cluster).await?;
+
+        let user = self.cluster.state()?.user(name);
+        if user.is_some_and(|user| user.retained_hash() == Some(login.password_hash.as_str())) {
+            return Err(Error::forbidden(
+                "oldPassword: a retained password cannot change the password: give the current one",
+            ));
         }
+        Ok(())
     }
 }
 

@@ -1,13 +1,20 @@
-//! Password hashing and verification. A check takes about 50 ms by design, so correct passwords are cached.
+//! Password hashing and verification. A check takes about 50 ms by design, so its result is cached.
+//!
+//! Wrong passwords are counted twice, under the same limits:
+//!
+//! - *Guesses* decide whether a password is checked at all. A repeat is not a guess, so a stale client keeps no one out.
+//! - *Failures* decide whether the reply to a wrong password is `unauthorized` or `busy`. Repeats count, so no reply
+//!   reveals a repeat. Once the guesses are used up, a repeat is rejected like any other password.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use argon2::password_hash::phc::PasswordHash;
-use argon2::{Argon2, PasswordHasher, PasswordVerifier};
+use argon2::{Argon2, CustomizedPasswordHasher as _, Params, PasswordHasher as _};
 use parking_lot::Mutex;
+use subtle::ConstantTimeEq as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -15,7 +22,6 @@ use super::attempts::{Attempts, Network};
 use super::{ADMIN, Principal, parse_basic};
 use crate::config::PASSWORD_BYTES;
 use crate::error::{Error, Result};
-use crate::state::User;
 use crate::sys::environment::Environment;
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::supervise::DropGuard;
@@ -27,6 +33,8 @@ const CACHE_LIFETIME: Duration = Duration::from_secs(300);
 const EXEMPTION_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// Entries for correct passwords: one for each password, and one for each network that it came from.
 const MAX_CACHED: usize = 8192;
+/// Entries for wrong passwords. Beyond this number, the one that was sent longest ago is forgotten.
+const MAX_WRONG: usize = 8192;
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The length that RFC 9106 recommends.
@@ -93,6 +101,25 @@ fn count(result: &'static str) {
 /// A keyed hash of the user, the password and the stored hash. The cache never holds a password.
 type CacheKey = [u8; 32];
 
+/// Hashes a password with the salt and the parameters of the PHC string `model`. `None` if that is malformed.
+fn hash_like(password: &str, model: &str) -> Option<String> {
+    let model = PasswordHash::new(model).ok()?;
+    let hash = Argon2::default().hash_password_customized(
+        password.as_bytes(),
+        model.salt.as_ref()?,
+        Some(model.algorithm.as_str()),
+        model.version,
+        Params::try_from(&model).ok()?,
+    );
+    Some(hash.ok()?.to_string())
+}
+
+/// Compares the outputs of two PHC strings in constant time.
+fn is_same_hash(computed: &str, stored: &str) -> bool {
+    let output = |hash: &str| hash.rsplit('$').next().unwrap_or_default().as_bytes().to_vec();
+    output(computed).ct_eq(&output(stored)).into()
+}
+
 /// Hashes and checks passwords, and counts wrong ones.
 pub struct Verifier {
     environment: Environment,
@@ -100,9 +127,12 @@ pub struct Verifier {
     key: [u8; 32],
     /// When each password was last correct.
     right: Mutex<HashMap<CacheKey, Instant>>,
+    /// When each wrong password was last sent from a network.
+    known_wrong: Mutex<BTreeMap<CacheKey, Instant>>,
     /// Makes concurrent checks of one password wait for the first.
     turns: Mutex<HashMap<CacheKey, Arc<tokio::sync::Mutex<()>>>>,
-    attempts: Attempts,
+    guesses: Attempts,
+    failures: Attempts,
     /// For the doctor.
     wrong: Arc<WindowCounter>,
     /// For the log.
@@ -114,13 +144,17 @@ pub struct Verifier {
 impl Verifier {
     /// Counts rejected passwords in `wrong`.
     pub fn new(wrong: Arc<WindowCounter>, environment: &Environment) -> Self {
+        let key = environment.random.bytes();
+        let guesses = Attempts::new(&environment.random);
         Verifier {
             environment: environment.clone(),
             permits: Permits::new(),
-            key: environment.random.bytes(),
+            key,
             right: Mutex::default(),
+            known_wrong: Mutex::default(),
             turns: Mutex::default(),
-            attempts: Attempts::new(&environment.random),
+            failures: guesses.sibling(),
+            guesses,
             wrong,
             told: LogLimiter::every(LOG_INTERVAL),
             decoy: tokio::sync::OnceCell::new(),
@@ -147,15 +181,68 @@ impl Verifier {
             .map_err(|e| Error::internal(format!("the password could not be hashed: {e}")))
     }
 
-    /// Checks `password` against `user`'s hash.
+    /// Hashes a password with the salt and the parameters of `model`, so that one computation checks both.
     ///
     /// # Errors
-    /// `unauthorized`, or `busy` after too many wrong passwords.
-    pub async fn verify(&self, name: &str, password: &str, user: Option<&User>, from: IpAddr) -> Result<()> {
-        let keyed = self.keyed(name, password, user.map_or("", |user| &user.password_hash));
-        if self.was_right(&keyed, CACHE_LIFETIME) {
-            return Ok(());
+    /// `busy` if too many passwords are being hashed.
+    pub async fn hash_like(&self, password: &str, model: &str) -> Result<String> {
+        let hash = self.compute(password, model, Priority::FromCleanNetwork).await?;
+        hash.ok_or_else(|| Error::conflict("the stored password is unusable: set a new one without retaining it"))
+    }
+
+    async fn compute(&self, password: &str, model: &str, priority: Priority) -> Result<Option<String>> {
+        let password = password.to_owned();
+        let model = model.to_owned();
+        let permit = self.permits.acquire(priority).await?;
+
+        let computed = self.environment.blocking.spawn(move || {
+            // Held until the hash is done, even if the caller is canceled.
+            let _permit = permit;
+            hash_like(&password, &model)
+        });
+        computed.await.map_err(|e| Error::internal(e.to_string()))
+    }
+
+    /// Checks a password of the node's own configuration, which is not a guess.
+    ///
+    /// # Errors
+    /// `busy` if too many passwords are being hashed.
+    pub async fn is_hash_of(&self, name: &str, password: &str, stored_hash: &str) -> Result<bool> {
+        let keyed = self.keyed(name, password, stored_hash);
+        if self.was_right(&keyed, EXEMPTION_LIFETIME) {
+            return Ok(true);
         }
+        if self.is_repeat(&keyed) {
+            return Ok(false);
+        }
+
+        let computed = self.compute(password, stored_hash, Priority::FromCleanNetwork).await?;
+        let is_right = computed.is_some_and(|computed| is_same_hash(&computed, stored_hash));
+        if is_right {
+            self.remember(keyed);
+        } else {
+            self.remember_wrong(keyed);
+        }
+        Ok(is_right)
+    }
+
+    /// Returns the one of a user's `hashes` that matches `password`. They share their salt, and an unknown user has none.
+    /// The error for a wrong password comes from [`Self::reject`].
+    ///
+    /// # Errors
+    /// `busy` after too many guesses.
+    pub async fn verify<'a>(
+        &self,
+        name: &str,
+        password: &str,
+        hashes: &[&'a str],
+        from: IpAddr,
+    ) -> Result<Option<&'a str>> {
+        let cached = || self.recently_right(name, password, hashes, CACHE_LIFETIME);
+        if let Some(hash) = cached() {
+            return Ok(Some(hash));
+        }
+        let keyed = self.keyed(name, password, hashes.first().copied().unwrap_or_default());
         let turn = self.turns.lock().entry(keyed).or_default().clone();
         // Also runs if the client disconnects.
         let _last = DropGuard::new(|| {
@@ -164,59 +251,60 @@ impl Verifier {
                 turns.remove(&keyed);
             }
         });
-        match tokio::time::timeout(PERMIT_TIMEOUT, turn.lock()).await {
-            Ok(_mine) if self.was_right(&keyed, CACHE_LIFETIME) => Ok(()),
-            Ok(_mine) => self.check(&keyed, name, password, user, Network::of(from)).await,
-            Err(_) => {
-                count("busy");
-                Err(Error::busy("too many passwords are being checked: log in once and send the token"))
-            }
+
+        let Ok(_mine) = tokio::time::timeout(PERMIT_TIMEOUT, turn.lock()).await else {
+            count("busy");
+            return Err(Error::busy("too many passwords are being checked: log in once and send the token"));
+        };
+        match cached() {
+            Some(hash) => Ok(Some(hash)),
+            None => self.check(name, password, hashes, Network::of(from)).await,
         }
     }
 
-    async fn check(
+    async fn check<'a>(
         &self,
-        keyed: &CacheKey,
         name: &str,
         password: &str,
-        user: Option<&User>,
+        hashes: &[&'a str],
         from: Network,
-    ) -> Result<()> {
-        let lately = self.was_right(keyed, EXEMPTION_LIFETIME);
+    ) -> Result<Option<&'a str>> {
+        let attempt = self.keyed_attempt(name, password, hashes, from);
+        if self.is_repeat(&attempt) {
+            return self.check_guesses(name, from).map(|()| None);
+        }
+
+        let lately = self.recently_right(name, password, hashes, EXEMPTION_LIFETIME).is_some();
         if !lately {
-            self.attempt(name, from)?;
+            self.count_guess(name, from)?;
         }
         let give_back = || {
             if !lately {
-                self.attempts.give_back(name, from)
+                self.guesses.give_back(name, from);
             }
         };
-        let stored = match user {
-            Some(user) => user.password_hash.clone(),
-            None => self.decoy.get_or_try_init(|| self.hash("a decoy")).await.inspect_err(|_| give_back())?.clone(),
+
+        let model: &str = match hashes.first() {
+            Some(hash) => hash,
+            None => self.decoy.get_or_try_init(|| self.hash("a decoy")).await.inspect_err(|_| give_back())?,
         };
-        let given = password.to_owned();
-        let matches = {
-            let priority = match lately {
-                true => Priority::RecentlyCorrect,
-                false if self.attempts.is_suspect(from) => Priority::Lowest,
-                false => Priority::FromCleanNetwork,
-            };
-            let permit = self.permits.acquire(priority).await.inspect_err(|_| give_back())?;
-            let verified = self.environment.blocking.spawn(move || {
-                // Held until the hash is done, even if the caller is canceled.
-                let _permit = permit;
-                let Ok(parsed) = PasswordHash::new(&stored) else { return false };
-                Argon2::default().verify_password(given.as_bytes(), &parsed).is_ok()
-            });
-            verified.await.map_err(|e| Error::internal(e.to_string()))?
+        let priority = match lately {
+            true => Priority::RecentlyCorrect,
+            false if self.guesses.is_suspect(from) => Priority::Lowest,
+            false => Priority::FromCleanNetwork,
         };
-        let Some(user) = user.filter(|_| matches) else { return Err(self.refuse(from)) };
+        let computed = self.compute(password, model, priority).await.inspect_err(|_| give_back())?;
+        let matched = computed.and_then(|computed| hashes.iter().copied().find(|hash| is_same_hash(&computed, hash)));
+        let Some(hash) = matched else {
+            self.remember_wrong(attempt);
+            return Ok(None);
+        };
+
         give_back();
         count("right");
-        self.remember(*keyed);
-        self.remember(self.keyed_by_network(name, &user.password_hash, from));
-        Ok(())
+        self.remember(self.keyed(name, password, hash));
+        self.remember(self.keyed_by_network(name, hash, from));
+        Ok(Some(hash))
     }
 
     /// Checks HTTP Basic credentials against `AdminPassword`, before the cluster has stored it.
@@ -231,57 +319,77 @@ impl Verifier {
                 return Err(Error::unauthorized("send the configured administrator's name and password as HTTP Basic"));
             }
         };
-        let (keyed, from) = (self.keyed(&name, &given, ""), Network::of(from));
+        let keyed = self.keyed(&name, &given, "");
         if self.was_right(&keyed, EXEMPTION_LIFETIME) {
             return Ok(Principal::admin());
         }
-        self.attempt(&name, from)?;
+
+        let network = Network::of(from);
+        self.check_guesses(&name, network)?;
         // Comparing hashes reveals neither the length nor a prefix of the password.
         if name == ADMIN && blake3::hash(given.as_bytes()) == blake3::hash(password.as_bytes()) {
-            self.attempts.give_back(&name, from);
             self.remember(keyed);
             return Ok(Principal::admin());
         }
-        Err(self.refuse(from))
+
+        let attempt = self.keyed_attempt(&name, &given, &[], network);
+        if !self.is_repeat(&attempt) {
+            self.count_guess(&name, network)?;
+            self.remember_wrong(attempt);
+        }
+        Err(self.reject(&name, from))
     }
 
-    /// Checks a proof of the password whose hash is `stored_hash`, under the same limits on guessing. The limits do not stop
-    /// a correct proof from a network where that password was recently correct.
+    /// Admits a correct proof of the password whose hash is `stored_hash`. The limits on guessing do not stop it on a
+    /// network where that password was recently correct.
     ///
     /// # Errors
-    /// `unauthorized` if `check` gives nothing, or `busy` after too many wrong passwords.
-    pub fn throttled<T>(
-        &self,
-        name: &str,
-        stored_hash: &str,
-        address: IpAddr,
-        check: impl FnOnce() -> Option<T>,
-    ) -> Result<T> {
+    /// `busy` after too many guesses.
+    pub fn accept_proof(&self, name: &str, stored_hash: &str, address: IpAddr) -> Result<()> {
         let from = Network::of(address);
         let keyed = self.keyed_by_network(name, stored_hash, from);
-        let proved = check();
-        if proved.is_none() || !self.was_right(&keyed, EXEMPTION_LIFETIME) {
-            self.attempt(name, from)?;
-            if proved.is_some() {
-                self.attempts.give_back(name, from);
-            }
+        if !self.was_right(&keyed, EXEMPTION_LIFETIME) {
+            self.check_guesses(name, from)?;
         }
-        proved.inspect(|_| self.remember(keyed)).ok_or_else(|| self.refuse(from))
+        self.remember(keyed);
+        Ok(())
     }
 
-    fn attempt(&self, name: &str, from: Network) -> Result<()> {
-        let Err(wait) = self.attempts.take(name, from) else { return Ok(()) };
-        count("slowed");
-        self.note_wrong(from);
-        let seconds = wait.as_secs() + 1;
-        let message = format!("too many wrong passwords from {from}: retry in {seconds} s");
-        Err(Error::busy(message).with_retry_after(seconds))
+    /// Counts a wrong proof, and returns its error. Proofs hide repeats, so each is a guess unless it `is_stale`: a proof of
+    /// a previous password. That is tested only while a guess is allowed, so it cannot be used to guess faster.
+    pub fn reject_proof(&self, name: &str, address: IpAddr, is_stale: impl FnOnce() -> bool) -> Error {
+        let from = Network::of(address);
+        let counted = self
+            .check_guesses(name, from)
+            .and_then(|()| if is_stale() { Ok(()) } else { self.count_guess(name, from) });
+        counted.err().unwrap_or_else(|| self.reject(name, address))
     }
 
-    fn refuse(&self, from: Network) -> Error {
+    /// Counts a failure, and returns the error for a wrong password: `unauthorized`, or `busy` after too many.
+    pub fn reject(&self, name: &str, address: IpAddr) -> Error {
+        let from = Network::of(address);
+        if let Err(wait) = self.failures.take(name, from) {
+            return self.throttle(from, wait);
+        }
         count("wrong");
         self.note_wrong(from);
         Error::unauthorized("wrong user name or password")
+    }
+
+    fn count_guess(&self, name: &str, from: Network) -> Result<()> {
+        self.guesses.take(name, from).map_err(|wait| self.throttle(from, wait))
+    }
+
+    /// Fails unless another guess is allowed.
+    fn check_guesses(&self, name: &str, from: Network) -> Result<()> {
+        self.guesses.check(name, from).map_err(|wait| self.throttle(from, wait))
+    }
+
+    fn throttle(&self, from: Network, wait: Duration) -> Error {
+        count("slowed");
+        self.note_wrong(from);
+        let seconds = wait.as_secs() + 1;
+        Error::busy(format!("too many wrong passwords from {from}: retry in {seconds} s")).with_retry_after(seconds)
     }
 
     fn note_wrong(&self, from: Network) {
@@ -292,6 +400,26 @@ impl Verifier {
 
     fn was_right(&self, keyed: &CacheKey, within: Duration) -> bool {
         self.right.lock().get(keyed).is_some_and(|at| at.elapsed() < within)
+    }
+
+    /// The one of `hashes` for which `password` was correct within the given time.
+    fn recently_right<'a>(&self, name: &str, password: &str, hashes: &[&'a str], within: Duration) -> Option<&'a str> {
+        hashes.iter().copied().find(|hash| self.was_right(&self.keyed(name, password, hash), within))
+    }
+
+    /// Whether an attempt is known to be wrong. It is then remembered for longer.
+    fn is_repeat(&self, attempt: &CacheKey) -> bool {
+        self.known_wrong.lock().get_mut(attempt).map(|sent| *sent = Instant::now()).is_some()
+    }
+
+    fn remember_wrong(&self, attempt: CacheKey) {
+        let mut known_wrong = self.known_wrong.lock();
+        if known_wrong.len() >= MAX_WRONG
+            && let Some(oldest) = known_wrong.iter().min_by_key(|(_, sent)| **sent).map(|(key, _)| *key)
+        {
+            known_wrong.remove(&oldest);
+        }
+        known_wrong.insert(attempt, Instant::now());
     }
 
     fn remember(&self, keyed: CacheKey) {
@@ -317,6 +445,12 @@ impl Verifier {
         self.digest(&["proof", name, stored_hash, &from.to_string()])
     }
 
+    /// The key of a wrong password. It depends on the hashes, because a change may make the password correct, and on the
+    /// network, so that timing does not reveal what the clients of another one send.
+    fn keyed_attempt(&self, name: &str, password: &str, hashes: &[&str], from: Network) -> CacheKey {
+        self.digest(&["wrong", name, password, &hashes.concat(), &from.to_string()])
+    }
+
     fn digest(&self, parts: &[&str]) -> CacheKey {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         for part in parts {
@@ -336,32 +470,27 @@ mod tests {
         Verifier::new(Arc::default(), &Environment::system())
     }
 
-    async fn user(password: &str, rev: u64) -> User {
-        let password_hash = verifier().hash(password).await.unwrap();
-        User {
-            roles: crate::state::Roles::admin().into(),
-            password_hash,
-            rev,
-            changed: rev,
-            created: None,
-            revoked: vec![],
-            outlasted: Default::default(),
-            first_password_id: None,
-        }
+    async fn hash(password: &str) -> String {
+        verifier().hash(password).await.unwrap()
+    }
+
+    async fn log_in(verifier: &Verifier, name: &str, password: &str, hash: &str, from: IpAddr) -> Result<()> {
+        let matched = verifier.verify(name, password, &[hash], from).await?;
+        matched.map(drop).ok_or_else(|| verifier.reject(name, from))
     }
 
     #[tokio::test]
     async fn who_guesses_holds_up_neither_who_was_right_lately_nor_another_user() {
         let verifier = verifier();
-        let (admin, ann) = (user("correct horse", 1).await, user("battery staple", 2).await);
+        let (admin, ann) = (hash("correct horse").await, hash("battery staple").await);
         let here = "127.0.0.1".parse().unwrap();
-        verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
+        log_in(&verifier, "admin", "correct horse", &admin, here).await.unwrap();
         // The bucket drains while each check runs, so more than ten guesses may pass before one is throttled.
         let mut wrong = 0;
         while wrong < 40 {
             let from = format!("127.0.{wrong}.1").parse().unwrap();
             let guess = format!("guess {wrong}");
-            match verifier.verify("admin", &guess, Some(&admin), from).await.unwrap_err().code() {
+            match log_in(&verifier, "admin", &guess, &admin, from).await.unwrap_err().code() {
                 ErrorCode::Unauthorized => wrong += 1,
                 code => {
                     assert_eq!(code, ErrorCode::Busy);
@@ -370,16 +499,16 @@ mod tests {
             }
         }
         assert!((10..40).contains(&wrong), "{wrong}");
-        verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
-        verifier.verify("ann", "battery staple", Some(&ann), here).await.unwrap();
+        log_in(&verifier, "admin", "correct horse", &admin, here).await.unwrap();
+        log_in(&verifier, "ann", "battery staple", &ann, here).await.unwrap();
         // Once its cache entry expires, the correct password is hashed again, but is exempt from throttling.
         for at in verifier.right.lock().values_mut() {
             *at -= CACHE_LIFETIME;
         }
-        verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
+        log_in(&verifier, "admin", "correct horse", &admin, here).await.unwrap();
         // After a password change, the old password counts as a wrong guess.
-        let changed = User { rev: 3, ..user("another one", 3).await };
-        let error = verifier.verify("admin", "correct horse", Some(&changed), here).await.unwrap_err();
+        let changed = hash("another one").await;
+        let error = log_in(&verifier, "admin", "correct horse", &changed, here).await.unwrap_err();
         assert!(matches!(error.code(), ErrorCode::Busy | ErrorCode::Unauthorized), "{error}");
         assert!(verifier.turns.lock().is_empty());
     }
@@ -387,12 +516,57 @@ mod tests {
     #[tokio::test]
     async fn the_same_right_password_many_times_at_once_is_checked_once() {
         let verifier = verifier();
-        let admin = user("correct horse", 1).await;
+        let admin = hash("correct horse").await;
         let from = "192.0.2.1".parse().unwrap();
-        let all = (0..100).map(|_| verifier.verify("admin", "correct horse", Some(&admin), from));
+        let all = (0..100).map(|_| log_in(&verifier, "admin", "correct horse", &admin, from));
         for checked in futures_util::future::join_all(all).await {
             checked.unwrap();
         }
-        assert!(!verifier.attempts.is_suspect(Network::of(from)) && verifier.turns.lock().is_empty());
+        assert!(!verifier.guesses.is_suspect(Network::of(from)) && verifier.turns.lock().is_empty());
+    }
+
+    #[tokio::test]
+    async fn one_computation_checks_both_passwords() {
+        let verifier = verifier();
+        let from = "192.0.2.1".parse().unwrap();
+        let old = hash("correct horse").await;
+        let new = verifier.hash_like("battery staple", &old).await.unwrap();
+        assert_eq!(verifier.hash_like("correct horse", &new).await.unwrap(), old);
+
+        for (password, expected) in [("battery staple", Some(&*new)), ("correct horse", Some(&*old)), ("other", None)] {
+            assert_eq!(verifier.verify("eva", password, &[&new, &old], from).await.unwrap(), expected);
+        }
+        assert_eq!(verifier.verify("eva", "correct horse", &[&new], from).await.unwrap(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stale_proofs_get_the_replies_of_guesses_but_use_up_none() {
+        let from = "192.0.2.1".parse().unwrap();
+        let replies = |verifier: &Verifier, is_stale: bool| -> Vec<String> {
+            (0..30).map(|_| verifier.reject_proof("eva", from, || is_stale).to_string()).collect()
+        };
+        let stale = verifier();
+        let guessed = verifier();
+        assert_eq!(replies(&stale, true), replies(&guessed, false));
+        stale.accept_proof("eva", "hash", from).unwrap();
+        assert_eq!(guessed.accept_proof("eva", "hash", from).unwrap_err().code(), ErrorCode::Busy);
+
+        // Without an allowance, a proof is not compared with the previous password.
+        guessed.reject_proof("eva", from, || panic!("an unlimited oracle"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn repeats_keep_no_one_out_before_the_configured_password_is_stored() {
+        use base64::Engine as _;
+
+        let from = "192.0.2.1".parse().unwrap();
+        let send = |verifier: &Verifier, password: &str| {
+            let encoded = base64::engine::general_purpose::STANDARD.encode(format!("admin:{password}"));
+            verifier.verify_configured(Some(&format!("Basic {encoded}")), "correct horse", from).is_ok()
+        };
+        let stale = verifier();
+        let guessed = verifier();
+        assert!((0..30).all(|n| !send(&stale, "outdated") && !send(&guessed, &format!("guess {n}"))));
+        assert!(send(&stale, "correct horse") && !send(&guessed, "correct horse"));
     }
 }

@@ -12,7 +12,7 @@ use crate::state::{ALL_DATABASES, AuthContext, Authorization, BuiltInRole, Permi
 pub struct Principal {
     pub name: String,
     pub roles: Arc<Roles>,
-    /// [`User::rev`], as this node knows it; 0 in protected mode.
+    /// [`User::login_rev`], as this node knows it; 0 in protected mode.
     pub rev: u64,
     /// The id of the token that authenticated the request, if any.
     pub token: Option<String>,
@@ -49,14 +49,15 @@ impl Principal {
         }
     }
 
-    pub(super) fn of(name: &str, user: &User) -> Self {
-        Principal {
+    /// The caller who has logged in with a password of `user`; `None` if that login has ended.
+    pub(super) fn of(name: &str, user: &User, password_id: &str) -> Option<Self> {
+        Some(Principal {
             name: name.to_owned(),
             roles: user.roles.clone(),
-            rev: user.rev,
+            rev: user.login_rev(password_id)?,
             token: None,
-            authorization: Authorization::of(user),
-        }
+            authorization: Authorization::of(user, password_id),
+        })
     }
 
     /// The credentials that a command carries, so that the leader and `apply` can check them again.

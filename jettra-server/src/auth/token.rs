@@ -130,14 +130,14 @@ pub fn check(state: &State, token: &str, now: u64) -> Result<Valid> {
     Ok(Valid { id: content.id, user: content.user, user_rev: content.rev, listed, issued: content.issued, ends })
 }
 
-/// The tokens that this node has recently begun to renew, so that concurrent requests renew a token only once.
+/// The records that this node has recently begun to renew, so that concurrent requests renew each only once.
 #[derive(Default)]
 pub struct Renewals {
     begun: Mutex<HashMap<String, u64>>,
 }
 
 impl Renewals {
-    /// Claims the renewal of the token `id`. Returns false if it was claimed recently, or if the table is full.
+    /// Claims the renewal of the record `id`. Returns false if it was claimed recently, or if the table is full.
     pub fn begin(&self, id: &str, now: u64) -> bool {
         const AGAIN_MS: u64 = 30_000;
         let mut begun = self.begun.lock();

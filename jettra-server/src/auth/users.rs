@@ -1,14 +1,13 @@
 //! Creates, changes and deletes users.
 
-use super::{ADMIN, Auth, Principal, RoleChange, password};
+use super::{ADMIN, Auth, OldPasswordOptions, Principal, RoleChange, password};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
-use crate::state::{Command, NewUser, Op, Permission, RequestKey, Roles, User};
+use crate::limits;
+use crate::state::{Command, NewUser, OldPassword, Op, Permission, RequestKey, Roles, User};
 
-/// Only administrators create users beyond this number.
-const MAX_USERS: usize = 10_000;
 const MAX_NAME_CHARS: usize = 128;
 /// The name is part of the key under which a user's idempotent requests are stored.
 const MAX_NAME_BYTES: usize = 256;
@@ -23,6 +22,7 @@ pub struct UserChange {
     pub password: Option<String>,
     /// Whether the user's connections, tokens and running requests must stay valid.
     pub keeps_connections: bool,
+    pub old_password: OldPasswordOptions,
 }
 
 impl UserChange {
@@ -43,6 +43,9 @@ impl UserChange {
         }
         let secret = self.password.as_deref().ok_or_else(|| Error::bad_request("password is missing"))?;
         password::check_fitness("password", secret)?;
+        if self.old_password.check(true)? != OldPassword::Replace {
+            return Err(Error::bad_request("a new user has no old password to retain: omit the option"));
+        }
         self.roles.apply(None, level)
     }
 
@@ -50,7 +53,8 @@ impl UserChange {
     fn keeps_logins(&self, old: &Roles, new: &Roles, level: u64) -> Result<bool> {
         let loses_nothing = || old.list().iter().all(|grant| new.covers(grant));
         if !self.keeps_connections {
-            let is_grant = self.roles.has_grants() && self.password.is_none();
+            let is_grant =
+                self.roles.has_grants() && self.password.is_none() && self.old_password.discard != Some(true);
             return Ok(is_grant && level >= feature::DATABASE_ROLES && loses_nothing());
         }
 
@@ -93,8 +97,8 @@ impl Auth {
         let state = self.cluster.state()?;
         let roles = change.check_new(name, state.feature_level())?;
         check_manager(caller, name, &roles)?;
-        if state.users().len() >= MAX_USERS && !caller.roles.is_admin() {
-            return Err(Error::forbidden(format!("the cluster has {MAX_USERS} users: ask an administrator")));
+        if state.users().len() >= limits::USERS && !caller.roles.is_admin() {
+            return Err(Error::forbidden(format!("the cluster has {} users: ask an administrator", limits::USERS)));
         }
         if name == ADMIN && !roles.is_admin() && self.is_protected_mode() {
             return Err(Error::bad_request(format!(
@@ -122,6 +126,7 @@ impl Auth {
         name: &str,
         change: UserChange,
     ) -> Result<()> {
+        let old_password = change.old_password.check(change.password.is_some())?;
         let mut new_hash = None;
         let mut permit = None;
         loop {
@@ -134,9 +139,11 @@ impl Auth {
             if !roles.list().is_empty() {
                 check_manager(caller, name, &roles)?;
             }
-            if let Some(secret) = change.password.as_ref().filter(|_| new_hash.is_none()) {
+            // The hash of a retaining change depends on the current one.
+            let needs_hash = new_hash.is_none() || old_password != OldPassword::Replace;
+            if let Some(secret) = change.password.as_ref().filter(|_| needs_hash) {
                 password::check_fitness("password", secret)?;
-                new_hash = Some(self.verifier.hash(secret).await?);
+                new_hash = Some(self.hash_new(secret, &old.password_hash, old_password).await?);
             }
 
             let user = NewUser {
@@ -144,6 +151,7 @@ impl Auth {
                 keeps_logins: change.keeps_logins(&old.roles, &roles, level)?,
                 roles: roles.into(),
                 password_hash: new_hash.clone().unwrap_or(old.password_hash),
+                old_password,
             };
             let op = Op::SetUser { user, only_if_no_admin: false, expected: Some(old.changed) };
             match self.run(call.clone(), op).await {

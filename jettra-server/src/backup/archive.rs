@@ -14,13 +14,15 @@
 //! The hash in a name covers the history, so a copy of the cluster cannot overwrite a segment with different records.
 
 use std::io::{self, Read, Write};
+use std::ops::Range;
 
 use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use serde::{Deserialize, Serialize};
 
 use super::file::moment;
 use super::outage::Retries;
-use super::repository::Repository;
+use super::repository::{CONCURRENCY, Repository};
 use crate::state::{ClockErrors, Fingerprint, Redo};
 use crate::sys::age_key::{Identities, MAX_HEADER_BYTES, Recipients};
 use crate::sys::task;
@@ -30,7 +32,9 @@ pub const ARCHIVE: &str = "_archive_";
 const FORMAT: u8 = 1;
 const ENCRYPTED_FORMAT: u8 = 2;
 const HEAD: &str = "head.json";
-const MAX_HEAD_BYTES: u64 = 4 << 10;
+const MAX_HEAD_BYTES: u64 = 12 << 10;
+/// The number of segments that the head names: those of about two minutes of steady writes.
+pub const MAX_RECENT_SEGMENTS: usize = 64;
 /// A segment takes no further record after this many bytes.
 pub const SEGMENT_BYTES: usize = 8 << 20;
 /// More than one revision can add to a segment. It limits the memory that a file can claim.
@@ -76,6 +80,9 @@ pub struct HeadFile {
     /// A restore needs them here, because it stops before the records that reveal a clock error.
     #[serde(default, skip_serializing_if = "ClockErrors::is_empty")]
     pub clock_errors: ClockErrors,
+    /// The names of the newest segments, oldest first, which a late listing may omit. From feature level 13.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recent: Vec<String>,
 }
 
 /// Why a segment could not be read.
@@ -193,8 +200,9 @@ impl Archive {
         Ok(self.folder.read(HEAD, 0..MAX_HEAD_BYTES).await?.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 
-    pub async fn set_head(&self, head: Head, clock_errors: &ClockErrors) -> Result<(), String> {
-        let file = HeadFile { head, clock_errors: clock_errors.clone() };
+    pub async fn set_head(&self, head: Head, clock_errors: &ClockErrors, recent: &[String]) -> Result<(), String> {
+        debug_assert!(recent.len() <= MAX_RECENT_SEGMENTS);
+        let file = HeadFile { head, clock_errors: clock_errors.clone(), recent: recent.to_vec() };
         self.folder.write(HEAD, serde_json::to_vec(&file).map_err(|e| e.to_string())?.into()).await
     }
 
@@ -203,9 +211,39 @@ impl Archive {
         Ok(self.folder.list("").await?.iter().filter_map(|(name, bytes)| Segment::parse(name, *bytes)).collect())
     }
 
-    /// Stores consecutive records that lead to `end`, if there are any. The caller moves the head afterwards.
-    pub async fn store(&self, records: Vec<Redo>, end: Point, recipients: Recipients) -> Result<(), String> {
-        let (Some(first), Some(last)) = (records.first().cloned(), records.last().cloned()) else { return Ok(()) };
+    /// Adds the segments that `head` names and that exist to the listed `segments`.
+    ///
+    /// Returns the revisions between the end of the listing and the named segments. They may be lost or merely not
+    /// listed yet. Any other revision up to the head that `segments` lack is lost.
+    pub async fn add_unlisted(&self, segments: &mut Vec<Segment>, head: &HeadFile) -> Result<Range<u64>, String> {
+        if let Repository::Directory(_) = self.folder {
+            return Ok(0..0);
+        }
+        let listed_end = segments.iter().map(|segment| segment.end.rev).max().unwrap_or(0);
+        let mut named: Vec<Segment> = head.recent.iter().filter_map(|name| Segment::parse(name, 0)).collect();
+        let named_start = named.iter().map(|segment| segment.first).min().unwrap_or(head.head.rev.saturating_add(1));
+
+        named.retain(|one| !segments.iter().rev().any(|listed| Segment { bytes: 0, ..*listed } == *one));
+        let find = |segment: Segment| async move {
+            let size = self.folder.unlisted_size(&segment.name()).await?;
+            Ok::<_, String>(size.map(|bytes| Segment { bytes, ..segment }))
+        };
+        let found: Vec<_> = futures_util::stream::iter(named).map(find).buffered(CONCURRENCY).try_collect().await?;
+
+        segments.extend(found.into_iter().flatten());
+        segments.sort_by_key(|segment| (segment.first, segment.end));
+        Ok(listed_end.saturating_add(1)..named_start)
+    }
+
+    /// Stores consecutive records that lead to `end`, if there are any, and returns the name of their segment.
+    /// The caller moves the head afterwards.
+    pub async fn store(
+        &self,
+        records: Vec<Redo>,
+        end: Point,
+        recipients: Recipients,
+    ) -> Result<Option<String>, String> {
+        let (Some(first), Some(last)) = (records.first().cloned(), records.last().cloned()) else { return Ok(None) };
         debug_assert_eq!(last.rev, end.rev);
 
         let encode = move || {
@@ -214,7 +252,8 @@ impl Archive {
         };
         let encoded = task::spawn_blocking(encode).await;
         let (name, file) = encoded.map_err(io::Error::other).flatten().map_err(|e| e.to_string())?;
-        self.folder.write(&name, file).await
+        self.folder.write(&name, file).await?;
+        Ok(Some(name))
     }
 
     /// The verified records of a segment.

@@ -21,7 +21,7 @@
 //! - [`repository`], [`bucket`], [`names`]: where scheduled backups are stored, and under which names
 //! - [`archive`], [`recovery`]: the changes between them, and the way from a backup to a later point
 //! - [`timeline`], [`chain`]: keep the histories of a cluster and its copies apart
-//! - [`outage`]: the retries of a restore
+//! - [`outage`]: the retries of a restore or an upload
 //! - [`space`], [`status`]: the disk reserve; the last observations of the repository
 //! - [`file`], `write`: reading and writing such a file; `output`: syncing it as it grows
 //! - [`shelf`]: a node's backup directory, and the backup in progress

@@ -1,7 +1,7 @@
 //! Point-in-time recovery from a repository: the choice of a full backup, and the archived revisions that follow it.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use futures_util::StreamExt as _;
 use tokio::runtime::Handle;
@@ -13,6 +13,9 @@ use super::outage::{Retries, unavailable};
 use super::repository::{CONCURRENCY, Repository};
 use crate::state::{ClockErrors, ClockReading, Neighbours, Redo, RestorePoint, When};
 use crate::sys::age_key::Identities;
+
+/// A listing is taken to be current if the head is older than this.
+const MAX_LISTING_LAG_MS: u64 = 3_600_000;
 
 /// A full backup in a repository.
 #[derive(Clone)]
@@ -58,6 +61,8 @@ pub struct Inventory {
     head: Option<Head>,
     clock_errors: ClockErrors,
     segments: Vec<Segment>,
+    /// The revisions whose segments the store may not have listed yet.
+    maybe_unlisted: Range<u64>,
     /// Whether [`Self::roll_forward`] passes over the segments that it cannot decrypt. Only for a verification.
     pub skips_locked: bool,
 }
@@ -116,8 +121,17 @@ impl Inventory {
         let archive = Archive::new(repository, tag);
         let file = retries.run(|| archive.head_file()).await.map_err(|error| unavailable(&error))?;
         let head = file.as_ref().map(|file| file.head);
+        let list = || async {
+            let mut segments = archive.segments().await?;
+            let maybe_unlisted = match &file {
+                Some(file) => archive.add_unlisted(&mut segments, file).await?,
+                None => 0..0,
+            };
+            Ok((segments, maybe_unlisted))
+        };
+        let (segments, maybe_unlisted) = retries.run(list).await?;
+
         let clock_errors = file.map(|file| file.clock_errors).unwrap_or_default();
-        let segments = retries.run(|| archive.segments()).await?;
         Ok(Inventory {
             bases,
             unreadable,
@@ -126,6 +140,7 @@ impl Inventory {
             head,
             clock_errors,
             segments,
+            maybe_unlisted,
             skips_locked: false,
         })
     }
@@ -282,7 +297,19 @@ impl Inventory {
                 ReadError::Lost(error) => why = error,
             }
         }
+        if self.may_be_listed_late(progress.reached.rev + 1) {
+            return Err(format!(
+                "{why}, or the store has not listed it yet: run the command again in a few minutes; the last \
+                 restorable time is {} until then",
+                progress.reached
+            ));
+        }
         Err(stopped(&why, progress.reached))
+    }
+
+    fn may_be_listed_late(&self, rev: u64) -> bool {
+        let is_recent = |head: Head| crate::sys::clock::now_ms().abs_diff(head.time) < MAX_LISTING_LAG_MS;
+        self.maybe_unlisted.contains(&rev) && self.head.is_some_and(is_recent)
     }
 
     /// Why a recovery that cannot continue after `reached` is incomplete, if it is.
@@ -395,7 +422,11 @@ mod tests {
         for (own, other, last) in [(&histories[0], &histories[1], 7), (&histories[1], &histories[0], 9)] {
             let fingerprint = Fingerprint { chain: own[last].hash(), event: 0 };
             runtime
-                .block_on(archive.set_head(Head { rev: last as u64, time: 100, fingerprint }, &ClockErrors::default()))
+                .block_on(archive.set_head(
+                    Head { rev: last as u64, time: 100, fingerprint },
+                    &ClockErrors::default(),
+                    &[],
+                ))
                 .unwrap();
             let inventory = runtime.block_on(Inventory::read(&repository, "tag", None, &Retries::default())).unwrap();
             let base = base_at(2, own[2].hash());
@@ -431,7 +462,7 @@ mod tests {
                     .unwrap();
             }
             archive
-                .set_head(Head { rev: 9, time: 500, fingerprint: Fingerprint::default() }, &ClockErrors::default())
+                .set_head(Head { rev: 9, time: 500, fingerprint: Fingerprint::default() }, &ClockErrors::default(), &[])
                 .await
                 .unwrap();
             let names = archive.folder.list("").await.unwrap().into_keys();

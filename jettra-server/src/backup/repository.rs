@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 
 use super::bucket::Bucket;
 use super::file::Manifest;
-use super::outage::Retries;
+use super::outage::{Retries, is_outage};
 use crate::sys::files;
 use crate::sys::task;
 
@@ -55,6 +55,26 @@ impl Repository {
                 files.retain(|name, _| name.starts_with(beginning));
                 Ok(files)
             }
+        }
+    }
+
+    /// The size of a file that a listing has omitted, if the file exists nevertheless. Some stores list new files late.
+    ///
+    /// # Errors
+    /// Only an outage. After any other failure, the listing stands.
+    pub async fn unlisted_size(&self, name: &str) -> Result<Option<u64>, String> {
+        let Repository::Bucket(bucket) = self else { return Ok(None) };
+        match bucket.size(name).await {
+            Err(error) if !is_outage(&error) => Ok(None),
+            result => result,
+        }
+    }
+
+    /// The size of a file, if it exists.
+    pub async fn find(&self, name: &str) -> Result<Option<u64>, String> {
+        match self.list(name).await?.remove(name) {
+            Some(size) => Ok(Some(size)),
+            None => self.unlisted_size(name).await,
         }
     }
 

@@ -132,12 +132,15 @@ impl BackupDirectory {
         Some(std::fs::metadata(self.path(name).ok()?).ok()?.len())
     }
 
-    /// Deletes a backup that is no longer needed here.
-    pub async fn remove(&self, name: &str) {
-        if let Ok(path) = self.path(name)
-            && let Err(error) = tokio::fs::remove_file(&path).await
-        {
-            tracing::warn!(path = %path.display(), %error, "failed to remove a backup");
+    /// Deletes a backup that is no longer needed here, unless another node that shares the directory has done so.
+    pub async fn remove(&self, name: &str) -> std::result::Result<(), String> {
+        let Ok(path) = self.path(name) else { return Ok(()) };
+        match tokio::fs::remove_file(&path).await {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                tracing::warn!(path = %path.display(), %error, "failed to remove a backup");
+                Err(format!("{name}: {error}"))
+            }
+            _ => Ok(()),
         }
     }
 

@@ -40,6 +40,7 @@ impl Source {
                 let split = url.rsplit_once('/').filter(|(_, name)| name.ends_with(".zip"));
                 let bucket =
                     Bucket::open(split.map_or(url, |(folder, _)| folder)).map_err(|why| format!("{url}: {why}"))?;
+                bucket.warnings().iter().for_each(|warning| warn(warning));
                 (Repository::Bucket(bucket), split.map(|(_, name)| name.into()))
             }
             None if location.is_dir() => (Repository::Directory(location.to_owned()), None),
@@ -55,7 +56,7 @@ impl Source {
             return Backup::open(file).map(Some);
         }
         let name = file.to_string_lossy();
-        let size = self.request(|| self.repository.list(&name))?.remove(&*name);
+        let size = self.request(|| self.repository.find(&name))?;
         self.fetch(&name, size.ok_or_else(|| format!("{}/{name} does not exist", self.repository))?).map(Some)
     }
 

@@ -11,6 +11,8 @@ use super::archive::Point;
 const TOLERATED_OUTAGE: Duration = Duration::from_secs(6);
 /// The time in which uploads must catch up with the writes.
 const TOLERATED_LAG: Duration = Duration::from_secs(30);
+/// The leader of an idle cluster keeps the end of the archive younger than this.
+const MAX_END_AGE_MS: u64 = 10_000;
 
 #[derive(Debug, Clone, Default)]
 pub struct Observed {
@@ -23,6 +25,12 @@ pub struct Observed {
     /// Since when this node has been working on the archive without catching up.
     pub archiving_since: Option<Instant>,
     pub backlog_bytes: u64,
+    /// Whether a client has requested the end of the archive since the head was last read.
+    pub is_head_wanted: bool,
+    /// Whether this node has skipped its last read of the head, because the cluster is idle.
+    pub is_paused: bool,
+    /// The `AWS_*` variables without an effect, once a bucket has been opened.
+    pub bucket_warnings: Vec<String>,
 }
 
 impl Observed {
@@ -31,6 +39,11 @@ impl Observed {
         let failure = self.archive_failure.as_ref().filter(|(since, _)| *since + TOLERATED_OUTAGE <= now);
         let lags = self.archiving_since.is_some_and(|since| since + TOLERATED_LAG <= now);
         failure.map(|(_, why)| why.as_str()).or(lags.then_some("it hangs, or is too slow for the rate of writes"))
+    }
+
+    /// Whether [`Self::archived`] is too old only because this node has paused.
+    pub fn awaits_head(&self, now_ms: u64) -> bool {
+        self.is_paused && self.archived.is_some_and(|end| end.time + MAX_END_AGE_MS <= now_ms)
     }
 
     /// The size of a backup's copy in the bucket, if there is one.

@@ -428,6 +428,7 @@ impl Importer<'_> {
             }
             let change = UserChange {
                 keeps_connections: false,
+                old_password: crate::auth::OldPasswordOptions::default(),
                 roles: crate::auth::RoleChange {
                     role: user["role"].as_str().map(str::to_owned),
                     databases: serde_json::from_value(user["allowed_dbs"].clone()).ok(),

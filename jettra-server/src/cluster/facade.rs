@@ -25,7 +25,7 @@ use super::status::samples::Sample;
 use super::tasks::digests::{DigestAnswer, DigestRequest, digests};
 use super::tasks::missing_backups::{check_backups, replace_missing_backups};
 use super::tasks::sampler::{SamplesResponse, samples_for_peer};
-use super::tasks::schedule::{Logged, backup_schedule, backup_warnings};
+use super::tasks::schedule::{Logged, backup_schedule, backup_warnings, what};
 use crate::error::Result;
 use crate::raft::{Committed, Consensus};
 use crate::state::{AuthContext, Command, State};
@@ -241,6 +241,14 @@ impl Cluster {
     /// `unavailable` while the node is not a member.
     pub async fn backup_schedule(self: &Arc<Self>) -> Result<(BackupSchedule, Vec<Logged>)> {
         backup_schedule(&self.tasks).await
+    }
+
+    /// The start of the names of the backups that the schedule's retention covers.
+    ///
+    /// # Errors
+    /// `unavailable` while the node is not a member.
+    pub fn scheduled_backup_prefix(&self) -> Result<String> {
+        Ok(format!("{}_", what(&*self.consensus()?)))
     }
 
     /// A sentence for each recent reduction of the backup schedule that has not been acknowledged.

@@ -44,6 +44,8 @@ pub enum Cause {
     NeedsMemory,
     /// The deadline has passed before the request started, so nothing was applied.
     NotStarted,
+    /// An erasure has removed the stored result of an earlier attempt, or the text of its error.
+    Erased,
 }
 
 impl Cause {
@@ -65,6 +67,7 @@ impl Cause {
             Self::NeedsRestart => "needsRestart",
             Self::NeedsMemory => "needsMemory",
             Self::NotStarted => "notStarted",
+            Self::Erased => "erased",
             Self::TransferFailed => "transferFailed",
         }
     }

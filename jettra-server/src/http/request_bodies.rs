@@ -22,6 +22,15 @@ pub struct DatabaseOptions {
     pub insertion_order: Option<bool>,
 }
 
+/// The documents to erase.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct EraseRequest {
+    /// 1 to 1,000 ids, each as the parameter `id` of other routes takes it.
+    pub ids: Vec<String>,
+}
+
 /// A new log level.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -320,8 +329,8 @@ pub struct ChangePasswordRequest {
     pub username: Option<String>,
     /// The current password. Required for the caller's own password, except when setting the first one.
     pub old_password: Option<String>,
-    /// The new password, 8 to 1024 bytes.
-    pub new_password: String,
+    /// The new password, 8 to 1024 bytes. Required, except with `discard_old_password`.
+    pub new_password: Option<String>,
     /// Keeps the user's tokens, logged-in connections and running requests valid.
     pub keep_connections: Option<bool>,
 }

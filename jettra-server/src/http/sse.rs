@@ -43,6 +43,11 @@ fn change(changed: &Changed) -> Bytes {
         Change::Deleted { id } | Change::Expired { id } => (ChangeOp::Delete, for_client(id), None),
         // Watchers do not receive these.
         Change::Defined => return Bytes::new(),
+        // Clients skip a named event that they do not know.
+        Change::Erased => {
+            let data = serde_json::json!({ "db": changed.db, "col": changed.col, "rev": changed.position.rev });
+            return event("erased", Some(changed.position), &data);
+        }
         Change::Dropped => (ChangeOp::DeleteCollection, None, None),
         Change::Renamed { db, col } => {
             (ChangeOp::RenameCollection, None, Some(CollectionPath { db: db.clone(), col: col.clone() }))

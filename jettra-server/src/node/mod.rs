@@ -208,7 +208,7 @@ async fn join_and_serve(
     lifecycle.set_started();
     let Some(joined) = joined else { return Ok(()) };
     joined.map_err(StartError::Start)?;
-    cluster.keep("the setup of the configured password", service.auth.clone().set_configured_password());
+    cluster.keep("the check of the configured password", service.auth.clone().follow_configured_password());
 
     let mut stopped = cluster.stopped();
     let stopped = async { stopped.wait_for(|s| *s != Stop::Running).await.map(|s| s.clone()) };

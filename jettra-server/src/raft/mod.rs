@@ -89,7 +89,7 @@ pub use backend::{Backend, SystemBackend};
 pub use consensus::{Committed, Consensus, NotLeader, RaftStatus, Replication, Settings};
 pub use contact::Cause;
 pub use history::History;
-pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
+pub use log::{ClosedChunk, LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;
 pub use retention::LogGrowth;
 pub use state_dir::{

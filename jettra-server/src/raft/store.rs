@@ -157,6 +157,17 @@ impl StateStore {
         corrupt.try_for_each(|number| disk.remove_dir_all(&self.dir.join(number.to_string())))
     }
 
+    /// Whether the directory has a store that is replaced or still arriving. If not, the removal of earlier ones is
+    /// durable. Blocks.
+    pub(crate) fn has_other_stores(&self) -> io::Result<bool> {
+        let disk = &*self.environment.disk;
+        let current = self.generation();
+        if generations(&self.dir, disk)? != [current] {
+            return Ok(true);
+        }
+        disk.sync_parent(&self.dir.join(current.to_string())).map(|()| false)
+    }
+
     /// The number of the store in use.
     pub(crate) fn generation(&self) -> u64 {
         self.current.read().0

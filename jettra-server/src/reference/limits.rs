@@ -53,6 +53,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("The same for the name of a `bson` database", Bytes(Private("document/names.rs", "MAX_BSON_DATABASE_BYTES"))),
         ("Size of the name of a database or collection", Bytes(size(crate::document::names::MAX_NAME_BYTES))),
         ("Documents in a bulk write, or in an update or delete of many", Count(Reported("bulkDocuments"))),
+        ("Ids in one erasure", Count(size(crate::service::admin::erasure::MAX_ERASED_IDS))),
         ("Stored documents that one write reads or replaces", Bytes(Constant(crate::state::MAX_TOUCHED_BYTES))),
         ("Steps in the [work budget](../guarantees.md#work-limit) of a write", Count(Constant(crate::document::budget::steps::MAX_STEPS))),
         ("Rules in one document of `_rules`", Count(Private("document/validation/rule", "MAX_RULES"))),
@@ -203,6 +204,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Time after a conflict in which a retry gets a lease", Time(Private("service/contention/retries.rs", "RETRY_WINDOW"))),
     ]),
     ("Change streams", &[
+        ("Change records and versions that the search for a resume point reads; a document counts as 20", Count(Private("state/read/resume.rs", "MAX_WORK"))),
         ("Watchers per node, and at most half of `MaxConnections`", Count(Reported("watchers"))),
         ("Time that a watcher may read nothing", time(limits::WATCH_IDLE)),
         ("Time to read one event while other watchers wait for memory", Time(Private("service/watch/watcher.rs", "SLOW"))),
@@ -232,18 +234,20 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Public keys in `backupRecipients`", Count(Private("sys/age_key.rs", "MAX_RECIPIENTS"))),
         ("Private keys of one restore", Count(Private("sys/age_key.rs", "MAX_IDENTITIES"))),
         ("Size of a key file", Bytes(Private("sys/age_key.rs", "MAX_KEY_FILE_BYTES"))),
-        ("Files in one S3 folder", Count(Private("backup/bucket.rs", "MAX_LISTED_NAMES"))),
+        ("Files in one S3 folder", Count(Private("backup/bucket/listing.rs", "MAX_LISTED_NAMES"))),
         ("Versions listed for one document", Count(Private("state/read/documents.rs", "MAX_LISTED_VERSIONS"))),
         ("Documents written since the target of a point-in-time restore", Count(Private("state/read/past.rs", "MAX_CHANGED_DOCUMENTS"))),
     ]),
     ("Users and the cluster", &[
         ("Idle time of a token", Time(Reported("tokenSeconds"))),
         ("Lifetime of a token", Time(Constant(limits::TOKEN_LONGEST_MS / 1000))),
+        ("Wrong passwords that a node remembers, so that repeats are not guesses", Count(Private("auth/password.rs", "MAX_WRONG"))),
+        ("Ended retained passwords of a user whose logins are kept", Count(Private("state/apply/passwords.rs", "MAX_KEPT_GROUPS"))),
         ("Characters in a user name", Count(Private("auth/users.rs", "MAX_NAME_CHARS"))),
         ("Size of a user name", Bytes(Private("auth/users.rs", "MAX_NAME_BYTES"))),
         ("Databases in `allowed_dbs`", Count(Private("auth/role_change.rs", "MAX_DATABASES"))),
         ("Roles of a user", Count(Private("auth/role_change.rs", "MAX_GRANTS"))),
-        ("Users beyond which only an administrator creates more", Count(Private("auth/users.rs", "MAX_USERS"))),
+        ("Users beyond which only an administrator creates more", Count(Private("limits.rs", "USERS"))),
         ("Entries retained in the audit log, per kind", Count(Private("state/model/access/audit.rs", "MAX_ENTRIES"))),
         ("Distinct audit events in detail, per kind and node", Count(Private("cluster/status/audit/folding.rs", "MAX_DETAILED_GROUPS"))),
         ("Size of the audit log, per kind", Bytes(Private("state/model/access/audit.rs", "MAX_BYTES"))),
@@ -261,7 +265,9 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
 /// The value of a constant that is written as `N`, `N << M` or `Duration::from_secs(N)`.
 fn read_constant(path: &str, name: &str) -> u64 {
     let text = source_of(path);
-    let pattern = format!(r"(?m)^(?:pub\S* )?const {name}: \w+ = (?:Duration::from_secs\()?([\d_]+)(?: << (\d+))?\)?;");
+    let pattern = format!(
+        r"(?m)^(?:pub(?:\([^)]*\))? )?const {name}: \w+ = (?:Duration::from_secs\()?([\d_]+)(?: << (\d+))?\)?;"
+    );
     let matches: Vec<_> = Regex::new(&pattern).unwrap().captures_iter(&text).collect();
     let [found] = &matches[..] else {
         panic!("{path} must define {name} once: update SECTIONS in reference/limits.rs")

@@ -330,6 +330,9 @@ impl State {
         let checks = std::mem::take(&mut stage.checks);
         let mut scrub = std::mem::take(&mut stage.scrub);
         let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);
+        if stage.has_redacted_changes {
+            self.0.pins.note_redaction(stage.rev);
+        }
         let (batch, view) = stage.finish();
         debug_assert!(batch.get(&keys::meta(META_APPLIED)).is_some(), "the position is stored with its writes");
 

@@ -69,6 +69,7 @@ mod versions;
 mod view;
 
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
+pub use command::ErasureStep;
 pub use command::{
     Access, Action, Allowance, AuthContext, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image,
     IndexBy, IndexChange, Models, Modify, NewUser, NodeChange, Op, Range, ReadSet, Reads, RequestKey, Search, Version,
@@ -87,18 +88,21 @@ pub use model::{
     Stats, User, UserRole, When, WriteResult, created_revision, staging_name,
 };
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
+pub use model::{CleanupProgress, CleanupRequest, CleanupStep, Cleanups, Remnant};
 pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
 pub use model::{Leadership, Placement, PlacementUpdate};
+pub use model::{OldPassword, RetainedPassword, ScramKeys, ScramVerifiers};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{
     AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, RestoreSelection, Saved,
     Tally,
 };
-pub use read::{AuditScan, CachedVectors, ChangeAccess, VectorReader};
+pub use read::{AuditScan, CachedVectors, ChangeAccess, ErasureAction, ErasurePlan, Fill, ResumeSearch, VectorReader};
 pub use salvage::{Loss, SalvagedLog, members_in, salvage};
 pub use upkeep::{
-    Backlog, Difference, Erasure, HistorySweep, Quarantines, Replay, SCRUB_STEP, Scrub, Scrubbed, VectorWarmer, compare,
+    Backlog, Difference, Erasure, HistorySweep, Quarantines, Replay, SCRUB_STEP, Scrub, Scrubbed, StoreCleanup,
+    VectorWarmer, compare,
 };
 pub use vectors::{Candidate, Extent, FilterRanges, QuantizedQuery, RowSet, VectorTable};
 

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -23,6 +24,8 @@ const SHARED_RUNS: u32 = 32;
 pub(super) struct Pins {
     registry: Mutex<Registry>,
     run_ended: Condvar,
+    /// The end of the last run that has rewritten change records.
+    redacted_rev: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -124,6 +127,11 @@ impl Pins {
         }
     }
 
+    /// Call this before the store has the writes of the run that ends with `rev`.
+    pub fn note_redaction(&self, rev: u64) {
+        self.redacted_rev.store(rev, Ordering::SeqCst);
+    }
+
     pub fn is_empty(&self) -> bool {
         self.registry.lock().pinned.is_empty()
     }
@@ -158,6 +166,11 @@ impl Pin {
 
     pub(super) fn view(&self) -> &View {
         &self.0.view
+    }
+
+    /// Whether an erasure has rewritten change records since. A pin does not prevent that.
+    pub(super) fn has_lost_changes(&self) -> bool {
+        self.0.pins.redacted_rev.load(Ordering::SeqCst) > self.rev()
     }
 
     pub(super) fn is_among(&self, pins: &Arc<Pins>) -> bool {

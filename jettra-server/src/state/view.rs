@@ -7,9 +7,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::model::{
-    AllRules, CLOCK_DOC, CLUSTER_DOC, Catalog, Change, Changed, ClockDoc, ClockErrors, ClusterDoc, ClusterIdentity,
-    Envelope, FEATURE_DOC, FeatureDoc, Halt, Leadership, LeadershipDoc, META_APPLIED, MemberDoc, Meta, Policies, RULES,
-    RetentionRule, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id, system,
+    AllRules, CLOCK_DOC, CLUSTER_DOC, Catalog, Change, Changed, Cleanups, ClockDoc, ClockErrors, ClusterDoc,
+    ClusterIdentity, Envelope, FEATURE_DOC, FeatureDoc, Halt, Leadership, LeadershipDoc, META_APPLIED, MemberDoc, Meta,
+    Policies, RULES, RetentionRule, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id,
+    system,
 };
 use crate::document::validation::rule::{RuleCache, Rules};
 use crate::feature;
@@ -36,6 +37,7 @@ pub(super) struct Core {
     pub users: Arc<BTreeMap<String, User>>,
     pub cluster: Option<Arc<ClusterIdentity>>,
     pub clock_errors: Arc<ClockErrors>,
+    pub cleanups: Arc<Cleanups>,
     /// See [`crate::feature`].
     pub feature_level: u64,
     /// The compiled validation rules.
@@ -92,6 +94,15 @@ impl Core {
         ids
     }
 
+    /// The collection that has a name, and the retained ones that had it when they were dropped.
+    pub fn collections_named(&self, db: &str, col: &str) -> Vec<CollectionId> {
+        // The database may have been renamed since the drop.
+        let database = self.catalog.database(db).map(|database| database.id);
+        let dropped = self.policies.dropped();
+        let dropped = dropped.filter(|(_, one)| one.col == col && (one.db == db || Some(one.database) == database));
+        self.catalog.collection(db, col).into_iter().chain(dropped.map(|(id, _)| id)).collect()
+    }
+
     fn load(store: &Store) -> Result<Core, Halt> {
         let mut catalog = Vec::new();
         for doc in live_docs(store, system::CATALOG) {
@@ -128,6 +139,7 @@ impl Core {
             users: Arc::new(users),
             cluster: None,
             clock_errors: Arc::default(),
+            cleanups: Arc::default(),
             feature_level: 1,
             rules: Arc::default(),
             rule_cache: RuleCache::default(),
@@ -152,6 +164,9 @@ impl Core {
                 }
                 _ => {}
             }
+        }
+        for doc in live_docs(store, system::CLEANUPS) {
+            core.cleanups = Arc::new(system::parse(&doc?.2, "the record of cleanups")?);
         }
         if core.feature_level >= feature::RULES {
             core.rules = Arc::new(core.load_rules(store)?);

@@ -330,6 +330,22 @@ pub trait Engine: Send + Sync + 'static {
         Ok(self.release_space(Urgency::DiskLow)?.then(|| from.to_vec()))
     }
 
+    /// Whether deleted data may stay in the files even after [`Engine::erase_deleted`].
+    fn keeps_deleted_bytes(&self) -> bool {
+        true
+    }
+
+    /// A number above those of all files so far.
+    fn next_file_number(&self) -> u64 {
+        0
+    }
+
+    /// Whether a file below `number` is not in use and still exists, because a read or a write has it open. If there is
+    /// none, their deletion is durable. Blocks.
+    fn has_replaced_files(&self, _number: u64) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Whether enough file descriptors are available for a write.
     fn can_write(&self) -> bool {
         true

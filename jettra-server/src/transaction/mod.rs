@@ -351,8 +351,12 @@ impl Transaction {
     }
 
     fn is_of(&self, by: Option<&AuthContext>) -> bool {
-        let who = |by: Option<&AuthContext>| by.map(|by| (by.user.clone(), by.rev));
-        who(self.by.as_ref()) == who(by)
+        let (Some(owner), Some(by)) = (&self.by, by) else { return self.by.is_none() && by.is_none() };
+
+        // During a rotation, the requests of one client may use either password.
+        let are_both_valid =
+            || self.state.user(&by.user).is_some_and(|user| user.accepts_rev(owner.rev) && user.accepts_rev(by.rev));
+        owner.user == by.user && (owner.rev == by.rev || are_both_valid())
     }
 
     /// Waits for the transaction's other requests to finish, and returns exclusive access to it.

@@ -13,6 +13,9 @@ const REFRESH_MS = 3000;
 // A backup may take as long as it needs.
 const LONG_MS = 24 * 60 * 60 * 1000;
 
+const isAboutBucket = (warning) => warning.startsWith("bucket: ");
+const bucketWarnings = (status) => (status.warnings ?? []).filter(isAboutBucket);
+
 export function backupsPage(main) {
   const list = h("tbody");
   const [outcome, trouble] = [h("div", { "aria-live": "polite" }), h("div", { "aria-live": "polite" })];
@@ -20,6 +23,7 @@ export function backupsPage(main) {
   const warnings = h("p");
   const reduced = h("div", { class: "callout warn", id: "backup-warnings", hidden: true },
     warnings, button("This is intended", acknowledge, "small"));
+  const unused = h("p", { class: "callout warn", id: "bucket-warnings", hidden: true });
   const file = h("input", { type: "file", accept: ".zip", hidden: true, "aria-label": "Local backup file" });
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
   const key = h("input", { type: "password", id: "backup-key", autocomplete: "off", placeholder: "AGE-SECRET-KEY-…" });
@@ -40,7 +44,7 @@ export function backupsPage(main) {
     h("div", { class: "row" }, plan, isAdmin ? button("Schedule", schedule) : null, fromArchive),
     mayUse ? h("details", null, h("summary", null, "Private key for encrypted backups"),
       h("label", { class: "field" }, h("span", null, "Verify and Restore send this key to the node. It is not stored."), key)) : null,
-    file, trouble, outcome, reduced,
+    file, trouble, outcome, reduced, unused,
     mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" },
       h("thead", null, h("tr", null, head("File"), head("Node"), head("Size", "number"), head(""))), list)) : null));
 
@@ -55,8 +59,11 @@ export function backupsPage(main) {
       const all = [...remote.map((name) => ({ file: name, node: status.to, isRemote: true })), ...local];
       if (mayUse && !left) fill(plan, planned(status));
       fromArchive.hidden = !status.continuous || !mayRestore;
-      reduced.hidden = !status.warnings;
-      setText(warnings, status.warnings ? `The schedule has changed: ${status.warnings.join("; ")}.` : "");
+      const changes = (status.warnings ?? []).filter((warning) => !isAboutBucket(warning));
+      reduced.hidden = changes.length === 0;
+      setText(warnings, changes.length ? `The schedule has changed: ${changes.join("; ")}.` : "");
+      unused.hidden = bucketWarnings(status).length === 0;
+      setText(unused, bucketWarnings(status).join("; "));
       if (!left) fill(trouble);
       const told = JSON.stringify(all);
       if (told !== shown && !left) {
@@ -160,7 +167,11 @@ export function backupsPage(main) {
     fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button("Save", () => dialog.close({ every: choice.value || null, keep: Number(kept.value), to: bucket.value.trim() || "dir",
       continuous: continuous.checked && choice.value !== "", removeUploaded: removeUploaded.checked }), "primary"));
     const wanted = await dialog.closed;
-    if (wanted) doing("Saving the schedule", async () => planned(await ask("PUT", "/api/backup/schedule", { body: wanted })));
+    if (!wanted) return;
+    doing("Saving the schedule", async () => {
+      const saved = await ask("PUT", "/api/backup/schedule", { body: wanted });
+      return [planned(saved), ...bucketWarnings(saved)];
+    });
   }
 
   const verify = (name) => doing(`Verifying ${name}`, async (signal) => {

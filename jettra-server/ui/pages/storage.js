@@ -13,6 +13,8 @@ import { undoDialog } from "./undo.js";
  *   retention: Retention, droppedTime?: number, droppedRev?: number}} Usage
  * @typedef {{oldestRestorableTime: number, lengthMs: number, bytes: number, maxBytes: number}} RecoveryWindow
  * @typedef {{kind: string, node?: string, location: string, removal: string}} Copy
+ * @typedef {{rev?: number, complete: boolean, members: {node: string, waitingFor?: string}[],
+ *   remaining: (Copy & {untilTime?: number})[]}} Cleanup
  * @typedef {(usage: Usage) => Promise<unknown>} Action Resolves to the content that reports its result, or to null if cancelled.
  */
 
@@ -26,6 +28,8 @@ export function storagePage(main) {
   const left = new AbortController();
   const summary = h("div", { id: "recovery-window" });
   const outcome = h("div", { id: "storage-outcome", "aria-live": "polite" });
+  const cleanup = session.may("admin") && h("div", { class: "row", id: "cleanup" },
+    h("button", { type: "button", class: "small", onclick: async () => fill(outcome, await checkCleanup().catch(failure)) }, "Check the cleanup"));
   /** @type {(label: string, action: Action, usage: Usage) => HTMLElement} */
   const control = (label, action, usage) => h("button", {
     type: "button", class: "small", "aria-label": `${label} of ${usage.db}/${usage.col}`,
@@ -51,9 +55,10 @@ export function storagePage(main) {
     { name: "Actions", cell: (usage) => h("div", { class: "row activity-actions" },
       session.mayChangeSchema(usage.db) && !usage.droppedTime && control("Set retention", setRetention, usage),
       session.mayChangeSchema(usage.db) && Boolean(usage.droppedRev) && control("Undo drop", undoDrop, usage),
+      session.may("admin") && control("Erase documents", erase, usage),
       session.may("admin") && control("Purge history", purge, usage)) },
   ], key);
-  fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Storage"), summary, outcome, sizes.element));
+  fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Storage"), summary, cleanup, outcome, sizes.element));
 
   async function refresh() {
     try {
@@ -107,14 +112,46 @@ async function setRetention({ db, col, retention }) {
 }
 
 /** @type {Action} */
+async function erase({ db, col }) {
+  const input = h("textarea", { id: "erased-ids", rows: "4", spellcheck: "false" });
+  const content = [h("label", { class: "field" }, h("span", null, "Ids, one on each line"), input)];
+  const text = "The documents are deleted with all their versions and changes, also from dropped collections of this name. No undo brings them back.";
+  if (!await confirm({ title: `Erase documents of ${db}/${col}?`, text, content, confirm: "Erase", danger: true })) return null;
+  const ids = input.value.split("\n").filter(Boolean);
+  if (ids.length === 0) throw new Error("Enter at least one id. Nothing was erased.");
+  /** @type {{rev: number, documents: number}} */
+  const { rev, documents } = await api.post("/api/history/erase", { ids }, { db, col });
+  return h("p", { class: "callout good" }, `Erased ${count(documents)} of ${counted(ids.length, "document")} at revision ${rev}. `,
+    h("strong", null, "Check the cleanup"), " reports when the members' files are clean.");
+}
+
+async function checkCleanup() {
+  /** @type {Cleanup} */
+  const { rev, complete, members, remaining } = await api.get("/api/history/cleanup");
+  if (rev === undefined) return h("p", { class: "callout" }, "No cleanup has been requested.");
+  return h("div", { class: complete ? "callout good" : "callout" },
+    h("p", null, `The cleanup of the members' files through revision ${rev} is ${complete ? "complete" : "pending"}.`),
+    h("ul", null, members.map(({ node, waitingFor }) => h("li", null, `${node}: ${waitingFor ? `waiting for ${waitingFor}` : "done"}`))),
+    remaining.length > 0 && [h("p", null, "Not cleaned:"), listCopies(remaining)]);
+}
+
+/** @param {Cleanup["remaining"]} copies */
+function listCopies(copies) {
+  return h("ul", null, copies.map(({ node, location, removal, untilTime }) => h("li", null,
+    h("code", null, location), node && ` on ${node}`, `: ${removal}`, untilTime !== undefined && ` (by ${dateOf(untilTime)})`)));
+}
+
+/** @type {Action} */
 async function purge({ db, col }) {
   const text = "Previous versions, deleted documents and dropped collections of this name are erased for good; current documents stay. " +
     "A change stream that has yet to read the erased changes ends; other streams continue.";
-  if (!await confirm({ title: `Purge the history of ${db}/${col}?`, text, confirm: "Purge", danger: true })) return null;
+  const cleans = h("input", { type: "checkbox", id: "purge-cleans" });
+  const content = [h("div", { class: "field" }, h("label", { class: "row" }, cleans, "Also remove the bytes from the files of every member"))];
+  if (!await confirm({ title: `Purge the history of ${db}/${col}?`, text, content, confirm: "Purge", danger: true })) return null;
   /** @type {{copies: Copy[]}} */
-  const { copies } = await api.post("/api/history/purge", undefined, { db, col });
+  const { copies } = await api.post("/api/history/purge", undefined, { db, col, clean: cleans.checked || undefined });
   return h("div", { class: "callout good" }, h("p", null, `Purged the history of ${db}/${col}. Copies may remain in:`),
-    h("ul", null, copies.map(({ node, location, removal }) => h("li", null, h("code", null, location), node && ` on ${node}`, `: ${removal}`))));
+    listCopies(copies));
 }
 
 /** @type {Action} */

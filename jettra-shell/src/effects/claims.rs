@@ -26,6 +26,9 @@ pub fn claim_of(shell: &Shell, command: &str, arguments: &[&str]) -> Option<Clai
         ("create index", _) => adds_index(current?, arguments.iter().find(|word| !word.starts_with("--"))?),
         ("drop index", [collection, name]) => removes_index(current?, collection, &format!("no index {name:?}")),
 
+        ("change user", [_, "discard-old"]) => {
+            changes_user(false).saying("the user has no retained password, so nothing was discarded".to_owned())
+        }
         ("change user", [_, changes @ ..]) if !changes.contains(&"password") => {
             changes_user(changes.iter().all(|change| change.starts_with("revoke=")))
         }

@@ -15,13 +15,17 @@ use crate::parse::{Kind, Word};
 const FIELD_OPTIONS: [&str; 6] = ["sort", "fields", "key", "types", "records", "filter"];
 
 /// The options that are bare words, at a position that also takes a value.
-const KEYWORDS: [(&str, &str); 7] = [
+const KEYWORDS: [(&str, &str); 11] = [
     ("set retention", "default"),
     ("change user", "password"),
     ("change password", "keep-connections"),
     ("schedule backups", "continuous"),
     ("schedule backups", "remove-uploaded"),
     ("change user", "keep-connections"),
+    ("change user", "retain-old"),
+    ("change user", "discard-old"),
+    ("change password", "retain-old"),
+    ("change password", "discard-old"),
     ("alter backup schedule", "acknowledge"),
 ];
 

@@ -17,15 +17,19 @@ use std::io;
 
 use bson::spec::BinarySubtype;
 use bson::{Binary, Document, doc};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 pub use message::{HEADER_BYTES, Message, OP_MSG, OP_QUERY, OP_REPLY, frame, header, query};
 pub use reply::{Reply, code, integer};
 
+trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Stream for T {}
+
 /// One connection to a node. Its methods have no timeout; after a cancelled call it must be dropped.
 pub struct Connection {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     last_request: i32,
 }
 
@@ -34,7 +38,12 @@ impl Connection {
     pub async fn open(address: &str) -> io::Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        Ok(Connection { stream, last_request: 0 })
+        Ok(Connection::over(stream))
+    }
+
+    /// Uses an open stream, such as one with TLS.
+    pub fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + Sync + 'static) -> Self {
+        Connection { stream: Box::new(stream), last_request: 0 }
     }
 
     /// Runs a command that must get a reply, whether a success or an error.

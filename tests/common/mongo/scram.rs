@@ -14,6 +14,11 @@ impl Connection {
     /// Logs in and returns the last reply of the conversation. Panics if the node accepts the password but cannot
     /// prove that it has the verifier.
     pub async fn login(&mut self, user: &str, password: &str) -> io::Result<Reply> {
+        self.login_after(user, password, async {}).await
+    }
+
+    /// Like [`Self::login`], but sends the proof only after `meanwhile`.
+    pub async fn login_after(&mut self, user: &str, password: &str, meanwhile: impl Future) -> io::Result<Reply> {
         let nonce = uuid::Uuid::new_v4().simple().to_string();
         let client_first = format!("n={user},r={nonce}");
         let start = doc! {
@@ -26,6 +31,8 @@ impl Connection {
         if !challenge.is_ok() {
             return Ok(challenge);
         }
+        meanwhile.await;
+
         let server_first = payload(&challenge);
         let combined_nonce = attribute(&server_first, "r=");
         assert!(combined_nonce.starts_with(&nonce) && combined_nonce.len() > nonce.len(), "{server_first}");

@@ -264,8 +264,10 @@ async fn queries(api: &mut Api, node: &Node) {
     api.call(node, "createIndex", body(ttl)).await;
     api.examples(node, "listIndexes listIndexUsage listSlowQueries listContention listOperations killOperation").await;
     api.examples(node, "listJobs").await;
-    api.examples(node, "setRetention getHistory").await;
+    api.examples(node, "setRetention eraseDocuments getHistory getResumePoint").await;
     api.call(node, "purgeHistory", with("db", "shop").and("col", "_rules")).await;
+    let purged = node.post("/api/history/purge?db=shop&col=_rules&clean=true", "").await.ok();
+    api.call(node, "getCleanup", with("rev", &purged["rev"].to_string())).await;
     api.call(node, "dropIndex", with("name", "city")).await;
     for command in [
         "db.users.findOne({_id: 'ada'})",

@@ -293,3 +293,15 @@ async fn another_client_resumes_the_steps_of_a_collection() {
     assert!(matches!(documents.delete_many_in_steps("{").run().await, Err(jettra_client::Error::InvalidInput { .. })));
     assert_eq!(documents.delete_many_in_steps("{}").run().await.unwrap().count, Some(DOCUMENTS));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_that_ended_at_an_erased_document_is_not_applied_again() {
+    let node = node_with_small_steps().await;
+    let token = start(&node, "json", INCREMENT).await;
+    let count = step(&node, "json", INCREMENT, &token).await.ok()["count"].as_u64().unwrap();
+    let last = run_ok(&node, "json", "SELECT MAX(_id) AS id FROM c WHERE n = 1").await[0]["id"].take();
+    node.post("/api/history/erase?db=json&col=c", json!({ "ids": [last] })).await.ok();
+
+    assert_eq!(step(&node, "json", INCREMENT, &token).await.error("conflict")["resumable"], false);
+    assert_eq!(count_where(&node, "json", "c WHERE n = 1").await, count - 1);
+}

@@ -7,6 +7,7 @@ mod failover;
 mod fence_remedies;
 mod formation;
 mod health;
+mod limit_notices;
 mod network;
 mod partial_failures;
 mod product_example;

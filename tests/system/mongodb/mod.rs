@@ -2,6 +2,7 @@
 //!
 //! - `framing`: valid and invalid messages
 //! - `login`: SCRAM, throttling and password changes
+//! - `retained_passwords`: two passwords during a rotation; `stale_clients`: repeats of a wrong password
 //! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
 //! - `audit`: the audit log of both ports; `cluster_streams`: change streams over all databases
@@ -40,6 +41,7 @@ mod conversions;
 mod counters;
 mod cursors;
 mod dumps;
+mod erasure;
 mod explain;
 mod framing;
 pub mod helpers;
@@ -63,6 +65,8 @@ mod overload;
 mod parsing;
 mod released_keys;
 mod replica_set;
+mod resume_point;
+mod retained_passwords;
 mod roles;
 mod sessions;
 mod single_updates;
@@ -70,6 +74,7 @@ mod sizes;
 mod skipping_reads;
 mod slices;
 mod stages;
+mod stale_clients;
 mod streams;
 mod suspended;
 mod type_loss;

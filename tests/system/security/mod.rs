@@ -3,6 +3,7 @@
 mod auth;
 mod legacy_restore;
 mod peers;
+mod rotation;
 mod tls;
 mod tls_failures;
 mod users;

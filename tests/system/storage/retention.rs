@@ -40,7 +40,7 @@ pub async fn cause_gap(node: &Node, bucket: &Bucket) {
 }
 
 /// The name of a backup of the same cluster as `file`, from the start of `year`.
-fn from_year(file: &str, year: u32) -> String {
+pub fn from_year(file: &str, year: u32) -> String {
     format!("_scheduled_{}_{year}0101000000.zip", file.split('_').nth(2).unwrap())
 }
 

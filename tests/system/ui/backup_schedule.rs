@@ -32,4 +32,9 @@ async fn the_schedule_form_drops_no_field_and_shows_what_was_turned_off() {
     browser.shows("#backup-warnings", "continuous backup was turned off").await;
     browser.press("#backup-warnings", "This is intended").await;
     browser.is_gone("#backup-warnings:not([hidden])").await;
+
+    bucket.reject("DELETE", 403, "AccessDenied");
+    browser.press("#backups", "Schedule").await;
+    browser.press("dialog", "Save").await;
+    browser.shows("#backups", "s3:DeleteObject").await;
 }

@@ -12,6 +12,7 @@ mod connect;
 mod data;
 mod import;
 mod outage;
+mod passwords;
 mod plans;
 mod query;
 mod roles;

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use crate::browser::Browser;
 use crate::common::Node;
+use crate::requests::until;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and chromedriver"]
@@ -24,6 +25,21 @@ async fn retention_is_lowered_and_history_is_purged() {
     browser.press("dialog", "Purge").await;
     browser.shows("#storage-outcome", "DataDir/log").await;
     assert_eq!(versions().await, 0);
+    browser.press("#cleanup", "Check the cleanup").await;
+    browser.shows("#storage-outcome", "No cleanup").await;
+
+    browser.press("#sizes", "Purge history").await;
+    browser.click("#purge-cleans").await;
+    browser.press("dialog", "Purge").await;
+    browser.shows("#storage-outcome", "cleaned in the background").await;
+    browser.press("#sizes", "Erase documents").await;
+    browser.fill("#erased-ids", "a").await;
+    browser.press("dialog", "Erase").await;
+    browser.shows("#storage-outcome", "Erased 1 of 1 document").await;
+    assert_eq!(node.get("/api/query?db=shop&col=items").await.ok(), json!([]));
+    until(&node, "/api/history/cleanup", "the cleanup is complete", |status| status["complete"] == true).await;
+    browser.press("#cleanup", "Check the cleanup").await;
+    assert!(browser.shows("#storage-outcome", "is complete").await.contains("stored results of writes"));
     browser.save_screenshots("storage", true).await;
     assert_eq!(browser.console_errors().await, [""; 0]);
 }

@@ -252,6 +252,12 @@ impl Watch {
                 self.position = Some(self.position.map_or(at, |before| before.max(at)));
                 Ok(EventOutcome::Progress)
             }
+            "erased" => {
+                let at = position.ok_or_else(|| unreadable("an erased change without a position"))?;
+                tracing::warn!(position = %at, "a watch skipped a change of a document that was erased");
+                self.position = Some(self.position.map_or(at, |before| before.max(at)));
+                Ok(EventOutcome::Nothing)
+            }
             // The node ends the stream of a slow reader. The position is still valid, so reconnect from it.
             "lagging" => {
                 self.connection = None;

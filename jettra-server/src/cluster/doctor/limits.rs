@@ -1,9 +1,37 @@
-//! Notices about limits that weaken a promise: the size of the recovery window, and the memory of this node.
+//! Notices about limits: those that are nearly reached, a shortened recovery window, and the memory of this node.
 
 use jettra_client::wire::Finding;
 
+use super::finding::Found;
+use super::input::HealthInput;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::status::limit_usage::{self, LimitUsage};
 use crate::state::State;
+
+pub(super) fn nearly_reached(state: &State, input: &HealthInput) -> Vec<Found> {
+    let backlog_bytes = input.members.iter().filter_map(|member| member.report.as_ref()?.backlog_bytes).max();
+    let all = limit_usage::measure(state, backlog_bytes.unwrap_or(0));
+    all.iter().filter(|usage| usage.is_nearly_full()).map(notice).collect()
+}
+
+fn notice(usage: &LimitUsage) -> Found {
+    let amount = |value: u64| match usage.is_size() {
+        true if usage.fill.max >= 16 << 20 => format!("{} MiB", value >> 20),
+        true => format!("{value} bytes"),
+        false => value.to_string(),
+    };
+    let used = amount(usage.fill.used);
+    let max = amount(usage.fill.max);
+
+    Found {
+        key: format!("limit {}", usage.name),
+        since: None,
+        what: format!("{} is at {} % of its limit: {used} of {max}", usage.subject, usage.percent()),
+        works: "everything that stays within the limit".to_owned(),
+        at_risk: format!("at the limit, {}", usage.at_risk),
+        next: usage.next.to_owned(),
+    }
+}
 
 pub(super) fn shortened_window(state: &State) -> Option<Finding> {
     let window = state.shortened_window()?;

@@ -3,13 +3,14 @@
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
 //! - `votes`, `faults`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `copies`, `non_member`: the checks
-//! - `notices`, `zones`: conditions that do not affect health
+//! - `notices`, `zones`, `limits`, `failing_tasks`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
 mod copies;
 mod data;
 mod diagnose;
+mod failing_tasks;
 mod faults;
 mod finding;
 mod input;
@@ -57,6 +58,7 @@ pub struct Doctor {
     clock: Arc<ClusterClock>,
     reports: Arc<Reports>,
     first_seen: Mutex<FirstSeen>,
+    notices_first_seen: Mutex<FirstSeen>,
     definitions: DefinitionNotices,
 }
 
@@ -67,6 +69,7 @@ impl Doctor {
             clock: clock.clone(),
             reports: reports.clone(),
             first_seen: Mutex::default(),
+            notices_first_seen: Mutex::default(),
             definitions: DefinitionNotices::default(),
         })
     }
@@ -76,15 +79,27 @@ impl Doctor {
         let mut notices = self.local.health.unless_stalled(self.stored_notices()).await.unwrap_or_default();
 
         let diagnosis = self.diagnosis().await;
-        let members = self.gather().await.members;
+        let input = self.gather().await;
+        let members = &input.members;
         notices.extend(members.iter().filter_map(notices::slowed_writes));
         notices.extend(members.iter().filter_map(notices::garbage));
+        notices.extend(members.iter().filter_map(passwords::ignored_admin_password));
         notices.extend(
             self.local.state().ok().and_then(|state| notices::cluster_time_ahead(&state, self.clock.time_ms())),
         );
         notices.extend(self.local.state().ok().as_ref().and_then(limits::shortened_window));
         notices.extend(limits::memory(&self.local, self.clock.time_ms()));
+        notices.extend(self.early_warnings(&input));
         HealthReport::new(diagnosis.findings, notices)
+    }
+
+    /// The notices about limits that are nearly reached, and about tasks that keep failing.
+    fn early_warnings(&self, input: &HealthInput) -> Vec<Finding> {
+        let mut found: Vec<_> = failing_tasks::notices(input).collect();
+        if let Ok(state) = self.local.state() {
+            found.extend(limits::nearly_reached(&state, input));
+        }
+        self.notices_first_seen.lock().settle(input.now_ms, found).findings
     }
 
     /// The notices that are read from the store.

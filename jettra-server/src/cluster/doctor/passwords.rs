@@ -1,7 +1,9 @@
-//! Detects password guessing.
+//! Detects password guessing, and a configured password that has no effect.
+
+use jettra_client::wire::Finding;
 
 use super::finding::Found;
-use super::input::HealthInput;
+use super::input::{HealthInput, MemberHealth};
 
 /// This many wrong passwords per minute suggest guessing rather than a script with an outdated password.
 const WRONG_PASSWORDS_THRESHOLD: u64 = 30;
@@ -25,4 +27,17 @@ pub(super) fn wrong_passwords(input: &HealthInput, found: &mut Vec<Found>) {
             ),
         });
     }
+}
+
+/// The notice for a member whose `AdminPassword` is not the administrator's password.
+pub(super) fn ignored_admin_password(member: &MemberHealth) -> Option<Finding> {
+    Some(Finding {
+        since: member.report.as_ref()?.admin_password_differs_since?,
+        what: format!("the AdminPassword of {} differs from the stored password of the user admin", member.id),
+        works: "everything, with the stored password; AdminPassword sets only the first one".to_owned(),
+        at_risk: "a password that was replaced only in the configuration is still valid".to_owned(),
+        next: "to change the stored password, run: change password; otherwise update or remove AdminPassword"
+            .to_owned(),
+        collection: None,
+    })
 }

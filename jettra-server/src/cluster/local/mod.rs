@@ -4,12 +4,14 @@
 //! - `identity`, `addresses`: the files `node.json` and `members.json`; `identity_store`: identity and secrets at run time
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
+//! - `leftovers`: the copies of data that repairs and recoveries leave behind
 //! - `oversized`: gets past an entry for which this node lacks the memory
 //! - `liveness`: which other members are known to be down
 //! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
 //! - `disk_pressure`: when freeing garbage and log is not enough; `garbage_monitor`: reports the garbage
 //! - `clock`: cluster time
+//! - `task_failures`: the background tasks that keep failing; `task_table`: all such tasks
 //! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older
 //! - `copies`: the copied nodes that this one has met, and its own last move; `moves`: the moves that are not registered yet
 //! - `founding`: the promise to found a cluster
@@ -30,6 +32,7 @@ pub mod identity;
 pub mod identity_store;
 pub mod incident;
 mod json_file;
+pub mod leftovers;
 pub mod lifecycle;
 pub mod liveness;
 pub mod maintenance;
@@ -43,5 +46,7 @@ pub mod retired;
 pub mod shutdown;
 pub mod split_brain;
 pub mod startup;
+pub mod task_failures;
+pub mod task_table;
 pub mod timeouts;
 pub mod write_throttle;

@@ -14,6 +14,7 @@ use super::moves::{Moves, WaitingMove};
 use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
+use super::task_failures::TaskFailures;
 use crate::cluster::health::Health;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
@@ -43,6 +44,7 @@ pub struct LocalNode {
     pub moves: Moves,
     pub lifecycle: Opaque<Lifecycle>,
     pub health: Health,
+    pub failures: TaskFailures,
     pub scheduler: Arc<Scheduler>,
     pub peers: Opaque<Arc<Peers>>,
     pub tls: Opaque<Arc<Tls>>,
@@ -67,6 +69,7 @@ impl LocalNode {
             moves: Moves::default(),
             lifecycle: Opaque::new(Lifecycle::new(data_dir.path.clone())),
             health: Health::default(),
+            failures: TaskFailures::default(),
             scheduler: Scheduler::new(&environment),
             memory: Memory::new(options.memory, Some(environment.host.clone())),
             options,

@@ -14,7 +14,7 @@ use super::identity::{Identity, Membership};
 use super::incident::Incident;
 use crate::sys::environment::{Disk, Environment};
 
-const PREFIX: &str = "before-rejoin-";
+pub(super) const PREFIX: &str = "before-rejoin-";
 
 /// The member that this node was.
 #[derive(Clone)]

@@ -8,6 +8,7 @@ use jettra_client::wire::{ClusterEvent, ErrorCode, EventKind};
 
 use super::alarms::open_alarms;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
 use crate::cluster::routing::write::Writer;
 use crate::error::{Error, Result};
@@ -49,7 +50,8 @@ impl EventLog {
 
     /// Appends an event through the leader, at most once. If that fails, the event appears only in this node's log.
     pub async fn record(&self, event: NewEvent) {
-        if let Err(error) = self.write(&Call::internal(EVENT_TIMEOUT), self.new_key(), &event).await {
+        let written = self.write(&Call::internal(EVENT_TIMEOUT), self.new_key(), &event).await;
+        if let Err(error) = self.local.failures.track(&Task::EVENT_LOG, written) {
             let kind = event.kind.as_str();
             tracing::warn!(event = event.message, kind, %error, "failed to write to the cluster event log");
         }

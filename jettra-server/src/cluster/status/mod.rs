@@ -9,6 +9,7 @@
 //! - `schedule_changes`, `extra_backups`: reductions of the backup schedule and interruptions of the archive in it
 //! - `remaining_roles`: the users who keep access to the name of a dropped database
 //! - `audit`: the audit log
+//! - `limit_usage`: the cluster-wide limits that fill slowly
 //! - `changed_definitions`: the views and validators whose meaning differs between releases
 //! - `type_losses`: the `json` databases to which drivers have written typed values
 
@@ -17,6 +18,7 @@ pub mod audit;
 pub mod changed_definitions;
 pub mod events;
 pub mod extra_backups;
+pub mod limit_usage;
 pub mod machines;
 pub mod remaining_roles;
 pub mod render;
@@ -40,6 +42,7 @@ use self::type_losses::TypeLosses;
 use super::local::disk_guard::DiskGuard;
 use super::local::node::LocalNode;
 use super::routing::write::Writer;
+use crate::backup::shelf::BackupDirectory;
 use crate::sys::window_counter::WindowCounter;
 
 /// The components that collect and record status.
@@ -60,10 +63,11 @@ impl Monitoring {
         writer: &Arc<Writer>,
         samples: &Samples,
         wrong_passwords: &Arc<WindowCounter>,
+        backups: &Arc<BackupDirectory>,
     ) -> Self {
         let machines = MachineCache::new(local);
         let renderer = Renderer::new(local, &machines, samples.clone());
-        let reports = Reports::new(local, disk, &machines, wrong_passwords.clone());
+        let reports = Reports::new(local, disk, &machines, wrong_passwords.clone(), backups);
         let (events, audit) = (EventLog::new(local, writer), AuditLog::new(local, writer));
         let type_losses = TypeLosses::new(local, &events);
         let access_log = AccessLog::new(local, disk, writer);

@@ -11,11 +11,14 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::machines::MachineCache;
+use crate::backup::shelf::BackupDirectory;
 use crate::cluster::local::copies::Sighting;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::garbage_monitor::GarbageReport;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::task_failures::FailingTask;
 use crate::cluster::local::write_throttle::Slowdown;
+use crate::feature;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 use crate::sys::window_counter::WindowCounter;
@@ -62,6 +65,12 @@ pub struct Report {
     /// Present while its store has notable garbage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub garbage: Option<GarbageReport>,
+    /// Its background tasks that keep failing. Versions before 0.7 do not send this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failing_tasks: Vec<FailingTask>,
+    /// The changes that it holds for the continuous backup, if there are any. Versions before 0.7 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog_bytes: Option<u64>,
     /// The number of Raft log fsyncs in the last minute.
     pub fsyncs: u64,
     /// The 99th percentile of their latency, in microseconds.
@@ -79,6 +88,9 @@ pub struct Report {
     /// The number of wrong passwords that the node received in the last minute.
     #[serde(default)]
     pub wrong_passwords: u64,
+    /// Since when its `AdminPassword` is known to differ from the stored password. Sent from level 13 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admin_password_differs_since: Option<u64>,
     /// The URLs in its `Peers` at which a node of another cluster responds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub foreign_peers: Vec<String>,
@@ -157,8 +169,10 @@ pub struct Reports {
     disk: Arc<DiskGuard>,
     machines: Arc<MachineCache>,
     wrong_passwords: Arc<WindowCounter>,
+    backups: Arc<BackupDirectory>,
     started: Instant,
     foreign_peers: Mutex<Vec<String>>,
+    admin_password_differs_since: Mutex<Option<u64>>,
     /// The latest reports by Raft id.
     cache: Mutex<BTreeMap<u64, PeerReport>>,
 }
@@ -169,14 +183,17 @@ impl Reports {
         disk: &Arc<DiskGuard>,
         machines: &Arc<MachineCache>,
         wrong_passwords: Arc<WindowCounter>,
+        backups: &Arc<BackupDirectory>,
     ) -> Arc<Self> {
         Arc::new(Reports {
             local: local.clone(),
             disk: disk.clone(),
             machines: machines.clone(),
             wrong_passwords,
+            backups: backups.clone(),
             started: Instant::now(),
             foreign_peers: Mutex::default(),
+            admin_password_differs_since: Mutex::default(),
             cache: Mutex::default(),
         })
     }
@@ -186,6 +203,8 @@ impl Reports {
         let machine = self.machines.own().await;
         let consensus = self.local.lifecycle.running();
         let fsyncs = consensus.as_ref().map(|c| c.log().fsyncs());
+        let reports_password =
+            consensus.as_ref().is_some_and(|c| c.state().feature_level() >= feature::RETAINED_PASSWORDS);
         Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: self.local.environment.feature_level,
@@ -199,6 +218,8 @@ impl Reports {
             unmerged_runs: self.disk.backlog().runs,
             slowdown: self.disk.throttle.slowdown(),
             garbage: self.disk.garbage_monitor.report(),
+            failing_tasks: self.local.failures.current(self.local.environment.clock.now_ms()),
+            backlog_bytes: Some(self.backups.observed.lock().backlog_bytes).filter(|bytes| *bytes > 0),
             fsyncs: fsyncs.map_or(0, |f| f.count),
             fsync_p99_us: fsyncs.map_or(0, |f| u64::try_from(f.p99.as_micros()).unwrap_or(u64::MAX)),
             fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),
@@ -207,6 +228,7 @@ impl Reports {
             raft: consensus.as_ref().map(|c| self.raft_report(c)),
             digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
             wrong_passwords: self.wrong_passwords.within_a_minute(),
+            admin_password_differs_since: self.admin_password_differs_since.lock().filter(|_| reports_password),
             foreign_peers: self.foreign_peers.lock().clone(),
             copies: self.local.copies.current(),
             data_dir: self.local.full_data_dir(),
@@ -227,6 +249,14 @@ impl Reports {
     /// Sets [`Report::foreign_peers`].
     pub fn set_foreign_peers(&self, urls: Vec<String>) {
         *self.foreign_peers.lock() = urls;
+    }
+
+    /// Sets [`Report::admin_password_differs_since`]. Returns whether the difference is new.
+    pub fn set_admin_password_differs(&self, differs: bool) -> bool {
+        let mut since = self.admin_password_differs_since.lock();
+        let is_new = differs && since.is_none();
+        *since = differs.then(|| since.unwrap_or_else(|| self.local.environment.clock.now_ms()));
+        is_new
     }
 
     fn raft_report(&self, consensus: &Consensus) -> RaftReport {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::addresses::{Address, Addresses};
+use crate::cluster::local::task_table::Task;
 use crate::raft::Consensus;
 
 /// The interval between checks for changed addresses.
@@ -36,7 +37,7 @@ impl PeriodicTask for AddressRecorder {
 
         let stored =
             cx.local.data_dir.write(move |dir, environment| current.store(dir, &*environment.disk).map(|()| current));
-        match stored.await {
+        match cx.local.failures.track(&Task::MEMBER_ADDRESSES, stored.await) {
             Ok(stored) => self.0 = Some(stored),
             Err(error) => tracing::warn!(%error, "failed to store the members' addresses; retrying"),
         }

@@ -14,6 +14,7 @@ use super::context::TaskContext;
 use super::schedule::{base_requested_at, logged, tag};
 use crate::backup::archive::{Archive, Segment, unbroken_since};
 use crate::backup::repository::Repository;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::status::alarms::{ARCHIVE_GAP, BACKUP_UNREADABLE};
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::extra_backups::interrupts_archive;
@@ -24,6 +25,8 @@ use crate::state::NewEvent;
 const INTERVAL_PER_SEGMENT: Duration = Duration::from_millis(20);
 /// The interval while continuous backup is off and the full backups do not change.
 const IDLE_INTERVAL: Duration = Duration::from_secs(600);
+/// How long the newest segments may be absent from listings if the head does not name them.
+const MAX_LISTING_LAG: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
 pub(super) struct Audit {
@@ -33,6 +36,8 @@ pub(super) struct Audit {
     files: BTreeMap<String, u64>,
     was_continuous: bool,
     next: Option<Instant>,
+    /// The last revision whose segment may merely be listed late, and since when it has been absent.
+    unlisted: Option<(u64, Instant)>,
 }
 
 /// The part of a backup's manifest that concerns the archive.
@@ -66,7 +71,8 @@ impl Audit {
 
         let archive = Archive::new(repository, &tag(consensus));
         let Some(head) = head else {
-            if let Err(error) = self.retire(cx, consensus, repository, &archive, view).await {
+            let retired = self.retire(cx, consensus, repository, &archive, view).await;
+            if let Err(error) = cx.local.failures.track(&Task::ARCHIVE_EXPIRY, retired) {
                 tracing::warn!(error, "failed to remove the expired part of a former archive");
             }
             self.next = Some(Instant::now() + IDLE_INTERVAL);
@@ -76,17 +82,49 @@ impl Audit {
         let segments = archive.segments().await?;
         self.read_bases(repository, view).await;
         self.report_unreadable(cx, view).await;
-        self.check_gap(cx, consensus, repository, unbroken_since(&segments, head.rev), view).await?;
+        let since = self.unbroken_since(&archive, &segments, head.rev, view).await?;
+        self.check_gap(cx, consensus, repository, since, view).await?;
 
         let expired = self.expired(&segments, view);
-        if !expired.is_empty()
-            && view.confirm(cx, consensus).await.is_some()
-            && let Err(error) = archive.folder.remove(expired).await
+        if expired.is_empty() {
+            cx.local.failures.clear(&Task::ARCHIVE_EXPIRY);
+        } else if view.confirm(cx, consensus).await.is_some()
+            && let Err(error) = cx.local.failures.track(&Task::ARCHIVE_EXPIRY, archive.folder.remove(expired).await)
         {
             tracing::warn!(error, "failed to remove expired segments from the archive");
         }
         self.next = Some(Instant::now() + INTERVAL_PER_SEGMENT * segments.len() as u32);
         Ok(())
+    }
+
+    /// The oldest revision from which the archive leads to `end`. A listing alone does not prove a gap at its end.
+    async fn unbroken_since(
+        &mut self,
+        archive: &Archive,
+        listed: &[Segment],
+        end: u64,
+        view: &BackupView,
+    ) -> Result<u64, String> {
+        let since = unbroken_since(listed, end);
+        if view.backups.last().is_none_or(|last| last.rev >= since) {
+            return Ok(since);
+        }
+        let Some(head) = archive.head_file().await? else { return Ok(since) };
+
+        let mut segments = listed.to_vec();
+        let maybe_unlisted = archive.add_unlisted(&mut segments, &head).await?;
+        let since = unbroken_since(&segments, end);
+        if !maybe_unlisted.contains(&since) {
+            return Ok(since);
+        }
+
+        // Give the listing time, and meanwhile check the part that it covers.
+        self.unlisted = self.unlisted.filter(|(rev, _)| *rev == since);
+        let (_, absent_since) = self.unlisted.get_or_insert_with(|| (since, Instant::now()));
+        if absent_since.elapsed() >= MAX_LISTING_LAG {
+            return Ok(since);
+        }
+        Ok(unbroken_since(listed, maybe_unlisted.start - 1))
     }
 
     async fn read_bases(&mut self, repository: &Repository, view: &BackupView) {

@@ -14,20 +14,23 @@ use tokio::time::Instant;
 use super::archive_audit::report_gap;
 use super::context::TaskContext;
 use super::forks::{self, Origin};
+use super::idle::IdlePolling;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::{Destination, tag, timeline};
-use crate::backup::archive::{Archive, Head, Point, SEGMENT_BYTES};
+use crate::backup::archive::{Archive, Head, HeadFile, MAX_RECENT_SEGMENTS, Point, SEGMENT_BYTES};
 use crate::backup::names::cluster_tag;
 use crate::backup::recovery::full_backups;
 use crate::backup::repository::Repository;
 use crate::backup::timeline::{Fork, Timeline};
 use crate::cluster::local::disk_guard::log_limit;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{ARCHIVE_GAP, open_alarms};
 use crate::cluster::status::events::recent_events;
+use crate::feature;
 use crate::raft::{Consensus, ServerState};
-use crate::state::{Backlog, Fingerprint, Halt, Redo, Settings};
+use crate::state::{Backlog, ClockErrors, Fingerprint, Halt, Redo, Settings};
 use crate::sys::age_key::Recipients;
 use crate::sys::supervise::contain;
 
@@ -38,6 +41,12 @@ const TAKEOVER: Duration = Duration::from_secs(3);
 const GAP_GRACE: Duration = Duration::from_secs(7);
 /// Without writes, the time in the head is refreshed at this age.
 const IDLE_MS: u64 = 3_000;
+/// The longest pause of an idle leader. It keeps the end of the archive less than 10 s old.
+const MAX_LEADER_PAUSE: Duration = Duration::from_secs(8);
+/// The longest pause of another idle member. The age of the archive that it exports stays far below a minute.
+const MAX_FOLLOWER_PAUSE: Duration = Duration::from_secs(20);
+/// After this time without writes, the head names only the last segment.
+const RECENT_TIME: Duration = Duration::from_secs(600);
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a stopping node repeats a failed upload, and its pause before each attempt.
 const LAST_RETRIES: Duration = Duration::from_secs(2);
@@ -50,6 +59,9 @@ pub(super) struct Archiver {
     backlog: Arc<Mutex<Backlog>>,
     /// The furthest own head seen. A delayed write of another node can move the stored one back.
     head: Option<Head>,
+    /// See [`HeadFile::recent`].
+    recent: Vec<String>,
+    polling: IdlePolling,
     /// The timeline of `head` and `fork`.
     timeline: Timeline,
     /// The revision of a foreign head, and the fork with which the cluster is to leave it.
@@ -75,7 +87,12 @@ impl PeriodicTask for Archiver {
         let is_on = settings.is_backup_continuous();
         self.follow(consensus, &settings);
         cx.backups.observed.lock().archiving_since.get_or_insert_with(Instant::now);
-        let result = if is_on { self.advance_while_trimming(cx, consensus).await } else { Ok(false) };
+        let is_due = is_on && self.is_due(cx, consensus, applied);
+        let result = if is_due { self.advance_while_trimming(cx, consensus).await } else { Ok(false) };
+        let result = cx.local.failures.track(&Task::ARCHIVE, result);
+        if result != Ok(false) || self.archived() != applied {
+            self.polling.wake();
+        }
         self.is_catching_up = result == Ok(true);
         trim(cx, consensus, &self.backlog, if is_on { self.archived() } else { applied }).await;
 
@@ -86,6 +103,7 @@ impl PeriodicTask for Archiver {
         let since = observed.archive_failure.take().map_or_else(Instant::now, |(since, _)| since);
         observed.archive_failure = result.err().map(|why| (since, why));
         observed.archived = self.head.map(Head::point);
+        observed.is_paused = is_on && !is_due;
     }
 
     async fn finish(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
@@ -117,9 +135,21 @@ impl Archiver {
         if self.destination.follow(settings) || !settings.is_backup_continuous() || self.timeline != timeline {
             self.timeline = timeline;
             self.head = None;
+            self.recent.clear();
             self.fork = None;
             self.stall = None;
         }
+    }
+
+    /// Whether to contact the archive now. Only a node that has nothing to upload and no failure pauses.
+    fn is_due(&mut self, cx: &TaskContext, consensus: &Consensus, applied: u64) -> bool {
+        let is_wanted = std::mem::take(&mut cx.backups.observed.lock().is_head_wanted);
+        let max_pause = match consensus.standing().0 {
+            ServerState::Leader => MAX_LEADER_PAUSE,
+            _ if is_wanted => Duration::ZERO,
+            _ => MAX_FOLLOWER_PAUSE,
+        };
+        self.polling.is_due(applied, max_pause)
     }
 
     /// Uploads until the archive has the final revision. The backlog stays, in case another node moves the head back.
@@ -169,9 +199,15 @@ impl Archiver {
         let repository = self.destination.open(cx)?;
         let archive = Archive::new(&repository, &self.timeline.tag(&cluster_tag(consensus.cluster())));
 
-        if let Some(stored) = archive.head().await.inspect_err(|_| self.stall = None)? {
+        if let Some(HeadFile { head: stored, recent, .. }) =
+            archive.head_file().await.inspect_err(|_| self.stall = None)?
+        {
             match self.origin(cx, consensus, stored).await? {
-                Origin::Own => self.head = self.head.filter(|own| own.point() > stored.point()).or(Some(stored)),
+                Origin::Own if self.head.is_some_and(|own| own.point() > stored.point()) => {}
+                Origin::Own => {
+                    self.head = Some(stored);
+                    self.recent = recent;
+                }
                 Origin::Foreign => return self.leave(cx, consensus, &repository, stored).await.map(|()| false),
                 Origin::Unknown => return Ok(false),
             }
@@ -214,6 +250,7 @@ impl Archiver {
         let fork = self.fork.map_or_else(new, |(_, fork)| fork);
         self.fork = Some((foreign.rev, fork));
         self.head = None;
+        self.recent.clear();
         cx.backups.observed.lock().archived = None;
 
         if consensus.standing().0 == ServerState::Leader || self.is_stopping {
@@ -248,9 +285,7 @@ impl Archiver {
             // After the clocks were set back, the head must not go on claiming writes up to a future time.
             let is_outdated = |time: u64| time + IDLE_MS <= now.time || (is_confirmed && now.time + IDLE_MS <= time);
             if let Some(head) = self.head.filter(|head| head.rev == now.rev && is_outdated(head.time)) {
-                let head = Head { time: now.time, ..head };
-                archive.set_head(head, &clock_errors).await?;
-                self.head = Some(head);
+                self.set_head(consensus, archive, Head { time: now.time, ..head }, &clock_errors).await?;
             }
             // The backlog may have overflowed completely. The report then becomes its next record.
             if is_leader && stalled >= GAP_GRACE {
@@ -269,14 +304,33 @@ impl Archiver {
 
         // These settings are at least as new as the records, so no write after a change of keys uses the old ones.
         let recipients = Recipients::parse(&consensus.state().settings().backup_recipients)?;
-        archive.store(records, end.point(), recipients).await?;
-        archive.set_head(end, &clock_errors).await?;
-        self.head = Some(end);
+        let segment = archive.store(records, end.point(), recipients).await?;
+        self.recent.extend(segment);
+        self.set_head(consensus, archive, end, &clock_errors).await?;
         if let Some(gap_end) = gap_end {
             cx.backups.observed.lock().archived = Some(end.point());
             report_gap(cx, consensus, gap_end).await;
         }
         Ok(end.rev < now.rev)
+    }
+
+    async fn set_head(
+        &mut self,
+        consensus: &Consensus,
+        archive: &Archive,
+        head: Head,
+        clock_errors: &ClockErrors,
+    ) -> Result<(), String> {
+        let count = match self.polling.idle_time() {
+            _ if consensus.state().feature_level() < feature::RECENT_SEGMENTS => 0,
+            idle if idle >= RECENT_TIME => 1,
+            _ => MAX_RECENT_SEGMENTS,
+        };
+        self.recent.drain(..self.recent.len().saturating_sub(count));
+
+        archive.set_head(head, clock_errors, &self.recent).await?;
+        self.head = Some(head);
+        Ok(())
     }
 
     /// The records of the next segment up to `now`, if there are any, and the head after them.
@@ -322,7 +376,7 @@ async fn trim(cx: &TaskContext, consensus: &Consensus, backlog: &Arc<Mutex<Backl
         Ok::<_, Halt>(backlog.bytes())
     };
 
-    match blocking(cx, trim).await {
+    match cx.local.failures.track(&Task::BACKLOG_TRIM, blocking(cx, trim).await) {
         Ok(bytes) => cx.backups.observed.lock().backlog_bytes = bytes,
         Err(error) => tracing::warn!(error, "failed to trim the backlog of the continuous backup"),
     }

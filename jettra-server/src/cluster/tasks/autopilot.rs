@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::document::NodeName;
 use crate::error::Result;
 use crate::feature;
@@ -39,10 +40,14 @@ impl PeriodicTask for Steps {
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let may_act = self.retry_at.is_none_or(|retry_at| Instant::now() >= retry_at);
         match cx.autopilot.advance(consensus, may_act).await {
-            Ok(()) if may_act => self.reset(),
+            Ok(()) if may_act => {
+                cx.local.failures.clear(&Task::AUTOPILOT);
+                self.reset();
+            }
             Ok(()) => {}
             Err(error) => {
                 tracing::warn!(%error, "the autopilot did not complete a step");
+                cx.local.failures.fail(&Task::AUTOPILOT, &error);
                 self.consecutive_failures = MAX_DOUBLINGS.min(self.consecutive_failures + 1);
                 self.retry_at = Some(Instant::now() + INTERVAL * 2_u32.pow(self.consecutive_failures));
             }
@@ -68,7 +73,7 @@ impl PeriodicTask for ZoneRecorder {
         if self.is_recorded || consensus.state().feature_level() < feature::AUTOPILOT {
             return;
         }
-        match record_zone(cx, zone).await {
+        match cx.local.failures.track(&Task::MEMBER_ZONE, record_zone(cx, zone).await) {
             Ok(()) => self.is_recorded = true,
             Err(error) => tracing::debug!(%error, "failed to record this node's zone; retrying"),
         }

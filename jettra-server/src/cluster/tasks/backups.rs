@@ -16,6 +16,7 @@ use super::missing_backups;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::{BEGUN, CATCH_UP, RETRY, REVISION, is_needed, maker, own_files, what};
 use crate::backup::repository::Repository;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::BACKUP_FAILED;
@@ -52,6 +53,9 @@ impl PeriodicTask for Backups {
         let (_, _, view) = observe(&cx.local, consensus);
         let is_maker = maker(&view) == Some(consensus.id());
         missing_backups::check(cx, consensus, &events).await;
+        if every.is_zero() || !is_maker {
+            cx.local.failures.clear(&Task::BACKUP);
+        }
         if every.is_zero() {
             self.failed = None;
             if is_maker {
@@ -65,7 +69,7 @@ impl PeriodicTask for Backups {
         if !is_due || !may_try || !is_maker || !may_write(cx, consensus).await {
             return;
         }
-        match make(cx, consensus).await {
+        match cx.local.failures.track(&Task::BACKUP, make(cx, consensus).await) {
             Ok(()) => {
                 self.failed = None;
                 cx.events.end_alarm(&events, BACKUP_FAILED, None, "scheduled backups are succeeding again").await;
@@ -109,13 +113,16 @@ async fn may_write(cx: &TaskContext, consensus: &Consensus) -> bool {
 
 /// Deletes this node's expired files.
 async fn tidy(cx: &TaskContext, consensus: &Consensus, local: &BackupView) {
-    if !expired(cx, consensus, local).is_empty()
-        && may_write(cx, consensus).await
+    if expired(cx, consensus, local).is_empty() {
+        cx.local.failures.clear(&Task::BACKUP_EXPIRY);
+    } else if may_write(cx, consensus).await
         && let Some(view) = local.confirm(cx, consensus).await
     {
         for name in expired(cx, consensus, &view) {
             tracing::info!(name, "deleting an expired backup");
-            cx.backups.remove(&name).await;
+            if let Err(error) = cx.backups.remove(&name).await {
+                cx.local.failures.fail(&Task::BACKUP_EXPIRY, &error);
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::document::NodeName;
 use crate::error::Result;
@@ -46,7 +47,7 @@ impl PeriodicTask for CapacityRecorder {
         if self.is_stored || members.len() == 1 || consensus.raft_status().live_leader.is_none() {
             return;
         }
-        match report(cx, &own.id, capacity).await {
+        match cx.local.failures.track(&Task::MEMBER_CAPACITY, report(cx, &own.id, capacity).await) {
             Ok(index) => self.reported_at = index,
             Err(error) => tracing::debug!(%error, "failed to report this node's capacity; retrying"),
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::store_job::{Input, Next, POLL, StoreJob};
-use crate::state::{Erasure, Halt, HistorySweep};
+use crate::state::{Erasure, Halt, HistorySweep, StoreCleanup};
 use crate::storage::Urgency;
 use crate::sys::scheduler::JobKind;
 
@@ -72,7 +72,10 @@ impl StoreJob for Sweeper {
 
 /// Removes purged data from the engine's files.
 #[derive(Default)]
-pub(super) struct Purger(Erasure);
+pub(super) struct Purger {
+    erasure: Erasure,
+    cleanup: StoreCleanup,
+}
 
 impl StoreJob for Purger {
     const KIND: JobKind = JobKind::Purge;
@@ -80,7 +83,8 @@ impl StoreJob for Purger {
 
     fn step(&mut self, Input { state, job, is_disk_low, .. }: &Input) -> Result<Next, Halt> {
         job.set_urgency(f64::from(*is_disk_low));
-        if self.0.step(state)? {
+        // The cleanup comes first, so that a series of purges cannot starve it.
+        if self.cleanup.step(state)? || self.erasure.step(state)? {
             job.advance(1);
             return Ok(Next::Continue);
         }

@@ -14,11 +14,15 @@ use super::archive_audit::Audit;
 use super::backup_view::BackupView;
 use super::context::TaskContext;
 use super::forks;
+use super::idle::IdlePolling;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::{Destination, own_files, tag, what};
+use super::transfer::transfer;
 use crate::backup::bucket::Bucket;
+use crate::backup::names::tag_in;
 use crate::backup::recovery::full_backups;
 use crate::backup::repository::Repository;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::status::alarms::BACKUP_NOT_COPIED;
 use crate::raft::{Consensus, ServerState};
 use crate::state::Settings;
@@ -27,6 +31,8 @@ use crate::sys::supervise::contain;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The interval between listings doubles from [`INTERVAL`] to this after each new backup.
 const MAX_LISTING_INTERVAL: Duration = Duration::from_secs(20);
+/// The longest pause between listings while the cluster is idle and the newest backup is copied.
+const MAX_IDLE_PAUSE: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
 pub(super) struct Copies {
@@ -38,6 +44,7 @@ pub(super) struct Copies {
     settings: Arc<Settings>,
     next_listing: Option<Instant>,
     listing_interval: Duration,
+    polling: IdlePolling,
     /// Whether this process has reported a failure for the current destination.
     has_failed: bool,
 }
@@ -54,9 +61,17 @@ impl PeriodicTask for Copies {
         if self.destination.follow(&settings) {
             *self = Copies { destination: std::mem::take(&mut self.destination), ..Copies::default() };
             cx.backups.observed.lock().copies = None;
+            cx.local.failures.clear(&Task::BACKUP_UPLOAD);
+            cx.local.failures.clear(&Task::BUCKET_EXPIRY);
+            cx.local.failures.clear(&Task::ARCHIVE_EXPIRY);
         }
         let is_on = !settings.backup_to.is_empty() || settings.backup_every_ms > 0;
-        let is_due = self.next_listing.is_none_or(|next| next <= Instant::now());
+        if settings.backup_every_ms == 0 || consensus.standing().0 != ServerState::Leader {
+            // Only the leader audits the archive, and only while there is a schedule.
+            cx.local.failures.clear(&Task::ARCHIVE_EXPIRY);
+        }
+        let is_due = self.next_listing.is_none_or(|next| next <= Instant::now())
+            && self.polling.is_due(consensus.state().applied().rev, MAX_IDLE_PAUSE);
         if !is_due && settings.backup_to.is_empty() && !settings.is_backup_continuous() {
             return;
         }
@@ -78,13 +93,17 @@ impl PeriodicTask for Copies {
         let result = if is_on { contain(self.synchronize(cx, consensus, &local)).await.flatten() } else { Ok(true) };
         self.listing_interval = (self.listing_interval * 2).clamp(INTERVAL, MAX_LISTING_INTERVAL);
         self.next_listing = Some(Instant::now() + self.listing_interval);
+        let is_copied = self.newest.as_ref().is_some_and(|name| cx.backups.observed.lock().copy_size(name).is_some());
+        if result != Ok(true) || !is_copied {
+            self.polling.wake();
+        }
 
         let name = cx.local.name();
         let ended = match local.settings.backup_to.is_empty() {
             true => "no backup remains to be copied",
             false => "backups are being copied to the bucket again",
         };
-        match result {
+        match cx.local.failures.track(&Task::BACKUP_UPLOAD, result) {
             Ok(true) => cx.events.end_alarm(&local.events, BACKUP_NOT_COPIED, Some(&name), ended).await,
             Ok(false) => {}
             Err(why) => {
@@ -121,16 +140,20 @@ impl Copies {
 
         let mut uploaded = Ok(true);
         if let Repository::Bucket(bucket) = &repository {
+            add_unlisted(cx, consensus, &repository, &mut files).await?;
+
             // Expiry comes first, because the listing is outdated after a long upload.
             expire(cx, consensus, bucket, local, &mut files).await;
             uploaded = upload(cx, consensus, bucket, local, &mut files).await;
             cx.backups.observed.lock().copies = Some(files.clone());
 
-            if !surplus(cx, local).is_empty()
-                && let Some(view) = local.confirm(cx, consensus).await
-            {
+            if surplus(cx, local).is_empty() {
+                cx.local.failures.clear(&Task::UPLOAD_CLEANUP);
+            } else if let Some(view) = local.confirm(cx, consensus).await {
                 for name in surplus(cx, &view) {
-                    cx.backups.remove(name).await;
+                    if let Err(error) = cx.backups.remove(name).await {
+                        cx.local.failures.fail(&Task::UPLOAD_CLEANUP, &error);
+                    }
                 }
             }
         }
@@ -141,6 +164,26 @@ impl Copies {
         }
         uploaded.and_then(|is_complete| audited.map(|()| is_complete))
     }
+}
+
+/// Adds the known copies that still exist to the listed `copies`, because some stores list a new file late.
+async fn add_unlisted(
+    cx: &TaskContext,
+    consensus: &Consensus,
+    repository: &Repository,
+    copies: &mut BTreeMap<String, u64>,
+) -> Result<(), String> {
+    let known = cx.backups.observed.lock().copies.clone().unwrap_or_default();
+    let tag = tag(consensus);
+    for name in known.into_keys() {
+        if !copies.contains_key(&name)
+            && tag_in(&name) == Some(tag.as_str())
+            && let Some(size) = repository.unlisted_size(&name).await?
+        {
+            copies.insert(name, size);
+        }
+    }
+    Ok(())
 }
 
 /// Uploads the retained backups that `copies` lacks, and adds them to it. Returns false without a confirmed view.
@@ -154,7 +197,7 @@ async fn upload(
     for (name, size) in not_uploaded(cx, consensus, local, copies).into_iter().rev() {
         let Some(view) = local.confirm(cx, consensus).await else { return Ok(false) };
         if not_uploaded(cx, consensus, &view, copies).contains_key(&name) && may_upload(cx, &view, &name, size).await? {
-            bucket.upload(&cx.backups.path(&name).map_err(|e| e.to_string())?).await?;
+            transfer(cx, consensus, bucket, &cx.backups.path(&name).map_err(|e| e.to_string())?).await?;
             copies.insert(name, size);
         }
     }
@@ -201,6 +244,7 @@ async fn expire(
     copies: &mut BTreeMap<String, u64>,
 ) {
     let started = Instant::now();
+    let mut outcome = Ok(());
     for name in expired(local, copies) {
         let Some(view) = local.confirm(cx, consensus).await else { return };
         if !expired(&view, copies).contains(&name) {
@@ -210,13 +254,17 @@ async fn expire(
         tracing::info!(name, bucket = bucket.url(), "deleting an expired backup");
         match bucket.remove(&name).await {
             Ok(()) => copies.retain(|copy, _| *copy != name),
-            Err(error) => tracing::warn!(error, name, "failed to remove an expired backup from the bucket"),
+            Err(error) => {
+                tracing::warn!(error, name, "failed to remove an expired backup from the bucket");
+                outcome = Err(error);
+            }
         }
         // Uploads must not wait for long. The next run continues with a new listing.
         if started.elapsed() > MAX_LISTING_INTERVAL {
-            return;
+            break;
         }
     }
+    cx.local.failures.track(&Task::BUCKET_EXPIRY, outcome).ok();
 }
 
 /// The copies that the other copies make unnecessary, oldest first.

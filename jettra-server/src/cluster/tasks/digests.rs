@@ -15,6 +15,7 @@ use super::context::TaskContext;
 use super::quarantine::{Suspects, yield_leadership};
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::alarms::{AlarmKey, DIGEST_MISMATCH, concerns, open_alarms};
 use crate::cluster::status::events::recent_events;
@@ -177,7 +178,8 @@ fn names(members: &[MemberDoc]) -> BTreeSet<String> {
 
 async fn propose(cx: &TaskContext, forward: bool) -> bool {
     let call = Call { forward, ..Call::internal(PROPOSE_TIMEOUT) };
-    match cx.writer.submit(&call, &Command::new(Op::DigestCheck)).await {
+    let submitted = cx.writer.submit(&call, &Command::new(Op::DigestCheck)).await;
+    match cx.local.failures.track(&Task::DIGEST_CHECK, submitted) {
         Ok(_) => true,
         Err(e) => {
             tracing::debug!(error = %e, "failed to propose a digest check; retrying");
@@ -298,8 +300,10 @@ async fn update_quarantine(
 
     let nodes = suspects.judge(&state.members(), replicas);
     probe!(QuarantineChanged if !nodes.is_empty());
-    if !nodes.is_empty()
-        && let Err(error) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
+    if nodes.is_empty() {
+        cx.local.failures.clear(&Task::QUARANTINE);
+    } else if let Err(error) =
+        cx.local.failures.track(&Task::QUARANTINE, cx.writer.propose(Op::ClusterUpdateNode { nodes }).await)
     {
         tracing::warn!(%error, "failed to change the quarantine of a member; the next comparison tries again");
     }

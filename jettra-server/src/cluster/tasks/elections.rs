@@ -7,6 +7,7 @@ use jettra_client::wire::EventKind;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::events::EVENT_TIMEOUT;
 use crate::raft::{Cause, Consensus, ServerState};
@@ -64,7 +65,8 @@ impl PeriodicTask for Elections {
         }
         // A deposed leader does not forward the event, because its successor records its own election.
         let call = Call { forward: false, ..Call::internal(EVENT_TIMEOUT) };
-        match cx.events.write(&call, format!("elected-{}", raft_status.term), &event).await {
+        let written = cx.events.write(&call, format!("elected-{}", raft_status.term), &event).await;
+        match cx.local.failures.track(&Task::EVENT_LOG, written) {
             Ok(()) => self.told = Some(raft_status.term),
             Err(e) => tracing::debug!(error = %e, "failed to record the election in the cluster event log; retrying"),
         }

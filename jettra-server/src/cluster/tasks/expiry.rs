@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::context::TaskContext;
 use super::indexes::{RUN, propose};
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Op, State};
@@ -66,7 +67,9 @@ impl PeriodicTask for Expiry {
             let limit = steps.limit(state.applied().rev).filter(|_| is_sized);
             let op = limit.map_or(Op::Expire, |documents| Op::ExpireUpTo { documents: documents as u64 });
             let started = Instant::now();
-            if would_expire_early(cx, &state) || !propose(cx, op).await {
+            if would_expire_early(cx, &state)
+                || !cx.local.failures.track(&Task::EXPIRY, propose(cx, op).await).unwrap_or(false)
+            {
                 return self.reset();
             }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use jettra_client::wire::{ClusterEvent, EventKind};
 
 use super::context::TaskContext;
+use super::idle::IdlePolling;
 use super::runner::{Due, PeriodicTask};
 use super::schedule::{Destination, logged, tag, timeline};
 use crate::backup::archive::{Archive, Head};
@@ -16,6 +17,7 @@ use crate::backup::file::moment;
 use crate::backup::names::cluster_tag;
 use crate::backup::repository::Repository;
 use crate::backup::timeline::{Fork, ForkLog, Timeline};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::local::timeouts;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
@@ -26,6 +28,8 @@ use crate::raft::Consensus;
 use crate::state::{NEW_TIMELINE, NewEvent};
 
 const INTERVAL: Duration = Duration::from_secs(10);
+/// The longest pause between two listings of the forks while the cluster is idle.
+const MAX_IDLE_PAUSE: Duration = Duration::from_secs(120);
 /// How long the doctor reports a fork.
 const REPORT_MS: u64 = 24 * 3_600_000;
 /// The detail of the alarm that names this cluster's timeline.
@@ -137,6 +141,7 @@ pub(super) struct ForkMonitor {
     destination: Destination,
     /// Whether continuous backup was off and no alarm was open at the last run.
     is_idle: bool,
+    polling: IdlePolling,
 }
 
 impl PeriodicTask for ForkMonitor {
@@ -157,15 +162,21 @@ impl PeriodicTask for ForkMonitor {
         if self.is_idle && !is_on && timeline(consensus) == Timeline::default() {
             return;
         }
+        if is_on && !self.polling.is_due(consensus.state().applied().rev, MAX_IDLE_PAUSE) {
+            return;
+        }
 
         let events = recent_events(consensus).await;
         self.is_idle = !is_on && open_alarm(&events).is_none();
         self.destination.follow(&settings);
         if !is_on {
             cx.events.end_alarm(&events, ARCHIVE_FORK, None, "continuous backup was turned off").await;
-        } else if let Err(error) = self.update_alarm(cx, consensus, &events).await {
+        } else if let Err(error) =
+            cx.local.failures.track(&Task::FORK_CHECK, self.update_alarm(cx, consensus, &events).await)
+        {
             // An unreachable repository has its own alarm.
             tracing::debug!(error, "failed to list the forks of the archive");
+            self.polling.wake();
         }
     }
 }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::report::Report;
 use crate::raft::Consensus;
@@ -52,7 +53,8 @@ impl PeriodicTask for WindowKeeper {
         } else {
             return;
         };
-        if let Err(error) = cx.writer.submit(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await {
+        let submitted = cx.writer.submit(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await;
+        if let Err(error) = cx.local.failures.track(&Task::RECOVERY_WINDOW, submitted) {
             tracing::debug!(%error, "the recovery window was not advanced; retrying");
         }
     }

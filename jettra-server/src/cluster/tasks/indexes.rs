@@ -7,7 +7,9 @@ use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
+use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::{Command, Op};
 use crate::sys::scheduler::{JobKind, LogJob};
@@ -64,7 +66,12 @@ impl PeriodicTask for IndexBuilds {
                 None => propose(cx, Op::BuildIndex { collection, index }),
             });
             let started = Instant::now();
-            if !futures_util::future::join_all(proposals).await.contains(&true) {
+            let outcomes = futures_util::future::join_all(proposals).await;
+            match outcomes.iter().find_map(|outcome| outcome.as_ref().err()) {
+                Some(error) => cx.local.failures.fail(&Task::INDEX_BUILD, error),
+                None => cx.local.failures.clear(&Task::INDEX_BUILD),
+            }
+            if !outcomes.iter().any(|outcome| matches!(outcome, Ok(true))) {
                 return self.reset();
             }
 
@@ -75,14 +82,10 @@ impl PeriodicTask for IndexBuilds {
 }
 
 /// Proposes a step, and returns whether it changed anything.
-pub(super) async fn propose(cx: &TaskContext, op: Op) -> bool {
+pub(super) async fn propose(cx: &TaskContext, op: Op) -> Result<bool> {
     let done = cx.writer.submit(&Call::internal(STEP_TIMEOUT), &Command::new(op)).await;
-    match done.and_then(|done| done.outcome.into_result()) {
-        Ok(crate::state::CommandResult::Done { changed }) => changed,
-        Ok(_) => false,
-        Err(e) => {
-            tracing::debug!(error = %e, "an index build or expiry step failed; retrying");
-            false
-        }
-    }
+    let result = done.and_then(|done| done.outcome.into_result());
+    let result =
+        result.inspect_err(|error| tracing::debug!(%error, "an index build or expiry step failed; retrying"))?;
+    Ok(matches!(result, crate::state::CommandResult::Done { changed: true }))
 }

@@ -9,12 +9,14 @@
 //! - `sampler`: collects throughput, latency and lag
 //! - `indexes`: advances index builds; `expiry`: deletes expired documents; `vectors`: fills the vector cache
 //! - `cleanup`: deletes garbage, expired history and purged data, and frees their space
+//! - `file_cleanup`: removes erased data from the log and other files on request, and reports that
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
 //! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
+//! - `transfer`: retries an upload; `idle`: slows the requests to the bucket while there are no writes
 //! - `forks`: keeps the backups of a copied or rolled-back data directory apart
 //! - `schedule`: the backup schedule and history, which the backup tasks share; `backup_view`: their confirmed state
-//! - `rules`: raises an alarm for rules that lack their index
+//! - `rules`: raises an alarm for rules that lack their index; `retained_passwords`: discards those that have expired
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: probes them at all times
 //! - `health_monitor`: detects faults and moves leadership away from them; `disk_probe`: syncs an idle log
 //! - `addresses`: stores the members' addresses; `capacity`: reports this node's memory for a large entry
@@ -25,6 +27,7 @@
 //!
 //! Add a file with a type that implements `runner::PeriodicTask`, and a line in [`start`]. A task that proposes commands sets
 //! `LEADER_ONLY`. Each run derives the pending work from the state and does a bounded part of it, so the next leader can continue.
+//! Work that can fail and is retried gets a row in `local::task_table`, and reports each outcome to `LocalNode::failures`.
 //!
 //! Long work on this node's store implements `store_job::StoreJob` instead, and runs within the scheduler's budget.
 //!
@@ -47,10 +50,12 @@ mod disk_probe;
 mod elections;
 mod expiry;
 mod failure_detector;
+mod file_cleanup;
 mod forks;
 mod health_check;
 mod health_monitor;
 mod history;
+mod idle;
 mod indexes;
 pub mod missing_backups;
 mod other_clusters;
@@ -58,6 +63,7 @@ mod progress;
 mod promotion;
 mod quarantine;
 mod repairs;
+mod retained_passwords;
 mod roles;
 mod round_trips;
 mod rules;
@@ -66,6 +72,7 @@ pub mod sampler;
 pub mod schedule;
 mod scrub;
 mod store_job;
+mod transfer;
 mod vectors;
 
 use std::sync::Arc;
@@ -95,6 +102,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, sampler::Sampler::default());
     runner::spawn(cx, consensus, indexes::IndexBuilds::default());
     runner::spawn(cx, consensus, expiry::Expiry::default());
+    runner::spawn(cx, consensus, retained_passwords::PasswordExpiry);
     runner::spawn(cx, consensus, history::WindowKeeper::default());
     runner::spawn(cx, consensus, backups::Backups::default());
     runner::spawn(cx, consensus, rules::UnenforcedRules::default());
@@ -105,6 +113,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());
     runner::spawn(cx, consensus, repairs::RepairReport::default());
+    runner::spawn(cx, consensus, file_cleanup::FileCleanup::default());
     store_job::spawn::<scrub::Passes>(cx, consensus);
     store_job::spawn::<cleanup::Reclaimer>(cx, consensus);
     store_job::spawn::<cleanup::Sweeper>(cx, consensus);

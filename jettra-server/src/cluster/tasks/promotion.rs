@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::membership::assess::{assess, is_ready};
 use crate::cluster::membership::changes::finish_joint_change;
 use crate::cluster::membership::leadership::transfer_leadership;
@@ -96,7 +97,7 @@ impl Promotion {
             let Some(_queue) = cx.changes.try_lock() else { return };
             probe!(JointChangeFinished);
             if let Err(error) = finish_joint_change(consensus, CHANGE_TIMEOUT).await {
-                self.fail("failed to finish a membership change; retrying", error);
+                self.fail(cx, "failed to finish a membership change; retrying", error);
             }
             return;
         }
@@ -129,13 +130,14 @@ impl Promotion {
         if is_ready(consensus, id) && is_settled(consensus) && !replicas(consensus).contains(&id) {
             match consensus.promote(id, CHANGE_TIMEOUT).await {
                 Ok(()) => tracing::info!(raft_id = id, "promoted a learner to voter"),
-                Err(error) => self.fail("failed to promote a learner; retrying", error),
+                Err(error) => self.fail(cx, "failed to promote a learner; retrying", error),
             }
         }
         self.ready.remove(&id);
     }
 
-    fn fail(&mut self, what: &'static str, error: Error) {
+    fn fail(&mut self, cx: &TaskContext, what: &'static str, error: Error) {
+        cx.local.failures.fail(&Task::MEMBERSHIP, &error);
         self.failed = true;
         self.failure_log.log(move |times| tracing::info!(times, %error, "{what}"));
     }
@@ -154,6 +156,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
         let Some(_queue) = cx.changes.try_lock() else { return };
         if let Err(e) = follow_moves(&cx.changes, consensus, moves).await {
             tracing::debug!(error = %e, "failed to register the new URLs of members; retrying");
+            cx.local.failures.fail(&Task::MEMBERSHIP, &e);
         }
     }
     for doc in consensus.state().members() {
@@ -179,6 +182,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
         };
         if let Err(e) = done {
             tracing::debug!(node = doc.id, error = %e, "failed to finish a registration; retrying");
+            cx.local.failures.fail(&Task::MEMBERSHIP, &e);
         }
     }
 }

@@ -10,6 +10,7 @@ use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::incident::Incident;
 use crate::cluster::local::retired::discard_states;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::alarms::CORRUPTION;
 use crate::cluster::status::events::EVENT_TIMEOUT;
@@ -33,7 +34,7 @@ impl PeriodicTask for RepairReport {
     }
 
     async fn run(&mut self, cx: &TaskContext, _: &Arc<Consensus>) {
-        let reported = report(cx).await;
+        let reported = cx.local.failures.track(&Task::REPAIR_REPORT, report(cx).await);
         self.is_done =
             reported.inspect_err(|error| tracing::debug!(%error, "failed to report a repair; retrying")).is_ok();
     }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::cluster::local::task_table::Task;
 use crate::cluster::membership::changes::Stopping;
 use crate::cluster::membership::leadership::transfer_leadership;
 use crate::cluster::status::report::fetch_report;
@@ -87,9 +88,10 @@ impl PeriodicTask for Roles {
             cx.changes.gone_after(),
         );
         keep_draining_inactive(cx, consensus, &docs, &mut nodes).await;
-        if !nodes.is_empty()
-            && let Err(e) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
-        {
+        if nodes.is_empty() {
+            cx.local.failures.clear(&Task::MEMBER_ROLES);
+        } else if let Err(e) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await {
+            cx.local.failures.fail(&Task::MEMBER_ROLES, &e);
             tracing::debug!(error = %e, "failed to update the members' roles; retrying");
         }
     }

@@ -30,7 +30,7 @@ pub(super) const RETRY: Duration = Duration::from_secs(600);
 pub(super) const CATCH_UP: Duration = Duration::from_secs(10);
 
 /// The name prefix of this cluster's scheduled backups. Other clusters may write to the same directory.
-pub(super) fn what(consensus: &Consensus) -> String {
+pub fn what(consensus: &Consensus) -> String {
     format!("{SCHEDULED}{}", tag(consensus))
 }
 
@@ -63,7 +63,12 @@ impl Destination {
 
     pub fn open(&mut self, cx: &TaskContext) -> Result<Repository, String> {
         if self.bucket.is_none() && !self.url.is_empty() {
-            self.bucket = Some(Bucket::open(&self.url)?);
+            let bucket = Bucket::open(&self.url)?;
+            let logged = std::mem::replace(&mut cx.backups.observed.lock().bucket_warnings, bucket.warnings().to_vec());
+            for warning in bucket.warnings().iter().filter(|warning| !logged.contains(warning)) {
+                tracing::warn!(warning, "an S3 variable has no effect");
+            }
+            self.bucket = Some(bucket);
         }
         let directory = || Repository::Directory(cx.backups.space.backup_dir.clone());
         Ok(self.bucket.clone().map_or_else(directory, Repository::Bucket))

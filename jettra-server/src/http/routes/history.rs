@@ -15,13 +15,15 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, READ};
+use crate::service::admin::cleanup::{self, MemberBackups};
 use crate::service::admin::history;
 use crate::service::backups;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/history", Access::Role(READ), Read, ["db?"], report),
     route!(PUT "/api/history/retention", Access::Role(CHANGE_SCHEMA), Write, ["db", "col"], set_retention, BodyKind::strict::<NewRetention>()),
-    route!(POST "/api/history/purge", Access::Role(ADMINISTER), Write, ["db?", "col?", "all?"], purge),
+    route!(POST "/api/history/purge", Access::Role(ADMINISTER), Write, ["db?", "col?", "all?", "clean?"], purge),
+    route!(GET "/api/history/cleanup", Access::Role(ADMINISTER), Read, ["rev?"], cleanup_status),
 ];
 
 async fn report(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -54,15 +56,31 @@ async fn purge(app: &Arc<App>, request: &Request) -> Result<Response> {
         (None, true) if col.is_none() => None,
         _ => return Err(Error::bad_request("give either db, optionally with col, or all=true")),
     };
-    let (mut purged, index) = history::purge(service, &request.context, scope).await?;
+    let (mut purged, index) = history::purge(service, &request.context, scope, query.flag("clean")?).await?;
+    for (node, files) in list_backups(app, request).await? {
+        purged.copies.extend(history::backup_copies(&node, files));
+    }
+    Ok(Response::json(&purged)?.index(index))
+}
+
+async fn cleanup_status(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let rev = request.query.parsed("rev", "a revision")?;
+    let (status, index) = cleanup::status(&app.service, &request.context, rev, list_backups(app, request)).await?;
+    Ok(Response::json(&status)?.index(index))
+}
+
+/// The backup files of all members, including those that are being written.
+async fn list_backups(app: &Arc<App>, request: &Request) -> Result<Vec<MemberBackups>> {
+    let service = &app.service;
     let local = backups::list(service, &request.context).ok();
     let files = local.map(|local| local.files.into_iter().chain(local.in_progress).map(|(name, _)| name).collect());
-    purged.copies.extend(history::backup_copies(&service.cluster.name(), files));
+    let mut all = vec![(service.cluster.name(), files)];
+
     let mut listings = peers::list_all(service, request, true)?;
     while let Some((member, listed)) = listings.next().await {
         let files =
             listed.ok().map(|all| all.iter().filter_map(|one| one["file"].as_str().map(str::to_owned)).collect());
-        purged.copies.extend(history::backup_copies(&member.id, files));
+        all.push((member.id, files));
     }
-    Ok(Response::json(&purged)?.index(index))
+    Ok(all)
 }

@@ -12,6 +12,7 @@ mod commands;
 mod cursors;
 mod databases;
 mod documents;
+mod erasure;
 mod federated;
 pub(super) mod health;
 mod history;
@@ -65,6 +66,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         indexes::ROUTES,
         activity::ROUTES,
         history::ROUTES,
+        erasure::ROUTES,
         commands::ROUTES,
         cursors::ROUTES,
         cluster_stream::ROUTES,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::auth::PasswordChange;
+use crate::auth::{OldPasswordOptions, PasswordChange};
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -18,7 +18,8 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/logout", Access::Role(READ), Plain, [], logout, BodyKind::lenient::<LogoutRequest>()),
     route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], logins),
     route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], end_login),
-    route!(POST "/api/change-password", Access::Role(READ), Plain, [], change_password, BodyKind::lenient::<ChangePasswordRequest>()),
+    // Earlier releases would ignore these options in the body, and end the old password. They reject them in the URL.
+    route!(POST "/api/change-password", Access::Role(READ), Plain, ["retain_old_password?", "retain_for_ms?", "discard_old_password?"], change_password, BodyKind::lenient::<ChangePasswordRequest>()),
 ];
 
 pub(super) const LOGIN: BodyKind = BodyKind::lenient::<LoginRequest>();
@@ -58,8 +59,13 @@ async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> 
     let change = PasswordChange {
         user: body.username.as_deref(),
         old: body.old_password.as_deref(),
-        new: &body.new_password,
+        new: body.new_password.as_deref(),
         keeps_connections: body.keep_connections == Some(true),
+        old_password: OldPasswordOptions {
+            retain: request.query.parsed("retain_old_password", "true or false")?,
+            retain_for_ms: request.query.parsed("retain_for_ms", "a number of milliseconds")?,
+            discard: request.query.parsed("discard_old_password", "true or false")?,
+        },
     };
 
     let context = &request.context;

@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::json;
 
-use crate::auth::{ALL_DATABASES, Permission, RoleChange, RoleGrant, Roles, UserChange, parse_grant};
+use crate::auth::{
+    ALL_DATABASES, OldPasswordOptions, Permission, RoleChange, RoleGrant, Roles, UserChange, parse_grant,
+};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -35,6 +38,9 @@ async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
         if !roles.is_uniform() {
             entry["roles"] = json!(roles.grants());
         }
+        if let Some(retained) = &user.retained_password {
+            entry["retained_password"] = json!(retained);
+        }
         entry
     });
     Ok(Response::json(&users.collect::<Vec<_>>())?.index(index))
@@ -52,6 +58,12 @@ struct Body {
     grant: Option<Vec<NewGrant>>,
     revoke: Option<Vec<NewGrant>>,
     keep_connections: Option<bool>,
+    retain_old_password: Option<bool>,
+    retain_for_ms: Option<u64>,
+    discard_old_password: Option<bool>,
+    /// Ignored, because a client may send back a user from the listing.
+    #[serde(rename = "retained_password")]
+    _retained_password: Option<IgnoredAny>,
 }
 
 impl Body {
@@ -63,7 +75,17 @@ impl Body {
             grant: parse_grants(&self.grant.unwrap_or_default())?,
             revoke: parse_grants(&self.revoke.unwrap_or_default())?,
         };
-        Ok(UserChange { roles, password: self.password, keeps_connections: self.keep_connections == Some(true) })
+        let old_password = OldPasswordOptions {
+            retain: self.retain_old_password,
+            retain_for_ms: self.retain_for_ms,
+            discard: self.discard_old_password,
+        };
+        Ok(UserChange {
+            roles,
+            password: self.password,
+            keeps_connections: self.keep_connections == Some(true),
+            old_password,
+        })
     }
 }
 
@@ -102,6 +124,9 @@ async fn whoami(app: &Arc<App>, request: &Request) -> Result<Response> {
     if !roles.is_uniform() {
         body["roles"] = json!(roles.grants());
         body["permissions"] = json!(permissions_by_database(roles));
+    }
+    if let Some(retained) = users::own(&app.service, &request.context).retained_password {
+        body["retained_password"] = json!(retained);
     }
     Response::json(&body)
 }

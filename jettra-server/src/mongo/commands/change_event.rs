@@ -63,7 +63,7 @@ impl ChangeStream {
     pub(super) async fn describe(&mut self, request: &Request<'_>, changed: &Changed) -> Result<Option<Event>> {
         self.token.position = changed.position;
         self.token.fragments = 0;
-        if changed.change == Change::Defined && !self.is_expanded {
+        if matches!(changed.change, Change::Defined | Change::Erased) && !self.is_expanded {
             return Ok(None);
         }
         if self.db.is_none() && changed.names().all(|(db, col)| is_internal(db, col)) {
@@ -93,6 +93,7 @@ impl ChangeStream {
                 let operation = changed.detail_member("event").map(Value::text).unwrap_or_default();
                 (Event::in_collection(&operation, changed), false)
             }
+            Change::Erased => (Event::in_collection("erased", changed), false),
             Change::Dropped => (Event::in_collection("drop", changed), self.col.is_some()),
             Change::Renamed { db, col } => {
                 (Event::in_collection("rename", changed).with("to", namespace(db, col)), self.col.is_some())
@@ -200,7 +201,7 @@ fn history_lost() -> Error {
     fail(
         Cause::HISTORY_LOST,
         "this version of the document has been compacted: read the collection again, or raise recoveryWindowMs or \
-         maxVersions",
+         maxVersions, or set changeStreamMs",
     )
 }
 

@@ -169,7 +169,8 @@ commands! {
     "profile", Other, activity::profile, ["slowms"], "Reports level 0 and `SlowQueryMs`, and cannot change them";
     "top", Other, top::top, [], "The successful commands of this node's port, by collection";
     "createUser", Other, users::create, ["pwd", "roles", "mechanisms", "digestPassword"], "";
-    "updateUser", Other, users::update, ["pwd", "roles", "mechanisms", "digestPassword", "keepConnections"],
+    "updateUser", Other, users::update, ["pwd", "roles", "mechanisms", "digestPassword", "keepConnections",
+        "retainOldPassword", "retainForMs", "discardOldPassword"],
         "Not for one's own password";
     "grantRolesToUser", Other, users::grant, ["roles"], "";
     "revokeRolesFromUser", Other, users::revoke, ["roles"], "";

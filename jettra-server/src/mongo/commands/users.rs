@@ -5,13 +5,13 @@ use serde_json::{Value, json};
 
 use super::login::MECHANISM;
 use super::roles;
-use crate::auth::{ALL_DATABASES, BuiltInRole, RoleChange, RoleGrant, UserChange, parse_grant};
+use crate::auth::{ALL_DATABASES, BuiltInRole, OldPasswordOptions, RoleChange, RoleGrant, UserChange, parse_grant};
 use crate::document::parsing::context::cut;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, missing};
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, long};
 use crate::service::access::{MANAGE_USERS, WRITE};
 use crate::service::admin::users::{self, UserSummary};
 
@@ -47,6 +47,11 @@ fn parse_change(request: &Request<'_>) -> Result<UserChange> {
         roles: RoleChange { roles, ..RoleChange::default() },
         password: fields.text("pwd")?.map(str::to_owned),
         keeps_connections: fields.is_set("keepConnections")?,
+        old_password: OldPasswordOptions {
+            retain: fields.flag("retainOldPassword")?,
+            retain_for_ms: fields.count("retainForMs")?.map(|ms| ms as u64),
+            discard: fields.flag("discardOldPassword")?,
+        },
     })
 }
 
@@ -134,7 +139,7 @@ async fn selected_users(request: &Request<'_>, db: &str) -> Result<Vec<UserSumma
     let wants_all = selector.is_some_and(|selector| selector.get_bool("forAllDBs").unwrap_or(false));
     let names = if wants_all { None } else { selected(request, "user", db)? };
     if matches!(names.as_deref(), Some([(name, _)]) if *name == request.context.principal.name) {
-        return Ok(vec![users::own(&request.context)]);
+        return Ok(vec![users::own(request.service, &request.context)]);
     }
     let (mut all, _) = users::list(request.service, &request.context).await?;
     all.retain(|user| match &names {
@@ -155,7 +160,17 @@ pub async fn info(request: &Request<'_>) -> Result<Reply> {
     let entry = |user: &UserSummary| {
         let name = &user.name;
         let roles = roles::describe(&user.roles);
-        json!({ "_id": format!("{db}.{name}"), "user": name, "db": db, "roles": roles, "mechanisms": [MECHANISM] })
+        let mut entry =
+            json!({ "_id": format!("{db}.{name}"), "user": name, "db": db, "roles": roles, "mechanisms": [MECHANISM] });
+        if let Some(retained) = &user.retained_password {
+            let date = |ms: Option<u64>| ms.map(|ms| json!({ "$date": long(ms) }));
+            entry["retainedPassword"] = json!({
+                "since": date(Some(retained.since)),
+                "expires": date(retained.expires),
+                "lastUsed": date(retained.last_used),
+            });
+        }
+        entry
     };
     let (mut reply, rows) = (Reply::empty(), super::catalog::filtered(request, all.iter().map(entry))?);
     reply.body.json("users", format!("[{}]", rows.join(",")).as_bytes(), ValueModel::Bson)?;

@@ -9,6 +9,7 @@
 //! - `upkeep`: log retention
 
 mod batcher;
+mod cleanup;
 mod elections;
 mod membership;
 mod propose;

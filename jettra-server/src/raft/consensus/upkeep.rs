@@ -18,7 +18,7 @@ use crate::sys::environment::Environment;
 use crate::sys::task;
 
 /// A follower that has been silent for this long is not responsive.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
+pub(super) const MAX_SILENCE: Duration = Duration::from_secs(5);
 const FLOOR_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The state of log retention between two decisions.
@@ -71,8 +71,15 @@ impl Consensus {
             self.follower_floor(&retention, &raft_status)
         };
         let upto = retention.purge_point(floor);
+        if upto > retention.log.first {
+            self.purge_log(upto).await;
+        }
+    }
+
+    /// Asks Raft to purge the log up to and including `upto`, which a checkpoint must cover.
+    pub(super) async fn purge_log(&self, upto: u64) {
         // Raft stalls while the log waits for a file descriptor, so a purge can wait for the next call.
-        if upto <= retention.log.first || self.environment().host.lacks_files() {
+        if self.environment().host.lacks_files() {
             return;
         }
         if let Err(e) = self.raft.trigger().purge_log(upto).await {

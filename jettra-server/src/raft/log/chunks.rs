@@ -30,7 +30,12 @@ pub struct Chunks {
 impl Chunks {
     /// Writes one record. A lack of descriptors for the next chunk is not an error.
     pub fn write(&self, log: &mut dyn Wal, record: WalRecord) -> io::Result<()> {
-        let Err(e) = log.write(record) else { return Ok(()) };
+        self.allow_shortage(log.write(record))
+    }
+
+    /// The result of a write, unless it only lacked the descriptors for the next chunk.
+    pub fn allow_shortage(&self, written: io::Result<()>) -> io::Result<()> {
+        let Err(e) = written else { return Ok(()) };
         if fd_limit::shortage(&e).is_none() {
             return Err(e);
         }

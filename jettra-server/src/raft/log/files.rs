@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_log::api::raft_log_writer::RaftLogWriter;
+use raft_log::codeq::Span as _;
 use raft_log::{ChunkId, RaftLog};
 
 use super::codec::{StoredLogId, StoredPayload, StoredVote};
@@ -69,6 +70,16 @@ struct FileWal {
     _lease: Option<DirectoryLease>,
 }
 
+impl FileWal {
+    /// Cleans up after a write that could not open the next chunk.
+    fn after_write<T>(&self, written: io::Result<T>) -> io::Result<T> {
+        if written.as_ref().is_err_and(|e| fd_limit::shortage(e).is_some()) {
+            remove_empty(&self.log)?;
+        }
+        written
+    }
+}
+
 impl Wal for FileWal {
     fn write(&mut self, record: WalRecord) -> io::Result<()> {
         let written = match record {
@@ -78,11 +89,7 @@ impl Wal for FileWal {
             WalRecord::Truncate(index) => self.log.truncate(index),
             WalRecord::Purge(id) => self.log.purge(StoredLogId(id)),
         };
-
-        if written.as_ref().is_err_and(|e| fd_limit::shortage(e).is_some()) {
-            remove_empty(&self.log)?;
-        }
-        written.map(drop)
+        self.after_write(written).map(drop)
     }
 
     fn sync(&mut self, waiters: Box<dyn SyncWaiters>) -> io::Result<()> {
@@ -118,6 +125,22 @@ impl Wal for FileWal {
 
     fn open_chunk_path(&self) -> Option<PathBuf> {
         Some(self.log.config().wal.chunk_path(self.log.stat().open_chunk.chunk_id).into())
+    }
+
+    fn open_chunk_start(&self) -> Option<u64> {
+        Some(self.log.stat().open_chunk.global_start)
+    }
+
+    fn fill_chunk(&mut self, max_bytes: u64) -> io::Result<()> {
+        let open = self.log.stat().open_chunk;
+        let end = (open.global_end + max_bytes).min(open.global_start + self.max_chunk_bytes());
+        loop {
+            // This log has no user data, so the record repeats the present state.
+            let written = self.log.save_user_data(None);
+            if self.after_write(written)?.end().0 >= end {
+                return Ok(());
+            }
+        }
     }
 
     fn why_stopped(&self) -> Option<io::Error> {

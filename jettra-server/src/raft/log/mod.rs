@@ -5,6 +5,7 @@
 
 mod check;
 mod chunks;
+mod close;
 mod codec;
 mod entry;
 mod files;
@@ -35,6 +36,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::Instant;
 
 use self::chunks::Chunks;
+pub use self::close::ClosedChunk;
 pub(super) use self::codec::content_bytes;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(super) use self::codec::{StoredLogId, StoredPayload, StoredVote};

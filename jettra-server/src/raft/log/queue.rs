@@ -4,7 +4,7 @@
 //! it purges; or if old entries are being read. Such a write, and every write after it, is queued for a thread that may
 //! block. Readers see a queued write immediately, and an append is still acknowledged only after its fsync.
 //!
-//! One task submits all writes. It calls [`LogStore::drain`] before a vote or a truncation.
+//! One task submits all writes that change the log. It calls [`LogStore::drain`] before a vote or a truncation.
 
 use std::collections::VecDeque;
 use std::io;
@@ -30,6 +30,11 @@ enum Write {
     },
     Commit(LogId),
     Purge(LogId),
+    /// A step of closing the chunk at `start`.
+    Filler {
+        start: u64,
+        done: Done,
+    },
     /// Dropped when the earlier writes are done.
     Barrier(oneshot::Sender<()>),
 }
@@ -118,6 +123,11 @@ impl LogStore {
         Ok(())
     }
 
+    /// Queues [`LogStore::write_filler`]. Any task may call this, because filler is valid between any two records.
+    pub(super) fn submit_filler(&self, start: u64, done: Done) {
+        self.enqueue(Write::Filler { start, done });
+    }
+
     /// Waits until the library has all writes that were submitted before the call.
     ///
     /// # Errors
@@ -190,6 +200,10 @@ impl LogStore {
             Write::Purge(upto) => {
                 self.check_fault()?;
                 self.purge_blocking(upto)?;
+            }
+            Write::Filler { start, done } => {
+                self.check_fault()?;
+                self.write_filler(start, done)?;
             }
             Write::Barrier(barrier) => drop(barrier),
         }

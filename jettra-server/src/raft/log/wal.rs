@@ -100,6 +100,17 @@ pub trait Wal: Send {
         None
     }
 
+    /// The position of the open chunk in the whole log; `None` if this log cannot close a chunk early.
+    fn open_chunk_start(&self) -> Option<u64> {
+        None
+    }
+
+    /// Adds records that change nothing, until they take `max_bytes` or have filled the open chunk. Errors are those of
+    /// [`Wal::write`].
+    fn fill_chunk(&mut self, _max_bytes: u64) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// The error that stopped the writer thread. It waits for that thread, so call it only after a rejected or dropped
     /// sync, and never on that thread.
     fn why_stopped(&self) -> Option<io::Error> {

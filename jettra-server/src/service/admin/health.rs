@@ -137,7 +137,10 @@ pub async fn update_gauges(service: &Service) {
 
     if let Ok(state) = service.cluster.state() {
         metrics::gauge!("jettra_recovery_window_shortened").set(u8::from(state.shortened_window().is_some()));
+        let backlog_bytes = service.cluster.backups.observed.lock().backlog_bytes;
+        crate::cluster::limit_usage::update_gauges(&state, backlog_bytes);
     }
+    service.cluster.local.failures.update_gauges();
 
     let (running, suspended) = service.query_memory.used_bytes();
     metrics::gauge!("jettra_query_memory_bytes", "holder" => "queries").set(running as f64);

@@ -12,6 +12,10 @@ use crate::state::{HistoryOp, Op, Settings, State, staging_name};
 
 const MAX_AGE_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
 
+pub(super) const RESULTS_LOCATION: &str = "stored results of writes";
+pub(super) const RESULTS_REMOVAL: &str =
+    "ids and returned documents are kept for retries, and evicted after requestMs or sessionMs";
+
 /// The recovery window and the collections that the user may see. Only administrators see those of dropped databases.
 pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<(HistoryReport, u64)> {
     let principal = &context.principal;
@@ -58,20 +62,24 @@ pub async fn set_retention(
 }
 
 /// Erases the history of a collection, of a database or, without a `scope`, of all. The caller adds the [`backup_copies`].
+/// If it `cleans`, every member then removes the bytes from its files: see [`super::cleanup`].
 pub async fn purge(
     service: &Service,
     context: &Context,
     scope: Option<(DatabaseName, Option<CollectionName>)>,
+    cleans: bool,
 ) -> Result<(Purged, u64)> {
     context.principal.require(ADMINISTER)?;
     let (db, col) = scope.unzip();
     db.as_ref().map_or(Ok(()), DatabaseName::check_creatable)?;
-    let op = HistoryOp::Purge { db: db.map(|db| db.to_string()), col: col.flatten().map(|col| col.to_string()) };
+    let db = db.map(|db| db.to_string());
+    let col = col.flatten().map(|col| col.to_string());
+    let op = if cleans { HistoryOp::PurgeAndClean { db, col } } else { HistoryOp::Purge { db, col } };
     let committed = service.propose(context, Op::History(op)).await?;
     let mut purged = Purged::default();
     purged.rev = committed.outcome.rev;
     committed.outcome.into_result()?;
-    purged.copies = remaining_copies(&service.cluster.state().map_err(Error::after_write)?, purged.rev);
+    purged.copies = remaining_copies(&service.cluster.state().map_err(Error::after_write)?, purged.rev, cleans);
     Ok((purged, committed.index))
 }
 
@@ -79,7 +87,7 @@ fn copy(kind: &str, node: Option<&str>, location: &str, removal: &str) -> Remain
     RemainingCopy { kind: kind.into(), node: node.map(Into::into), location: location.into(), removal: removal.into() }
 }
 
-fn remaining_copies(state: &State, rev: u64) -> Vec<RemainingCopy> {
+fn remaining_copies(state: &State, rev: u64, cleans: bool) -> Vec<RemainingCopy> {
     let store =
         "rewritten in the background until GET /api/history shows purging false; sled may keep data in free slots";
     let log = format!(
@@ -89,6 +97,14 @@ fn remaining_copies(state: &State, rev: u64) -> Vec<RemainingCopy> {
     let settings = state.settings();
     let mut copies = Vec::new();
     for member in state.members() {
+        if cleans {
+            let removal =
+                format!("cleaned in the background until GET /api/history/cleanup?rev={rev} shows it as done");
+            copies.push(copy("store", Some(&member.id), "DataDir/state", &removal));
+            copies.push(copy("log", Some(&member.id), "DataDir/log", &removal));
+            continue;
+        }
+
         copies.push(copy("store", Some(&member.id), "DataDir/state", store));
         copies.push(copy("log", Some(&member.id), "DataDir/log", &log));
         if settings.is_backup_continuous() {
@@ -97,14 +113,24 @@ fn remaining_copies(state: &State, rev: u64) -> Vec<RemainingCopy> {
             copies.push(copy("archive", Some(&member.id), "the backlog in DataDir/state", backlog));
         }
     }
-    let results = "ids and returned documents are kept for retries, and evicted after requestMs or sessionMs";
-    copies.push(copy("results", None, "stored results of writes", results));
-    if !settings.backup_to.is_empty() {
-        copies.push(copy("archive", None, &settings.backup_to, "delete the objects from before the purge"));
-    } else if settings.backup_every_ms > 0 {
-        copies.push(copy("archive", None, "BackupDir/_archive_*", "delete any segments from before the purge"));
+    copies.push(copy("results", None, RESULTS_LOCATION, RESULTS_REMOVAL));
+    if let Some(location) = archive_location(&settings) {
+        let removal = if settings.backup_to.is_empty() {
+            "delete any segments from before the purge"
+        } else {
+            "delete the objects from before the purge"
+        };
+        copies.push(copy("archive", None, location, removal));
     }
     copies
+}
+
+/// Where the schedule stores data besides the members' backup files.
+pub(super) fn archive_location(settings: &Settings) -> Option<&str> {
+    if !settings.backup_to.is_empty() {
+        return Some(&settings.backup_to);
+    }
+    (settings.backup_every_ms > 0).then_some("BackupDir/_archive_*")
 }
 
 /// The copies among a member's backup `files`, which are `None` if it did not respond.

@@ -2,12 +2,15 @@
 //!
 //! - [`users`], [`audit`]: users, tokens and the audit log; [`autopilot`]: its policy, and the placement of members
 //! - [`history`]: the size, retention and erasure of history; [`integrity`]: a scrub on request
+//! - [`cleanup`]: whether erased data has left the files
 //! - [`health`], [`log_level`], [`driver_addresses`]: the state of a node, its log, and its addresses for drivers
 //! - [`limit_table`], [`metric_table`]: the limits and metrics that a node reports
 
 pub mod audit;
 pub mod autopilot;
+pub mod cleanup;
 pub mod driver_addresses;
+pub mod erasure;
 pub mod health;
 pub mod history;
 pub mod integrity;

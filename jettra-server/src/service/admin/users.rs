@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jettra_client::wire::Login;
+use jettra_client::wire::{Login, RetainedPassword};
 
 use crate::auth::{Roles, UserChange};
 use crate::error::{Error, Result};
@@ -15,6 +15,7 @@ use crate::service::shared::Service;
 pub struct UserSummary {
     pub name: String,
     pub roles: Arc<Roles>,
+    pub retained_password: Option<RetainedPassword>,
 }
 
 /// Lists the users whom the caller may manage, with the log index that the list reflects.
@@ -24,7 +25,11 @@ pub async fn list(service: &Service, context: &Context) -> Result<(Vec<UserSumma
 
     let users = service.cluster.state()?.users();
     let visible = users.iter().filter(|(_, user)| context.principal.roles.may_manage(&user.roles));
-    let summaries = visible.map(|(name, user)| UserSummary { name: name.clone(), roles: user.roles.clone() });
+    let summaries = visible.map(|(name, user)| UserSummary {
+        name: name.clone(),
+        roles: user.roles.clone(),
+        retained_password: service.auth.describe_retained(user),
+    });
     Ok((summaries.collect(), index))
 }
 
@@ -36,8 +41,11 @@ pub async fn exists(service: &Service, context: &Context, name: &str) -> Result<
 }
 
 /// The caller's own account, which needs no permission.
-pub fn own(context: &Context) -> UserSummary {
-    UserSummary { name: context.principal.name.clone(), roles: context.principal.current_roles() }
+pub fn own(service: &Service, context: &Context) -> UserSummary {
+    let name = context.principal.name.clone();
+    let user = service.cluster.state().ok().and_then(|state| state.user(&name));
+    let retained_password = user.and_then(|user| service.auth.describe_retained(&user));
+    UserSummary { name, roles: context.principal.current_roles(), retained_password }
 }
 
 pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<()> {

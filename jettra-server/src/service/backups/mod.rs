@@ -110,7 +110,7 @@ impl LocalBackup {
             return Ok(None);
         }
         let bucket = Repository::Bucket(Bucket::open(&url).map_err(Error::unavailable)?);
-        let Some(size) = bucket.list(name).await.map_err(Error::unavailable)?.remove(name) else { return Ok(None) };
+        let Some(size) = bucket.find(name).await.map_err(Error::unavailable)? else { return Ok(None) };
         let remote = bucket.open(name, size);
         let suffix = service.environment().random.hex::<8>();
         service

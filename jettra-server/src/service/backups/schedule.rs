@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jettra_client::wire::{BackupPolicy, BackupScheduleChange};
 use serde_json::{Map, Value};
+use tokio::time::{Instant, sleep};
 
 use crate::backup::bucket::Bucket;
 use crate::cluster::schedule_changes::{DEFAULT_KEEP, acknowledgement, keep_omission};
@@ -24,14 +25,33 @@ const NEVER: &str = "never";
 /// The value of `to` without a bucket.
 const DIRECTORY: &str = "dir";
 
+/// The longest time for the test of a bucket. It takes at most half of the time that the request has left.
+const MAX_TEST_TIME: Duration = Duration::from_secs(15);
+/// The task of the continuous backup runs every 2 s.
+const MAX_HEAD_WAIT: Duration = Duration::from_millis(2_500);
+const HEAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 /// Waits until the schedule can be read as the context requires, and returns the log index that it reflects.
 pub async fn prepare_read(service: &Service, context: &Context) -> Result<u64> {
     context.principal.require(LIST_BACKUPS)?;
-    service.wait_until_readable(context).await
+    let index = service.wait_until_readable(context).await?;
+    refresh_archive_end(service, context).await;
+    Ok(index)
 }
 
-/// Replaces the schedule. Omitted fields get their defaults.
-pub async fn replace(service: &Service, context: &Context, policy: BackupPolicy) -> Result<()> {
+/// An idle follower reads the head of the archive rarely. It reads it for a client, who waits if the known end is too old.
+async fn refresh_archive_end(service: &Service, context: &Context) {
+    let observed = &service.cluster.backups.observed;
+    observed.lock().is_head_wanted = true;
+
+    let deadline = Instant::now() + MAX_HEAD_WAIT.min(context.call.left() / 2);
+    while observed.lock().awaits_head(service.cluster.time_ms()) && Instant::now() < deadline {
+        sleep(HEAD_POLL_INTERVAL).await;
+    }
+}
+
+/// Replaces the schedule. Omitted fields get their defaults. Returns the warnings about the bucket.
+pub async fn replace(service: &Service, context: &Context, policy: BackupPolicy) -> Result<Vec<String>> {
     context.principal.require(ADMINISTER)?;
 
     let mut change = BackupScheduleChange::default();
@@ -46,11 +66,13 @@ pub async fn replace(service: &Service, context: &Context, policy: BackupPolicy)
     if policy.keep.is_none() && former_keep > DEFAULT_KEEP {
         record(service, context, &keep_omission(&context.principal.name, former_keep)).await?;
     }
-    admin::change_settings(service, context, settings).await.map(drop)
+    admin::change_settings(service, context, settings).await?;
+    Ok(test_bucket(service, context, &change).await)
 }
 
 /// Changes the named fields. Only these are proposed, so concurrent changes of other fields are preserved.
-pub async fn alter(service: &Service, context: &Context, change: BackupScheduleChange) -> Result<()> {
+/// Returns the warnings about the bucket.
+pub async fn alter(service: &Service, context: &Context, change: BackupScheduleChange) -> Result<Vec<String>> {
     context.principal.require(ADMINISTER)?;
 
     let settings = validate(service, context, &change).await?;
@@ -59,7 +81,21 @@ pub async fn alter(service: &Service, context: &Context, change: BackupScheduleC
     if change.acknowledge {
         record(service, context, &acknowledgement(&context.principal.name)).await?;
     }
-    Ok(())
+    Ok(test_bucket(service, context, &change).await)
+}
+
+/// Tests the bucket that `change` names, if any. A failure is only a warning, because the operator may be about to
+/// grant the permission, or may withhold it on purpose.
+async fn test_bucket(service: &Service, context: &Context, change: &BackupScheduleChange) -> Vec<String> {
+    let Some(url) = change.to.as_deref().filter(|to| !to.is_empty() && *to != DIRECTORY) else { return Vec::new() };
+    let bucket = match Bucket::open(url) {
+        Ok(bucket) => bucket,
+        Err(problem) => return vec![problem],
+    };
+
+    let suffix = service.environment().random.hex::<8>();
+    let failures = bucket.check_access(&suffix, MAX_TEST_TIME.min(context.call.left() / 2)).await;
+    [bucket.warnings(), &failures[..]].concat()
 }
 
 /// Writes an event, and waits until this node has applied it.
@@ -139,7 +175,7 @@ fn parse_interval(text: &str) -> Result<u64> {
 /// Finds a wrong URL or missing credentials now rather than when the first backup is due.
 async fn check_bucket(url: &str, timeout: Duration) -> Result<(), String> {
     let bucket = Bucket::open(url)?;
-    tokio::time::timeout(timeout, bucket.check_access()).await.map_err(|_| {
+    tokio::time::timeout(timeout, bucket.check_listing()).await.map_err(|_| {
         "the bucket does not respond; outside its cloud, each node needs AWS_ACCESS_KEY_ID and the related variables \
          in its environment"
             .to_owned()

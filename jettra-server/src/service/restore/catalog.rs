@@ -61,6 +61,8 @@ pub(super) struct SourceCatalog {
     indexes: BTreeMap<u64, Index>,
     options: BTreeMap<CollectionId, Options>,
     retention: BTreeMap<CollectionId, Retention>,
+    /// The last erasure in each collection that the source reflects.
+    erasures: BTreeMap<CollectionId, u64>,
     warnings: Vec<String>,
     /// The indexes whose TTL at the restore point is unknown, as `collection.index`.
     unknown_ttls: Vec<String>,
@@ -102,7 +104,8 @@ impl SourceCatalog {
             Saved::Options { collection, options, changed_at, .. } => {
                 self.options.insert(collection, Options { options, changed_at });
             }
-            Saved::Retention { collection, retention } => {
+            Saved::Retention { collection, retention, erased } => {
+                self.erasures.insert(collection, erased);
                 self.retention.insert(collection, retention);
             }
             Saved::Document { .. } | Saved::Other => {}
@@ -166,6 +169,7 @@ impl SourceCatalog {
         };
         self.check_named_before("database", from, named_at)?;
         let mut selected = self.select(options, from)?;
+        let state = service.cluster.state()?;
 
         let mut target = Target::begin(service.clone(), call.clone(), options, Some(engine), model, is_cancelled)?;
         let created = self.create_collections(&mut target, &selected);
@@ -176,7 +180,34 @@ impl SourceCatalog {
 
         selected.retain(|_, name| !options.skip.contains(name.as_str()));
         self.copied = selected;
+        self.report_erasures(&state);
         Ok(target)
+    }
+
+    fn report_erasures(&mut self, state: &State) {
+        let known = |id| self.erasures.get(&id).copied().unwrap_or(0);
+        let missing = self.copied_names(|id| self.is_later(known(id)));
+        let returning = self.copied_names(|id| state.last_erasure(id) > known(id));
+
+        self.warn_of_erased(&missing);
+        if !returning.is_empty() {
+            self.warn(&format!(
+                "the source precedes an erasure of documents in {}, so it may bring them back: erase them again",
+                listed(&returning)
+            ));
+        }
+    }
+
+    /// The quoted names of the restored collections that pass a test.
+    pub fn copied_names(&self, test: impl Fn(CollectionId) -> bool) -> Vec<String> {
+        self.copied.iter().filter(|(id, _)| test(**id)).map(|(_, name)| quote_truncated(name.as_str())).collect()
+    }
+
+    /// Reports the collections that lack documents of the restore point.
+    pub fn warn_of_erased(&mut self, names: &[String]) {
+        if !names.is_empty() {
+            self.warn(&format!("documents of {} were erased after that point, and are not restored", listed(names)));
+        }
     }
 
     /// An object that got its name after the restore point may have been an incomplete staging area then.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cluster::{Call, Stop};
+use crate::cluster::{Call, Stop, Task};
 use crate::document::DatabaseName;
 use crate::error::Result;
 use crate::raft::Consensus;
@@ -26,6 +26,7 @@ pub(super) async fn remove(service: &Service, op: Op) {
     let done = service.cluster.write(&Call::internal(TIMEOUT), &Command::new(op)).await;
     if let Err(e) = done.and_then(|done| done.outcome.result.map(drop)) {
         tracing::warn!(error = %e, "failed to drop a partial restore; its name begins with {RESTORING}");
+        service.cluster.local.failures.fail(&Task::RESTORE_CLEANUP, &e);
     }
 }
 

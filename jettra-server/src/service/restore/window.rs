@@ -34,6 +34,8 @@ pub(in crate::service) fn from_window(
         target.give_up();
         return Err(error);
     }
+    let erased = source.copied_names(|id| past.has_later_erasure(id));
+    source.warn_of_erased(&erased);
     let mut restored = source.finish(target)?;
 
     if source.database_id().is_some_and(|id| past.current_database_name(id).is_none()) {

@@ -178,6 +178,10 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
     // A decided step is never proposed again, because its session could expire on the way.
     if let Some(outcome) = stored_outcome(service, context, &token, model).await? {
+        if outcome.result.as_ref().is_err_and(|error| error.code() == ErrorCode::Compacted) {
+            let message = "this step was applied, but the document at which it ended has been erased";
+            return Err(not_resumable(Error::conflict(message)));
+        }
         let Ok(part) = UpdateResult::of_outcome(outcome, index) else {
             // The stored error would outlast its cause, so the same documents get a new number.
             token.sequence += 1;

@@ -255,7 +255,7 @@ impl UpdateSpec {
             for changed in changes {
                 let is_missing = match (&changed.change, &changed.doc) {
                     (state::Change::Saved { id }, Some(body)) => !known.contains(id.as_str()) && may_match(body),
-                    (state::Change::Renamed { .. }, _) => true,
+                    (state::Change::Renamed { .. } | state::Change::Erased, _) => true,
                     _ => false,
                 };
                 if is_missing {

@@ -57,6 +57,11 @@ impl Selection {
         self.scope.db != ALL_DATABASES || changed.names().any(|(db, _)| self.may_read(users, db))
     }
 
+    /// Whether a collection is in the scope, and the user may read it.
+    pub fn includes(&self, users: &Users, db: &str, col: &str) -> bool {
+        self.scope.covers(db, col) && self.may_read(users, db)
+    }
+
     fn may_read(&self, users: &Users, db: &str) -> bool {
         self.is_admin || users.get(&self.user).is_some_and(|user| user.roles.allows(READ, db))
     }

@@ -10,6 +10,7 @@
 //! - `outbox`: the events that one client has not read yet
 //! - `memory`: the memory budget of all watchers
 //! - `change_selection`: the changes that one user may read
+//! - [`resume_point`]: how far back a stream can start
 //! - [`changes`], [`tail`]: the feed for clients that poll, and the inserts of a capped collection
 
 mod broadcast;
@@ -19,6 +20,7 @@ mod filter;
 mod format;
 mod memory;
 mod outbox;
+pub mod resume_point;
 pub mod tail;
 mod watcher;
 

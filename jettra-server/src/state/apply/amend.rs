@@ -68,6 +68,7 @@ pub(super) fn check_no_phantoms(
             Change::Renamed { db: to_db, col: to_col } if to_db == db && to_col == col => {
                 return Err(phantom_conflict(db, col, rev));
             }
+            Change::Erased if record.db == db && record.col == col => return Err(phantom_conflict(db, col, rev)),
             Change::Saved { id } if record.db == db && record.col == col => id,
             _ => return Ok(()),
         };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::Retention;
 
-use super::{json, window_lock};
+use super::{cleanup, json, window_lock};
 use crate::error::Error;
 use crate::state::command::HistoryOp;
 use crate::state::model::{
@@ -21,6 +21,7 @@ const MAX_RELEASES: usize = 1_000;
 
 pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<CommandResult> {
     match op {
+        HistoryOp::Erase(step) => return super::erasure::run(stage, step),
         HistoryOp::Advance => release_expired(stage)?,
         HistoryOp::Shorten if stage.core.settings.is_window_locked() => release_expired(stage)?,
         HistoryOp::Shorten => {
@@ -31,11 +32,16 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<CommandResult
         }
         HistoryOp::SetRetention { db, col, retention } => return set_retention(stage, db, col, *retention),
         HistoryOp::Purge { db, col } => purge(stage, db.as_deref(), col.as_deref())?,
+        HistoryOp::PurgeAndClean { db, col } => {
+            purge(stage, db.as_deref(), col.as_deref())?;
+            cleanup::request_for_purge(stage)?;
+        }
+        HistoryOp::ReportCleanup { raft_id, progress } => return cleanup::report(stage, *raft_id, progress),
     }
     Ok(CommandResult::Done { changed: true })
 }
 
-fn change_policy(stage: &mut Stage<'_>, id: CollectionId, change: impl FnOnce(&mut Policy)) -> Result<()> {
+pub(super) fn change_policy(stage: &mut Stage<'_>, id: CollectionId, change: impl FnOnce(&mut Policy)) -> Result<()> {
     let mut policy = Policy { changed: stage.rev, ..stage.core.policies.of(id).clone() };
     change(&mut policy);
     stage.save(system::RETENTION, &id_text(id.0), json(&policy)?)?;
@@ -64,7 +70,9 @@ fn close_limits(stage: &mut Stage<'_>, id: CollectionId, next: &Settings) -> Res
 
 /// Must be called before the cluster's settings change to `new`.
 pub(super) fn prepare_for_settings(stage: &mut Stage<'_>, new: &Settings) -> Result<()> {
-    let limits = |settings: &Settings| (settings.max_versions, settings.max_version_bytes, settings.tombstone_ms);
+    let limits = |settings: &Settings| {
+        (settings.max_versions, settings.max_version_bytes, settings.tombstone_ms, settings.retains_for_streams())
+    };
     if limits(&stage.core.settings) == limits(new) {
         return Ok(());
     }

@@ -7,10 +7,12 @@ mod audit;
 mod capped;
 mod catalog;
 mod change_detail;
+mod cleanup;
 mod clock;
 mod cluster;
 mod commit;
 mod documents;
+mod erasure;
 mod expiry;
 mod history;
 mod index_builds;
@@ -23,6 +25,7 @@ mod membership;
 mod modify;
 mod namespaces;
 mod options;
+mod passwords;
 mod placement;
 pub(super) mod preflight;
 mod requests;
@@ -48,8 +51,9 @@ pub use documents::MAX_TOUCHED_BYTES;
 pub(super) use membership::only_members;
 pub(super) use modify::Program;
 pub use modify::upsert_conflict;
-pub(super) use requests::outcome_of;
+pub(super) use requests::{is_redactable, outcome_of};
 pub use sequence::is_operation_error;
+pub(super) use size_limits::{MAX_DEFINITION_BYTES, rule_sizes};
 pub(super) use users::{check_caller, take_users};
 
 /// A longer command is not a small write, however few documents it has.
@@ -231,7 +235,10 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
             Ok(CommandResult::Done { changed: false })
         }
         Op::SetUser { user, only_if_no_admin, expected } => users::set_user(stage, user, *only_if_no_admin, *expected),
-        Op::SetVerifier { name, password_hash, verifier } => users::set_verifier(stage, name, password_hash, verifier),
+        Op::SetVerifier { name, password_hash, verifier } => {
+            passwords::set_verifier(stage, name, password_hash, verifier)
+        }
+        Op::NotePasswordUse { name, password_id } => passwords::note_use(stage, name, password_id),
         Op::DeleteUser { name } => users::delete_user(stage, name),
         Op::TokenIssue { id, user, user_rev, issued_ms, expires_ms } => {
             users::issue_token(stage, id, user, Issued { at_ms: *issued_ms, user_rev: *user_rev }, *expires_ms)

@@ -15,7 +15,7 @@ use crate::error::{Error, KeyRejection};
 use crate::feature;
 use crate::probes::probe;
 use crate::state::command::{Head, Op, RequestKey};
-use crate::state::model::{Envelope, Halt, Outcome, Settings, User, system};
+use crate::state::model::{Envelope, ErasedIds, Halt, Outcome, Settings, User, system};
 use crate::state::stage::{Queue, Stage};
 use crate::storage::keys::CollectionId;
 
@@ -302,6 +302,47 @@ impl SessionDoc {
         stage.sweep(&queue, |record, now_ms| has_expired(record, ttl_ms, now_ms))?;
         Ok(())
     }
+}
+
+/// Removes erased documents from a record of `_requests` or `_sessions`.
+pub(super) fn redact(stage: &mut Stage<'_>, collection: CollectionId, id: &str, ids: &ErasedIds) -> Result<(), Halt> {
+    let Some(record) = stage.live(collection, id)? else { return Ok(()) };
+    let Some(body) = redacted(collection, record.body().map_or(&[], |body| body), ids)? else { return Ok(()) };
+
+    // Saving a record renews it, which must not bring back one that has expired.
+    let settings = &stage.core.settings;
+    let ttl_ms = if collection == system::SESSIONS { settings.session_ms } else { settings.request_ms };
+    if has_expired(&record, ttl_ms, stage.present_ms()) {
+        return stage.remove(collection, id).map(drop);
+    }
+    stage.save(collection, id, body)
+}
+
+/// Whether [`redact`] would change a record.
+pub(in crate::state) fn is_redactable(collection: CollectionId, record: &[u8], ids: &ErasedIds) -> Result<bool, Halt> {
+    Ok(redacted(collection, record, ids)?.is_some())
+}
+
+fn redacted(collection: CollectionId, record: &[u8], ids: &ErasedIds) -> Result<Option<Bytes>, Halt> {
+    let redact = |stored: &mut Box<RawValue>| -> Result<bool, Halt> {
+        let mut outcome: Outcome = system::parse(stored.get().as_bytes(), "the outcome of a request")?;
+        let is_changed = outcome.redact(ids);
+        if is_changed {
+            *stored = raw(&outcome)?;
+        }
+        Ok(is_changed)
+    };
+
+    if collection != system::SESSIONS {
+        let mut doc: RequestDoc = system::parse(record, "a request's record")?;
+        return redact(&mut doc.outcome)?.then(|| body(&doc)).transpose();
+    }
+    let mut doc: SessionDoc = system::parse(record, "a session's record")?;
+    let mut is_changed = false;
+    for known in &mut doc.outcomes {
+        is_changed |= redact(&mut known.outcome)?;
+    }
+    is_changed.then(|| body(&doc)).transpose()
 }
 
 fn has_expired(record: &Envelope, ttl_ms: u64, now_ms: u64) -> bool {

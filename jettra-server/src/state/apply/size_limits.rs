@@ -18,7 +18,7 @@ use crate::state::stage::Stage;
 /// The estimated memory of the rules of one database.
 const MAX_DATABASE_RULE_BYTES: u64 = 128 << 20;
 /// The estimated memory of all index definitions.
-const MAX_DEFINITION_BYTES: u64 = 128 << 20;
+pub(in crate::state) const MAX_DEFINITION_BYTES: u64 = 128 << 20;
 /// The length of the message of an error, and of each of its details.
 const MAX_ERROR_BYTES: usize = 32 << 10;
 /// Below [`feature::SIZE_LIMITS`], the bytes of one command's descriptions that are larger than their documents. It is nearly
@@ -26,9 +26,9 @@ const MAX_ERROR_BYTES: usize = 32 << 10;
 pub(super) const LEGACY_DESCRIPTION_BYTES: u64 = 63 << 20;
 
 /// The estimated memory of the rules of each database.
-pub(super) type RuleSizes<'a> = BTreeMap<&'a str, u64>;
+pub(in crate::state) type RuleSizes<'a> = BTreeMap<&'a str, u64>;
 
-pub(super) fn rule_sizes<'a>(catalog: &'a Catalog, rules: &AllRules) -> RuleSizes<'a> {
+pub(in crate::state) fn rule_sizes<'a>(catalog: &'a Catalog, rules: &AllRules) -> RuleSizes<'a> {
     let sizes = catalog.databases().filter_map(|(name, database)| {
         let documents = rules.get(database.collections.get(RULES)?)?;
         Some((name.as_str(), documents.values().map(|rules| rules.memory_bytes()).sum()))

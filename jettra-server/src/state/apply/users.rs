@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::json;
+use super::{json, passwords};
 use crate::document::DocumentId;
 use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error};
 use crate::feature;
 use crate::state::command::{AuthContext, NewUser};
-use crate::state::model::ScramVerifier;
 use crate::state::model::{
-    ApplyError, BackupUser, CommandResult, Envelope, Halt, Issued, Permission, Roles, TokenDoc, User, UserDoc, system,
+    ApplyError, BackupUser, CommandResult, Envelope, Halt, Issued, OldPassword, Permission, Roles, TokenDoc, User,
+    UserDoc, system,
 };
 use crate::state::stage::{Queue, Stage};
 
@@ -23,7 +23,7 @@ pub(in crate::state) fn check_caller(
     token: impl Fn(&str) -> Result<Option<Envelope>, Halt>,
 ) -> Result<Result<(), Error>, Halt> {
     let is_same = match users.get(by.user.as_str()) {
-        Some(user) => user.rev == by.rev,
+        Some(user) => user.accepts_rev(by.rev),
         // Revision 0 stands for protected mode, which ends as soon as any administrator exists.
         None => by.rev == 0 && users.values().all(|user| !user.roles.is_admin()),
     };
@@ -81,19 +81,31 @@ pub(super) fn set_user(
     if only_if_no_admin && stage.core.users.values().any(|user| user.roles.is_admin()) {
         return Err(Error::conflict("an administrator exists already; log in as that one").into());
     }
-    if stage.core.users.get(&user.name).is_some_and(|known| known.password_hash != user.password_hash) {
-        stage.remove(system::VERIFIERS, &user.name)?;
-    }
+    let before = stage.core.users.get(&user.name).cloned();
 
     // Granting roles that the user has already confirms that they are still intended.
     if let Some(known) = Arc::make_mut(&mut stage.core.users).get_mut(&user.name)
         && user.keeps_logins
+        && user.old_password == OldPassword::Replace
         && known.roles == user.roles
         && known.password_hash == user.password_hash
     {
         known.outlasted.clear();
     }
-    store_user(stage, user, None)
+    let stored = store_user(stage, user, None)?;
+    if let Some(before) = &before {
+        passwords::move_verifiers(stage, &user.name, before)?;
+    }
+    Ok(stored)
+}
+
+/// Writes the document of a user whose record in [`Stage::core`] has been annotated. This does not count as a change of the
+/// user, which would make their streams skip events.
+pub(super) fn store_unchanged(stage: &mut Stage<'_>, name: &str) -> Result<CommandResult, ApplyError> {
+    let Some(known) = stage.core.users.get(name) else { return Ok(CommandResult::Done { changed: false }) };
+    let changed = known.changed;
+    let user = NewUser::new(name.to_owned(), Arc::clone(&known.roles), known.password_hash.clone());
+    store_user(stage, &NewUser { keeps_logins: true, ..user }, Some(changed))
 }
 
 /// Writes a user's document, with the past that [`Stage::core`] has of that user. See [`UserDoc::changed_rev`].
@@ -104,12 +116,7 @@ fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -
         doc.revoked.clone_from(&known.revoked);
         doc.outlasted =
             user.roles.bound_names().filter(|db| known.outlasted.contains(*db)).map(str::to_owned).collect();
-        doc.login_rev = user.keeps_logins.then_some(known.rev);
-        if known.password_hash == user.password_hash {
-            doc.first_password_id.clone_from(&known.first_password_id);
-        } else if user.keeps_logins {
-            doc.first_password_id = Some(known.password_id().to_owned());
-        }
+        passwords::carry_over(&mut doc, known, user, stage.rev, stage.present_ms());
     } else if stage.core.feature_level >= feature::REQUESTS {
         doc.created = Some(stage.rev);
     }
@@ -117,21 +124,6 @@ fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -
     stage.save(system::USERS, &user.name, json(&doc)?)?;
     Arc::make_mut(&mut stage.core.users).insert(user.name.clone(), User::from_doc(doc, stage.rev));
     Ok(CommandResult::Done { changed: true })
-}
-
-/// A verifier is stored apart from its user, so that adding one does not revoke the user's tokens.
-pub(super) fn set_verifier(
-    stage: &mut Stage<'_>,
-    name: &str,
-    password_hash: &str,
-    verifier: &ScramVerifier,
-) -> Result<CommandResult, ApplyError> {
-    let is_current = stage.core.users.get(name).is_some_and(|user| user.password_hash == password_hash);
-    let changed = is_current && stage.core.settings.scram_verifiers != 0;
-    if changed {
-        stage.save(system::VERIFIERS, name, json(verifier)?)?;
-    }
-    Ok(CommandResult::Done { changed })
 }
 
 /// Deletes all verifiers if the settings no longer allow them.
@@ -171,7 +163,7 @@ fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), ApplyError>
     }
 
     if let Some(verifier) = &scram {
-        set_verifier(stage, &user.name, &user.password_hash, verifier)?;
+        passwords::set_verifier(stage, &user.name, &user.password_hash, verifier)?;
     }
     Ok(())
 }
@@ -234,12 +226,10 @@ fn record_remaining_roles(stage: &mut Stage<'_>, db: &str) -> Result<(), ApplyEr
     let mut marked = Vec::new();
     for (name, user) in Arc::make_mut(&mut stage.core.users) {
         if user.roles.bound_names().any(|own| own == db) && user.outlasted.insert(db.to_owned()) {
-            let unchanged = NewUser::new(name.clone(), Arc::clone(&user.roles), user.password_hash.clone());
-            // The user's streams would skip the events of this drop if it counted as a change of the user.
-            marked.push((NewUser { keeps_logins: true, ..unchanged }, user.changed));
+            marked.push(name.clone());
         }
     }
-    marked.iter().try_for_each(|(user, changed)| store_user(stage, user, Some(*changed)).map(drop))
+    marked.iter().try_for_each(|name| store_unchanged(stage, name).map(drop))
 }
 
 /// Stores the users for whom `change` returns new roles.

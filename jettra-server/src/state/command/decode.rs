@@ -230,9 +230,18 @@ fn op(record: &Record<'_>) -> Result<Op> {
                 roles: roles(record)?.into(),
                 password_hash: record.text("password_hash")?.into_owned(),
                 keeps_logins: record.find("keeps_logins") == Some(b"true"),
+                old_password: record
+                    .find("old_password")
+                    .map(|_| record.value("old_password"))
+                    .transpose()?
+                    .unwrap_or_default(),
             },
             only_if_no_admin: record.find("only_if_no_admin") == Some(b"true"),
             expected: record.optional_number("expected")?,
+        },
+        "note_password_use" => Op::NotePasswordUse {
+            name: record.text("name")?.into_owned(),
+            password_id: record.text("password_id")?.into_owned(),
         },
         "delete_user" => Op::DeleteUser { name: record.text("name")?.into_owned() },
         "token_issue" => Op::TokenIssue {

@@ -10,7 +10,7 @@ use super::{DeferredUpdate, Edit, Models, Modify};
 use crate::document::ValueModel;
 use crate::document::json::push_string;
 use crate::error::{Error, Result};
-use crate::state::model::Staging;
+use crate::state::model::{OldPassword, Staging};
 
 /// The prefix of every command. The time follows it directly.
 const HEAD: &[u8] = b"{\"v\":1,";
@@ -124,6 +124,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::ClusterStop { .. } => "cluster_stop",
         Op::ClusterUpdateNode { .. } => "cluster_update_node",
         Op::SetUser { .. } => "set_user",
+        Op::NotePasswordUse { .. } => "note_password_use",
         Op::DeleteUser { .. } => "delete_user",
         Op::TokenIssue { .. } => "token_issue",
         Op::TokenRenew { .. } => "token_renew",
@@ -298,12 +299,19 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             if user.keeps_logins {
                 object.raw("keeps_logins", b"true");
             }
+            if user.old_password != OldPassword::Replace {
+                object.value("old_password", &user.old_password);
+            }
             if *only_if_no_admin {
                 object.raw("only_if_no_admin", b"true");
             }
             if let Some(rev) = expected {
                 object.number("expected", *rev);
             }
+        }
+        Op::NotePasswordUse { name, password_id } => {
+            object.text("name", name);
+            object.text("password_id", password_id);
         }
         Op::DeleteUser { name } => object.text("name", name),
         Op::TokenIssue { id, user, user_rev, issued_ms, expires_ms } => {

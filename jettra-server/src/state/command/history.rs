@@ -3,6 +3,9 @@
 use jettra_client::wire::Retention;
 use serde::{Deserialize, Serialize};
 
+use super::erasure::ErasureStep;
+use crate::state::model::CleanupProgress;
+
 /// The action of a `history` command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
@@ -11,6 +14,8 @@ pub enum HistoryOp {
     Advance,
     /// Gives up at least the older half of the recovery window.
     Shorten,
+    /// A step of the erasure of single documents.
+    Erase(ErasureStep),
     /// Replaces the retention of a collection.
     SetRetention {
         db: String,
@@ -25,4 +30,8 @@ pub enum HistoryOp {
         /// The collection; all if absent.
         col: Option<String>,
     },
+    /// A `Purge` that also requests the cleanup of every member's files.
+    PurgeAndClean { db: Option<String>, col: Option<String> },
+    /// A member reports how far it has cleaned its files.
+    ReportCleanup { raft_id: u64, progress: CleanupProgress },
 }

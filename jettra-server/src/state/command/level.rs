@@ -16,6 +16,7 @@ use crate::document::names::MAX_DOCUMENT_ID;
 use crate::document::options::INSERTION_ORDER;
 use crate::document::{DocumentId, Filter, IndexDefinition, ValueModel};
 use crate::feature;
+use crate::state::model::OldPassword;
 use crate::sys::age_key;
 
 /// The level that every release supports.
@@ -96,6 +97,7 @@ impl Op {
                 of_user(user).max(needed_if(expected.is_some(), feature::USERS))
             }
             Op::SetVerifier { name: _, password_hash: _, verifier: _ } => feature::SCRAM,
+            Op::NotePasswordUse { name: _, password_id: _ } => feature::RETAINED_PASSWORDS,
             Op::DeleteUser { name: _ } => feature::USERS,
             Op::TokenIssue { id: _, user: _, user_rev: _, issued_ms: _, expires_ms: _ } => feature::LOGINS,
             Op::TokenRenew { id: _, user: _, expires_ms: _ } => FIRST,
@@ -219,10 +221,14 @@ fn of_index_change(change: &IndexChange) -> u64 {
 
 fn of_history(action: &HistoryOp) -> u64 {
     match action {
+        HistoryOp::Erase(_) => feature::ERASURE,
         HistoryOp::Advance
         | HistoryOp::Shorten
         | HistoryOp::SetRetention { db: _, col: _, retention: _ }
         | HistoryOp::Purge { db: _, col: _ } => feature::HISTORY,
+        HistoryOp::PurgeAndClean { db: _, col: _ } | HistoryOp::ReportCleanup { raft_id: _, progress: _ } => {
+            feature::FILE_CLEANUP
+        }
     }
 }
 
@@ -250,8 +256,9 @@ fn of_node_change(change: &NodeChange) -> u64 {
 }
 
 fn of_user(user: &NewUser) -> u64 {
-    let NewUser { name: _, roles, password_hash: _, keeps_logins } = user;
+    let NewUser { name: _, roles, password_hash: _, keeps_logins, old_password } = user;
     needed_if(*keeps_logins || !roles.is_uniform(), feature::DATABASE_ROLES)
+        .max(needed_if(*old_password != OldPassword::Replace, feature::RETAINED_PASSWORDS))
 }
 
 fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
@@ -276,6 +283,7 @@ fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
         }
         "autopilotRebalance" => feature::REBALANCING,
         "manualMoves" => feature::MANUAL_MOVES,
+        "changeStreamMs" => feature::STREAM_RETENTION,
         // The compiler cannot check names. At the highest level, no older member can receive a forgotten setting.
         _ => feature::LEVEL,
     }

@@ -14,8 +14,8 @@ use crate::document::ValueModel;
 use crate::document::{
     CollectionName, DatabaseName, Environment, Filter, IdentifiedDocument, IndexDefinition, NodeName,
 };
-use crate::state::model::ScramVerifier;
 use crate::state::model::{Audit, AuditEvent, NewEvent, PlacementUpdate, Roles, Settings, Staging};
+use crate::state::model::{OldPassword, ScramVerifier};
 use crate::storage::keys::CollectionId;
 use bytes::Bytes;
 
@@ -215,6 +215,12 @@ pub enum Op {
         /// The verifier.
         verifier: ScramVerifier,
     },
+    /// `note_password_use`: records that a user's retained password has just been used, unless it has ended.
+    NotePasswordUse {
+        name: String,
+        /// The id of the password's logins.
+        password_id: String,
+    },
     /// `delete_user`: does nothing if the user is absent.
     DeleteUser {
         name: String,
@@ -352,12 +358,13 @@ pub struct NewUser {
     pub password_hash: String,
     /// Whether tokens, connections and running requests stay valid. The user must not lose a permission then.
     pub keeps_logins: bool,
+    pub old_password: OldPassword,
 }
 
 impl NewUser {
     /// A change that invalidates earlier authentications.
     pub fn new(name: String, roles: impl Into<Arc<Roles>>, password_hash: String) -> Self {
-        NewUser { name, roles: roles.into(), password_hash, keeps_logins: false }
+        NewUser { name, roles: roles.into(), password_hash, keeps_logins: false, old_password: OldPassword::Replace }
     }
 }
 

@@ -56,6 +56,7 @@ impl Op {
             | Op::ClusterUpdateNode { .. }
             | Op::SetUser { .. }
             | Op::SetVerifier { .. }
+            | Op::NotePasswordUse { .. }
             | Op::DeleteUser { .. }
             | Op::TokenIssue { .. }
             | Op::TokenRenew { .. }

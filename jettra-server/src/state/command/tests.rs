@@ -5,10 +5,10 @@ use super::*;
 use crate::document::IdentifiedDocument;
 use crate::document::ValueModel;
 use crate::document::{DatabaseName, Document, DocumentId, Filter, IndexDefinition, MergePatch, NodeName};
-use crate::state::ScramVerifier;
 use crate::state::model::{
     Audit, AuditEvent, AuditKind, BuiltInRole, NewEvent, RoleGrant, Roles, Settings, Staging, UserRole,
 };
+use crate::state::{OldPassword, ScramVerifier};
 use crate::storage::keys::CollectionId;
 use jettra_client::wire::{EventKind, Role, Status};
 
@@ -69,6 +69,10 @@ fn observed_commit() -> Op {
         reads: vec![Reads { db: write.db.clone(), col: write.col.clone(), seen }],
         writes: vec![write],
     }
+}
+
+fn erase(step: ErasureStep) -> Op {
+    Op::History(HistoryOp::Erase(step))
 }
 
 /// One command of each kind, in the order of the golden file.
@@ -193,12 +197,41 @@ fn commands() -> Vec<Command> {
             Op::ExpireUpTo { documents: 50 },
             Op::History(HistoryOp::Advance),
             Op::History(HistoryOp::Shorten),
+            erase(ErasureStep::Begin { db: "shop".into(), col: "users".into(), count: 1 }),
+            erase(ErasureStep::Changes { ids: vec!["a".into()], records: vec![(7, 0)] }),
+            erase(ErasureStep::Results {
+                ids: vec!["a".into()],
+                collection: CollectionId(7),
+                records: vec!["k".into()],
+            }),
+            erase(ErasureStep::Versions { ids: vec!["a".into()], collection: CollectionId(65_536), since: 9 }),
+            erase(ErasureStep::IndexHistory { index: CollectionId(131_072), oldest: 8 }),
+            erase(ErasureStep::IndexFailure { collection: CollectionId(65_536), index: CollectionId(131_072) }),
+            erase(ErasureStep::Finish {
+                db: "shop".into(),
+                col: "users".into(),
+                collections: vec![CollectionId(65_536)],
+                counts: crate::state::model::ErasureCounts { documents: 1, changes: 2, results: 3 },
+            }),
             Op::History(HistoryOp::SetRetention {
                 db: "shop".into(),
                 col: "users".into(),
                 retention: jettra_client::wire::Retention { max_versions: Some(3), max_age_ms: Some(5) },
             }),
             Op::History(HistoryOp::Purge { db: Some("shop".into()), col: None }),
+            Op::History(HistoryOp::PurgeAndClean { db: Some("shop".into()), col: None }),
+            Op::History(HistoryOp::ReportCleanup {
+                raft_id: 2,
+                progress: crate::state::CleanupProgress {
+                    cleaned: 7,
+                    waiting_for: Some(crate::state::CleanupStep::Log),
+                    remains: vec![crate::state::Remnant {
+                        kind: "k".into(),
+                        location: "l".into(),
+                        removal: "r".into(),
+                    }],
+                },
+            }),
             Op::SetUser {
                 user: NewUser::new("bob".into(), Roles::uniform(UserRole::Reader, vec![]), "x".into()),
                 only_if_no_admin: false,
@@ -210,6 +243,7 @@ fn commands() -> Vec<Command> {
                     roles: Roles::from_grants(vec![RoleGrant::new(BuiltInRole::ReadWrite, "shop")]).into(),
                     password_hash: "x".into(),
                     keeps_logins: true,
+                    old_password: OldPassword::Replace,
                 },
                 only_if_no_admin: false,
                 expected: Some(7),
@@ -358,6 +392,11 @@ fn commands() -> Vec<Command> {
     let capacity = NodeChange { entry_capacity: Some(1 << 30), ..NodeChange::of(node()) };
     let alias = NodeChange { url: Some("http://db2:8080".into()), keeps_alias: true, ..NodeChange::of(node()) };
     commands.push(Command::new(Op::ClusterUpdateNode { nodes: vec![capacity, alias] }));
+    commands.extend([OldPassword::Retain { for_ms: Some(9) }, OldPassword::Discard].map(|old_password| {
+        let user = NewUser::new("bob".into(), Roles::uniform(UserRole::Reader, vec![]), "x".into());
+        Command::new(Op::SetUser { user: NewUser { old_password, ..user }, only_if_no_admin: false, expected: Some(7) })
+    }));
+    commands.push(Command::new(Op::NotePasswordUse { name: "bob".into(), password_id: "rev-7".into() }));
     commands
 }
 

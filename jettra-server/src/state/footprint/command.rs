@@ -114,14 +114,14 @@ impl Footprint {
             | Op::DeleteIndex { db, .. } => self.redefines = Some(db.clone()),
 
             // A login revokes no credentials.
-            Op::TokenIssue { .. } | Op::TokenRenew { .. } | Op::SetVerifier { .. } => {}
+            Op::TokenIssue { .. } | Op::TokenRenew { .. } | Op::SetVerifier { .. } | Op::NotePasswordUse { .. } => {}
 
             // These change only logs in `_system`, and data that is already dropped.
             Op::Audit(_)
             | Op::AuditEvents(_)
             | Op::ClusterEvent(_)
             | Op::DigestCheck
-            | Op::History(HistoryOp::Advance) => {}
+            | Op::History(HistoryOp::Advance | HistoryOp::ReportCleanup { .. }) => {}
 
             Op::CreateDatabase { .. }
             | Op::AlterDatabase { .. }

@@ -60,6 +60,11 @@ pub enum Content {
     },
 }
 
+impl Content {
+    /// The tombstone of an erased document, which has expired from the start.
+    pub const ERASED: Content = Content::Tombstone { expires_ms: 0 };
+}
+
 impl Envelope {
     /// The JSON text; `None` for a tombstone.
     pub fn body(&self) -> Option<&Bytes> {

@@ -21,6 +21,9 @@ pub enum Halt {
     /// The state needs a newer version: see [`crate::feature`].
     #[error("{what}")]
     Level { what: String },
+    /// A snapshot cannot be completed. The state is intact, and a new snapshot will succeed.
+    #[error("an erasure has changed the records of this snapshot: the next attempt uses a newer one")]
+    Outdated,
     /// The caller violated a precondition, for example by applying an entry twice.
     #[error("internal error in the state machine: {what}")]
     Misuse { what: String },
@@ -38,7 +41,7 @@ impl Halt {
             Halt::Storage(e) => e.kind,
             Halt::Damage { .. } => Kind::Damage,
             Halt::Command { .. } | Halt::Level { .. } => Kind::OtherVersion,
-            Halt::Oversized { .. } | Halt::Misuse { .. } => Kind::Other,
+            Halt::Oversized { .. } | Halt::Outdated | Halt::Misuse { .. } => Kind::Other,
         };
         FatalError::new(kind, self.to_string())
     }

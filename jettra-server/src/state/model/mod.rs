@@ -21,14 +21,16 @@ mod history;
 mod meta;
 mod outcome;
 mod progress;
+mod redacted_outcome;
 pub mod system;
 
 pub use access::audit::{Audit, AuditDoc, AuditEvent, AuditKind, FieldChange};
 pub use access::authorization::Authorization;
 pub use access::grants::{ALL_DATABASES, RoleGrant, Roles};
+pub use access::passwords::{LoginGroup, OldPassword, RetainedPassword, ScramKeys, ScramVerifiers};
 pub use access::permission::Permission;
 pub use access::role::{BuiltInRole, UserRole};
-pub use access::user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};
+pub use access::user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc, password_salt};
 pub use backup::chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use backup::redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use backup::staging::{RESTORING, Staging, StagingContents, staging_name};
@@ -57,11 +59,15 @@ pub use envelope::{Content, Envelope, HistorySummary};
 pub use halt::{ApplyError, Halt};
 pub use history::bulk_writes::ReplacedVersion;
 pub use history::change::{Change, ChangeRecord, Changed, Saves, position_of};
+pub use history::cleanup::{
+    CLEANUPS_DOC, CleanupProgress, CleanupReport, CleanupRequest, CleanupStep, Cleanups, Remnant,
+};
 pub use history::drops::{DropDoc, MAX_DROPS};
+pub use history::erasure::{ERASED_ID, ErasedIds, ErasureCounts};
 pub use history::garbage::Note;
 pub use history::ledger::{Account, Census, Ledger};
 pub use history::point::{RestorePoint, When};
-pub use history::policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
+pub use history::policy::{DEFAULT_POLICY, Dropped, InheritedLimits, MAX_DROPPED_COLLECTIONS, Policies, Policy};
 pub use history::retention::{RetentionRule, Verdict, VersionWalk};
 pub use history::version::StoredVersion;
 pub use history::window::Window;

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::history::erasure::ErasureCounts;
 use crate::error::{Error, Result};
 
 /// The result of a log entry. It is stored for retries and sent between nodes as JSON.
@@ -55,6 +56,8 @@ pub enum CommandResult {
         /// The number of documents that replaced an existing one.
         replaced: u64,
     },
+    /// The last step of an erasure.
+    Erased(ErasureCounts),
     /// A member is registered.
     Member {
         raft_id: u64,

@@ -49,9 +49,11 @@ pub const AUDIT_EXPORTS: CollectionId = CollectionId(18);
 pub const AUDIT_INTENTS: CollectionId = CollectionId(19);
 /// The recent leaderships, oldest first.
 pub const LEADERSHIPS: CollectionId = CollectionId(20);
+/// The requests to clean the members' files, and their progress.
+pub const CLEANUPS: CollectionId = CollectionId(21);
 
 /// All system collections.
-pub const ALL: [CollectionId; 20] = [
+pub const ALL: [CollectionId; 21] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -72,6 +74,7 @@ pub const ALL: [CollectionId; 20] = [
     AUDIT_EXPORTS,
     AUDIT_INTENTS,
     LEADERSHIPS,
+    CLEANUPS,
 ];
 
 /// The name of [`CLUSTERNODES`].
@@ -114,6 +117,7 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         AUDIT_EXPORTS => "_auditexports",
         AUDIT_INTENTS => "_auditintents",
         LEADERSHIPS => "_leaderships",
+        CLEANUPS => "_cleanups",
         _ => "_unknown",
     }
 }

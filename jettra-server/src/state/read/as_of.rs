@@ -85,7 +85,10 @@ impl AsOf {
             catalog.extend(Some(saved.map_err(|halt| failed(halt.into()))?).filter(|saved| !saved.is_staging()));
         }
         let policies = &self.pin.view().core.policies;
-        let retention = |collection| Saved::Retention { collection, retention: policies.of(collection).own };
+        let retention = |collection| {
+            let policy = policies.of(collection);
+            Saved::Retention { collection, retention: policy.own, erased: policy.erased }
+        };
         catalog.extend(policies.ids().into_iter().map(retention));
         Ok(catalog)
     }
@@ -94,6 +97,12 @@ impl AsOf {
     pub fn current_database_name(&self, id: u64) -> Option<DatabaseName> {
         let mut databases = self.pin.view().core.catalog.databases();
         databases.find(|(_, database)| database.id == id).map(|(name, _)| name.clone())
+    }
+
+    /// Whether documents of a collection were erased after that moment.
+    pub fn has_later_erasure(&self, collection: CollectionId) -> bool {
+        let policy = self.pin.view().core.policies.of(collection);
+        RestorePoint { rev: policy.erased, time_ms: policy.erased_ms }.is_after(self.when)
     }
 
     /// Why the documents of a collection cannot be restored, if that is known without reading them.

@@ -56,6 +56,8 @@ pub enum Saved {
         collection: CollectionId,
         /// The limits.
         retention: Retention,
+        /// The revision of the last erasure of its documents, or 0.
+        erased: u64,
     },
     Index {
         id: u64,
@@ -231,8 +233,9 @@ impl Saved {
             });
         }
         if collection == system::RETENTION {
-            let retention = system::parse::<Policy>(&body, "a retention policy")?.own;
-            return Ok(Saved::Retention { collection: CollectionId(parse_id(id).ok_or_else(broken)?), retention });
+            let policy: Policy = system::parse(&body, "a retention policy")?;
+            let collection = CollectionId(parse_id(id).ok_or_else(broken)?);
+            return Ok(Saved::Retention { collection, retention: policy.own, erased: policy.erased });
         }
         if system::is_system(collection) {
             return Ok(Saved::Other);

@@ -123,17 +123,18 @@ impl State {
         limit: ChangesLimit,
         mut visit: impl FnMut(&str),
     ) -> Result<Option<Position>, Halt> {
+        let mut has_erased = false;
         let inspect = |of: CollectionId, changed: &Changed| {
-            if of == collection
-                && let Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } = &changed.change
-            {
-                visit(id);
+            if of == collection {
+                has_erased |= changed.change == Change::Erased;
+                changed.change.id().into_iter().for_each(&mut visit);
             }
             // Accepting the change would read its document.
             false
         };
         Ok(match self.changes_of(after, upto, |_, _| true, limit, inspect)? {
             // A redacted record has lost its ids.
+            Changes::Run { .. } if has_erased => None,
             Changes::Run { through, .. } => (after.rev >= self.view().meta.redacted_below()).then_some(through),
             Changes::Compacted { .. } => None,
         })
@@ -164,6 +165,7 @@ impl State {
             through = position_of(key)?;
         }
         let (mut changes, mut bytes, mut looked_at) = (Vec::new(), 0, 0);
+        let mut examined = after;
         // After the scan, so that the view covers every record that was found redacted.
         let view = self.view();
         let is_purged = view.purged_changes();
@@ -194,9 +196,18 @@ impl State {
                     bytes += share + changed.db.len() + changed.col.len() + doc.as_ref().map_or(0, Bytes::len);
                     let before = self.pre_image(collection, &changed)?;
                     bytes += before.as_ref().map_or(0, Bytes::len);
+
+                    let lacks_version = matches!(changed.change, Change::Saved { .. }) && doc.is_none();
+                    let lacks_pre_image = before.is_none() && changed.detail_member("beforeRev").is_some();
+                    if (lacks_version || lacks_pre_image) && self.store().get(&key)?.is_some_and(|now| now != value) {
+                        // An erasure has overtaken this read. The next one finds the redacted record.
+                        through = examined;
+                        break 'chunk;
+                    }
                     changes.push(Changed { doc, is_new, before, ..changed });
                 }
                 looked_at += 1;
+                examined = position;
                 if bytes >= limit.bytes || looked_at >= limit.records {
                     through = position;
                     break 'chunk;

@@ -68,6 +68,11 @@ impl State {
         locked_out.map(|(name, _)| name.clone()).collect()
     }
 
+    /// The revision of the last erasure of documents in a stored collection, or 0.
+    pub fn last_erasure(&self, collection: CollectionId) -> u64 {
+        self.view().core.policies.of(collection).erased
+    }
+
     /// Whether the recovery window retains at least `bytes`.
     pub fn window_holds(&self, bytes: u64) -> bool {
         let (view, ledger) = (self.view(), self.ledger().lock());

@@ -2,8 +2,8 @@
 
 use crate::limits;
 use crate::state::machine::State;
-use crate::state::model::ScramVerifier;
 use crate::state::model::{CLUSTER_DOC, Envelope, Halt, Issued, TokenDoc, User, system};
+use crate::state::model::{ScramVerifier, ScramVerifiers};
 use crate::state::versions::Versions;
 use crate::storage::keys;
 
@@ -46,7 +46,7 @@ impl State {
             let envelope = Envelope::decode(&pair?.1)?;
             let Some(body) = envelope.body() else { continue };
             let token = Token::from(system::parse::<TokenDoc>(body, "a token")?);
-            let is_of = |user: &User| token.issued.is_some_and(|issued| issued.user_rev == user.rev);
+            let is_of = |user: &User| token.issued.is_some_and(|issued| user.accepts_rev(issued.user_rev));
             let is_good = !token.ended && token.expires_ms > now_ms && envelope.rev >= key_rev;
             // A token that cluster time has outlived stays expired after the clocks are set back.
             let is_outlived = token.expires_ms.max(envelope.time_ms + limits::TOKEN_MS) <= self.time_ms();
@@ -60,11 +60,16 @@ impl State {
 }
 
 impl State {
-    /// A user's SCRAM verifier, with the user as of the same revision. May read the disk.
-    pub(crate) fn scram_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>, Halt> {
+    /// A user's SCRAM verifiers, with the user as of the same revision. May read the disk.
+    pub(crate) fn scram_verifiers(&self, name: &str) -> Result<Option<(User, ScramVerifiers)>, Halt> {
         let pin = self.pin();
         let Some(user) = pin.view().core.users.get(name).cloned() else { return Ok(None) };
         let body = Versions::of(self.store(), system::VERIFIERS, name).at(pin.rev())?.and_then(Envelope::into_body);
         body.map(|body| Ok((user, system::parse(&body, "a SCRAM verifier")?))).transpose()
+    }
+
+    /// Like [`Self::scram_verifiers`], for the current password only.
+    pub(crate) fn scram_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>, Halt> {
+        Ok(self.scram_verifiers(name)?.and_then(|(user, verifiers)| Some((user, verifiers.into_current()?))))
     }
 }

@@ -8,6 +8,7 @@
 //! - `system`: catalog, members, users and settings; `logins`: tokens; `journal`: the cluster event log
 //! - `changes`: the change log; `audit`: the audit log; `vectors`: the vector cache at a revision
 //! - `seconds`: the cluster time of a revision
+//! - `resume`: the oldest complete position of a change stream; `occupancy`: the use of the cluster-wide limits
 //! - `as_of`: any moment in the recovery window; `history`: the extent of that window, and sizes
 //! - `backup`: the records of a backup; `past`, `past_catalog`: a backup as of an earlier moment
 //! - `snapshot`, `import`: export and import the whole state; `version_stream`: the deltas among their records
@@ -20,15 +21,19 @@ mod changes;
 mod clock;
 mod collection;
 mod documents;
+mod erased_indexes;
+mod erasure;
 mod expiry;
 mod history;
 mod import;
 mod journal;
 mod logins;
 mod near;
+mod occupancy;
 mod past;
 mod past_catalog;
 mod positions;
+mod resume;
 mod seconds;
 mod snapshot;
 mod system;
@@ -42,8 +47,11 @@ pub use capped::CappedOrder;
 pub use changes::{ChangeAccess, Changes, ChangesLimit};
 pub use collection::CollectionView;
 pub use documents::Doc;
+pub use erasure::{ErasureAction, ErasurePlan};
 pub use import::{Importer, Tally};
+pub use occupancy::Fill;
 pub use past::{Past, RestoreSelection};
+pub use resume::ResumeSearch;
 pub(super) use vectors::IndexedField;
 pub use vectors::{CachedVectors, VectorReader};
 pub use version_stream::Expander;

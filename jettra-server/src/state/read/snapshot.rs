@@ -185,6 +185,8 @@ impl Export {
         let within = match key.first().copied() {
             Some(keys::GARBAGE) => number(1)? <= rev,
             Some(keys::EXPIRY) => number(9)? <= rev,
+            // The receiver would validate the commits between the pin and the erasure against other records.
+            Some(keys::CHANGES) if self.pin.has_lost_changes() => return Err(Halt::Outdated),
             Some(keys::CHANGES) => (self.pin.view().meta.changes_floor..=rev).contains(&number(1)?),
             Some(keys::CURRENT) => {
                 let collection = keys::collection(&key).ok_or_else(broken)?;

@@ -157,7 +157,12 @@ impl State {
     pub fn renew(&self, by: &AuthContext) -> Option<AuthContext> {
         let view = self.view();
         let user = view.core.users.get(by.user.as_str())?;
-        (user.rev > by.rev && by.authorization.renew(user)).then(|| AuthContext { rev: user.rev, ..by.clone() })
+        // This is the path of every write, so the usual case takes no lock.
+        if user.accepts_rev(by.rev) {
+            return None;
+        }
+        let rev = by.authorization.login_rev(user)?;
+        (rev > by.rev && by.authorization.renew(user)).then(|| AuthContext { rev, ..by.clone() })
     }
 
     /// Like [`Self::may`], but also accepts credentials that can be [renewed](Self::renew).

@@ -210,7 +210,7 @@ impl Replay<'_> {
             let (id, evidence) = match changed.change {
                 Change::Saved { id } => (id, Evidence::Saved),
                 Change::Deleted { id } | Change::Expired { id } => (id, Evidence::Deleted),
-                Change::Defined | Change::Dropped | Change::Renamed { .. } => continue,
+                Change::Erased | Change::Defined | Change::Dropped | Change::Renamed { .. } => continue,
             };
             if seen.insert((collection, id.clone())) {
                 targets.push(Target {

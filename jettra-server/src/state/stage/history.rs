@@ -90,8 +90,7 @@ impl Stage<'_> {
         let retains_nothing =
             collection != system::CATALOG && self.core.policies.of(collection).retains_nothing(&self.core.settings);
         if retains_nothing || self.has_expired(collection, old) {
-            // An older pin may need it as the base of a delta.
-            let is_needed = self.is_pinned_in((old.rev, self.rev)) || (self.pinned && old.kept.oldest > 0);
+            let is_needed = self.is_needed_by_pin(old);
             if is_needed {
                 self.create(key, StoredVersion::encode(old, None));
             }
@@ -109,6 +108,11 @@ impl Stage<'_> {
         *self.archived.entry(collection).or_default() += (key.len() + record.len()) as u64;
         self.create(key, record);
         Ok(kept)
+    }
+
+    /// Whether a pin sees the version that this entry replaces, or an older pin may need it as the base of a delta.
+    pub(super) fn is_needed_by_pin(&self, old: &Envelope) -> bool {
+        self.is_pinned_in((old.rev, self.rev)) || (self.pinned && old.kept.oldest > 0)
     }
 
     /// An entry keeps only its last write of a document, so a delta against the `overwritten` one needs a new base.

@@ -1,11 +1,12 @@
 //! Buffers the writes of a run: consecutive log entries that reach the store as one batch.
 //!
 //! A read sees the current command's writes, which can still be discarded, then the earlier writes of the run, then the
-//! store. `write` changes documents, `history` stores their previous versions, `index` changes index entries, and
-//! `queue` evicts system records.
+//! store. `write` changes documents, `history` stores their previous versions, `index` changes index entries,
+//! `erasure` removes versions early, and `queue` evicts system records.
 
 mod backlog;
 mod digest_cache;
+mod erasure;
 mod expiry;
 mod gaps;
 mod history;
@@ -58,6 +59,8 @@ pub struct Stage<'a> {
     pins: Vec<u64>,
     /// Whether versions of system documents that were stored for pins may still await the reclaimer.
     pub has_system_garbage: bool,
+    /// Whether the run has rewritten change records of earlier revisions.
+    pub has_redacted_changes: bool,
     /// The cluster time of this run's last small write, or 0. It is not replicated state.
     pub small_write_ms: u64,
     /// The writes of the earlier commands.
@@ -168,6 +171,7 @@ impl<'a> Stage<'a> {
             pinned: !pins.is_empty(),
             pins,
             has_system_garbage: false,
+            has_redacted_changes: false,
             small_write_ms: 0,
             run: Batch::default(),
             entry: Batch::default(),
@@ -315,7 +319,9 @@ impl<'a> Stage<'a> {
 
     fn add_to_run(&mut self) {
         self.end_saves();
-        let changes = (Bound::Included(&[keys::CHANGES][..]), Bound::Excluded(&[keys::CHANGES + 1][..]));
+        // An erasure rewrites earlier records, which were counted then.
+        let first_change = keys::short_change(self.rev, 0);
+        let changes = (Bound::Included(&first_change[..]), Bound::Excluded(&[keys::CHANGES + 1][..]));
         let bytes =
             self.entry.range(changes.0, changes.1).map(|(key, write)| key.len() + write.value().map_or(0, Bytes::len));
         self.recorded_bytes +=

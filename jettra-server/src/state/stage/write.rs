@@ -136,7 +136,7 @@ impl Stage<'_> {
     }
 
     /// Subtracts a replaced version from the scrub's sum, if the scrub has passed it.
-    fn scrub_out(&mut self, collection: CollectionId, id: &str, rev: u64, body: &[u8]) {
+    pub(super) fn scrub_out(&mut self, collection: CollectionId, id: &str, rev: u64, body: &[u8]) {
         for change in self.scrub.changes_for(collection, id.as_bytes(), id) {
             change.remove(id, rev, body);
         }
@@ -150,7 +150,7 @@ impl Stage<'_> {
         }
     }
 
-    fn put_envelope(
+    pub(super) fn put_envelope(
         &mut self,
         collection: CollectionId,
         id: &str,

@@ -83,7 +83,7 @@ impl Follower {
                 documents.insert(id.clone(), (changed.position.rev, doc));
             }
             Change::Deleted { id } | Change::Expired { id } => drop(documents.remove(id)),
-            Change::Defined => panic!("a watcher received {changed:?}"),
+            Change::Defined | Change::Erased => panic!("a watcher received {changed:?}"),
             Change::Dropped => drop(self.copy.remove(&place)),
             Change::Renamed { db, col } => {
                 let documents = self.copy.remove(&place).unwrap();

@@ -23,7 +23,7 @@ mod verify;
 
 pub use backlog::Backlog;
 pub use digests::{Difference, Quarantines, compare};
-pub use history::{Erasure, HistorySweep};
+pub use history::{Erasure, HistorySweep, StoreCleanup};
 pub use replay::Replay;
 pub use scrub::{SCRUB_STEP, Scrub, Scrubbed};
 pub use vectors::VectorWarmer;

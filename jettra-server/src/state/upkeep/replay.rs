@@ -214,6 +214,11 @@ fn stage_effect(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effec
         EffectKind::Remove => stage.remove(*target, id).map(drop),
         EffectKind::Enter => stage.enter(*target, data, id),
         EffectKind::Leave => stage.leave(*target, data, id),
+        EffectKind::Erase => stage.erase(*target, id),
+        EffectKind::Truncate => {
+            let oldest = keys::number(data, 0).ok_or_else(|| Halt::damage("an archived truncation is invalid"))?;
+            stage.truncate_history(*target, id, oldest)
+        }
         EffectKind::Check | EffectKind::SetWindow | EffectKind::Link => Ok(()),
     }
 }

@@ -121,6 +121,17 @@ impl Manifest {
     }
 }
 
+/// Whether `tree` has a table below `number` that is not `listed`. If not, the deletion of all such tables is durable.
+pub(super) fn has_other_tables(tree: &Path, listed: &BTreeSet<u64>, number: u64) -> io::Result<bool> {
+    for file in fs::read_dir(tree.join("tables"))? {
+        let id = file?.file_name().to_str().and_then(|name| name.parse::<u64>().ok());
+        if id.is_some_and(|id| id < number && !listed.contains(&id)) {
+            return Ok(true);
+        }
+    }
+    crate::sys::files::sync_parent(&table_path(tree, number)).map(|()| false)
+}
+
 fn remove_files(dir: &Path, is_removed: impl Fn(&str) -> bool) -> io::Result<()> {
     for file in retry_open(|| fs::read_dir(dir))? {
         let file = file?;

@@ -292,6 +292,23 @@ impl Engine for FjallEngine {
         Ok(self.compactor.clear((from.to_vec(), to.to_vec()))?.map(|(next, _)| next))
     }
 
+    fn keeps_deleted_bytes(&self) -> bool {
+        false
+    }
+
+    fn next_file_number(&self) -> u64 {
+        self.tree.next_table_id.load(Ordering::Relaxed)
+    }
+
+    fn has_replaced_files(&self, number: u64) -> Result<bool> {
+        let listed = self.tree.tables().runs().flatten().map(|table| table.id()).collect();
+        let dir = &self.tree.folder.dir;
+        match manifest::has_other_tables(dir, &listed, number) {
+            Err(e) if fd_limit::shortage(&e).is_some() => Ok(true),
+            found => found.map_err(|e| StorageError::io(dir, &e)),
+        }
+    }
+
     fn write(&self, batch: &Batch) -> Result<()> {
         self.tree.reach(Point::BeginCheckpoint)?;
         fd_limit::wait_for(FILES_PER_CHECKPOINT).map_err(|e| StorageError::io(self.path(), &e))?;

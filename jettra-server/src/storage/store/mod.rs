@@ -355,6 +355,22 @@ impl Store {
         self.record_failure(self.engine.erase_deleted(from, to))
     }
 
+    /// See [`Engine::keeps_deleted_bytes`].
+    pub fn keeps_deleted_bytes(&self) -> bool {
+        self.engine.keeps_deleted_bytes()
+    }
+
+    /// See [`Engine::next_file_number`].
+    pub fn next_file_number(&self) -> u64 {
+        self.engine.next_file_number()
+    }
+
+    /// See [`Engine::has_replaced_files`]. Blocks.
+    pub fn has_replaced_files(&self, number: u64) -> Result<bool> {
+        self.check_healthy()?;
+        self.record_failure(self.engine.has_replaced_files(number))
+    }
+
     /// Whether enough file descriptors are available for a checkpoint.
     pub fn can_write(&self) -> bool {
         self.engine.can_write()

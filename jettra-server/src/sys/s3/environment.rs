@@ -9,10 +9,12 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 
 use crate::sys::secret_file;
 
-/// The variables whose values may be in files.
-const SECRETS: [&str; 4] =
-    ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_SSE_CUSTOMER_KEY_BASE64"];
+/// The variables whose values may be in files that are read again.
+const KEYS: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+/// Its file is read once, because the stored files can be read only with the key that has encrypted them.
+const CUSTOMER_KEY: &str = "AWS_SSE_CUSTOMER_KEY_BASE64";
 
+#[derive(Clone, PartialEq, Eq)]
 struct Variable {
     name: String,
     key: Key,
@@ -20,20 +22,32 @@ struct Variable {
 }
 
 /// The variables that `object_store` knows, in the order of the environment.
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Environment(Vec<Variable>);
 
 impl Environment {
     /// The variables of this process, with the secrets that are given as files. Blocks.
     pub fn load() -> Result<Environment, String> {
-        let mut variables: Vec<_> = std::env::vars_os().collect();
-        for name in SECRETS {
-            if std::env::var_os(name).is_none_or(|value| value.is_empty())
-                && let Some(secret) = secret_file::variable(name)?.filter(|secret| !secret.is_empty())
-            {
-                variables.push((name.into(), secret.into()));
-            }
+        Environment::parse(std::env::vars_os()).with_files(&[CUSTOMER_KEY])?.with_current_keys()
+    }
+
+    /// Whether an access key or a session token is given as a file.
+    pub fn has_key_files() -> bool {
+        KEYS.into_iter().any(is_in_file)
+    }
+
+    /// These variables, with the keys that the files contain now. Blocks.
+    pub fn with_current_keys(&self) -> Result<Environment, String> {
+        self.clone().with_files(&KEYS)
+    }
+
+    fn with_files(mut self, names: &[&str]) -> Result<Environment, String> {
+        for name in names.iter().copied().filter(|name| is_in_file(name)) {
+            let secret = secret_file::variable(name)?.unwrap_or_default();
+            self.0.retain(|variable| variable.name != name);
+            self.0.extend(Environment::parse(std::iter::once((name.into(), secret.into()))).0);
         }
-        Ok(Environment::parse(variables.into_iter()))
+        Ok(self)
     }
 
     fn parse(variables: impl Iterator<Item = (OsString, OsString)>) -> Environment {
@@ -71,6 +85,47 @@ impl Environment {
             }
             error
         })
+    }
+
+    /// A sentence for each variable that the library would ignore silently, by the rules of `AmazonS3Builder::build`.
+    pub fn warnings(&self) -> Vec<String> {
+        let encryption = self.value("AWS_SERVER_SIDE_ENCRYPTION").unwrap_or_default();
+        let uses_kms = encryption.starts_with("aws:kms");
+        let has_keys = self.has(Key::AccessKeyId);
+        let has_identity = has_keys || (self.has(Key::WebIdentityTokenFile) && self.has(Key::RoleArn));
+        let has_container = has_identity
+            || self.has(Key::ContainerCredentialsRelativeUri)
+            || self.has(Key::ContainerAuthorizationTokenFile);
+
+        // A variable, whether it is used or overridden as usual, and what it needs otherwise.
+        let requirements = [
+            (CUSTOMER_KEY, encryption == "sse-c", "AWS_SERVER_SIDE_ENCRYPTION=sse-c"),
+            ("AWS_SSE_KMS_KEY_ID", uses_kms, "AWS_SERVER_SIDE_ENCRYPTION=aws:kms"),
+            ("AWS_SSE_BUCKET_KEY_ENABLED", uses_kms, "AWS_SERVER_SIDE_ENCRYPTION=aws:kms"),
+            ("AWS_SESSION_TOKEN", has_keys, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
+            ("AWS_ROLE_ARN", has_identity, "AWS_WEB_IDENTITY_TOKEN_FILE"),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", has_identity, "AWS_ROLE_ARN"),
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", has_container, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+        ];
+        let mut warnings = Vec::new();
+        for (name, is_used, required) in requirements {
+            if !is_used && self.value(name).is_some() {
+                warnings.push(format!("{name} is ignored: also set {required}"));
+            }
+        }
+
+        for name in KEYS.into_iter().chain([CUSTOMER_KEY]) {
+            let file = format!("{name}{}", secret_file::SUFFIX);
+            if is_set(name) && is_set(&file) {
+                warnings.push(format!("{file} is ignored, and so are changes of its file: unset {name}"));
+            }
+        }
+        warnings
+    }
+
+    /// The value of the variable `name`, unless it is empty.
+    fn value(&self, name: &str) -> Option<&str> {
+        self.0.iter().rfind(|variable| variable.name == name)?.value.to_str().filter(|value| !value.is_empty())
     }
 
     /// The variable that takes effect, if several are aliases.
@@ -130,6 +185,15 @@ impl Environment {
     }
 }
 
+fn is_set(name: &str) -> bool {
+    std::env::var_os(name).is_some_and(|value| !value.is_empty())
+}
+
+/// Whether the secret `name` is read from a file.
+fn is_in_file(name: &str) -> bool {
+    !is_set(name) && is_set(&format!("{name}{}", secret_file::SUFFIX))
+}
+
 fn builder<'a>(variables: impl IntoIterator<Item = &'a Variable>) -> AmazonS3Builder {
     let add = |builder: AmazonS3Builder, variable: &Variable| {
         builder.with_config(variable.key, variable.value.to_string_lossy())
@@ -153,7 +217,7 @@ mod tests {
     /// Builds a client, which sends no request.
     fn open(changes: &[(&str, &str)]) -> Result<(), String> {
         let variables = VALID.iter().chain(changes).map(|(name, value)| (name.into(), value.into()));
-        Environment::parse(variables).configure(|builder| crate::sys::s3::build(builder, "backups")).map(drop)
+        Environment::parse(variables).configure(|builder| crate::sys::s3::build(builder, "backups", &[])).map(drop)
     }
 
     #[test]
@@ -176,6 +240,26 @@ mod tests {
         ] {
             let error = open(&[(name, value)]).expect_err(name);
             assert!(error.contains(&format!("variable {name} ")) && !error.contains("hush"), "{name}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_variable_that_needs_another_gets_a_warning_until_that_is_set() {
+        let is_reported = |name: &str, variables: &[(&str, &str)]| {
+            let environment = Environment::parse(variables.iter().map(|(name, value)| (name.into(), value.into())));
+            environment.warnings().iter().any(|warning| warning.starts_with(&format!("{name} is ignored")))
+        };
+
+        for (name, required) in [
+            (CUSTOMER_KEY, ("AWS_SERVER_SIDE_ENCRYPTION", "sse-c")),
+            ("AWS_SSE_KMS_KEY_ID", ("AWS_SERVER_SIDE_ENCRYPTION", "aws:kms:dsse")),
+            ("AWS_SESSION_TOKEN", ("AWS_ACCESS_KEY_ID", "key")),
+            ("AWS_ROLE_ARN", ("AWS_WEB_IDENTITY_TOKEN_FILE", "token")),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", ("AWS_ROLE_ARN", "role")),
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "token")),
+        ] {
+            assert!(is_reported(name, &[(name, "x"), ("AWS_SERVER_SIDE_ENCRYPTION", "AES256")]), "{name}");
+            assert!(!is_reported(name, &[(name, "x"), required]), "{name}");
         }
     }
 

@@ -1,16 +1,23 @@
 //! Turns an `s3://bucket/folder` URL into a client.
 //!
+//! - `client`: follows the keys in files as they are replaced
 //! - `environment`: validates the `AWS_*` variables
-//! - `transport`: limits and normalizes responses
+//! - `transport`: limits and normalizes responses; `page`: those of listings
+//! - `trust`: reads `AWS_CA_BUNDLE`
 
+mod client;
 mod environment;
+mod page;
 mod transport;
+mod trust;
 
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path as Key;
-use object_store::{ClientConfigKey, RetryConfig};
+use object_store::{Certificate, ClientConfigKey, RetryConfig};
 
+pub use self::client::{Client, Store};
 use self::environment::Environment;
+pub use self::page::PageEnd;
 use self::transport::Connector;
 use super::supervise::panic_text;
 
@@ -40,13 +47,16 @@ pub fn parse(url: &str) -> Result<(&str, Key), String> {
 ///
 /// # Errors
 /// The URL or the environment is invalid. The message names the variable.
-pub fn open(url: &str) -> Result<(AmazonS3, Key), String> {
+pub fn open(url: &str) -> Result<(Client, Key), String> {
     let (bucket, folder) = parse(url)?;
-    let store = Environment::load()?.configure(|builder| build(builder, bucket))?;
-    Ok((store, folder))
+    Ok((Client::new(bucket)?, folder))
 }
 
-fn build(builder: AmazonS3Builder, bucket: &str) -> Result<AmazonS3, String> {
+fn connect(environment: &Environment, bucket: &str, roots: &[Certificate]) -> Result<AmazonS3, String> {
+    environment.configure(|builder| build(builder, bucket, roots))
+}
+
+fn build(builder: AmazonS3Builder, bucket: &str, roots: &[Certificate]) -> Result<AmazonS3, String> {
     let builder = builder
         .with_bucket_name(bucket)
         // Not every store supports bulk deletes.
@@ -54,7 +64,7 @@ fn build(builder: AmazonS3Builder, bucket: &str) -> Result<AmazonS3, String> {
         .with_config(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout), REQUEST_TIMEOUT)
         // More retries would outlast the callers' time limits, which would hide the cause of a failure.
         .with_retry(RetryConfig { max_retries: 4, ..RetryConfig::default() })
-        .with_http_connector(Connector);
+        .with_http_connector(Connector { roots: roots.to_vec() });
 
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| builder.build())) {
         Ok(built) => built.map_err(|e| e.to_string()),

@@ -46,6 +46,7 @@ export function feedOf(place) {
       },
       onEvent: ({ event, text }) => {
         if (event === "message") take(text);
+        else if (event === "erased") tell("missed");
         else if (event === "compacted") again();
       },
     });

@@ -32,10 +32,13 @@ pub fn report(schedule: &BackupReport) -> Report {
 
 /// Prints the warnings of a schedule to standard error.
 pub fn warn(schedule: &BackupReport) {
-    if !schedule.warnings.is_empty() {
-        schedule.warnings.iter().for_each(|warning| note(warning));
+    let (bucket, changes): (Vec<_>, Vec<_>) =
+        schedule.warnings.iter().partition(|warning| warning.starts_with(BackupReport::BUCKET_PREFIX));
+    if !changes.is_empty() {
+        changes.iter().for_each(|warning| note(warning));
         note("if this is intended, run: alter backup schedule acknowledge");
     }
+    bucket.iter().for_each(|warning| note(warning));
 }
 
 /// Describes a schedule in one sentence.

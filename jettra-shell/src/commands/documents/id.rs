@@ -41,7 +41,12 @@ pub fn constructor_len(text: &str) -> Option<usize> {
 
 /// The id to send. In a `bson` database, mongosh values become Extended JSON. In a `json` database they are ordinary strings.
 pub async fn resolve(shell: &Shell, id: &str) -> Result<String, Failure> {
-    let (database, extended) = (shell.database()?, extended(id));
+    resolve_for(shell, shell.database()?, id).await
+}
+
+/// Like [`resolve`], in any database.
+pub async fn resolve_for(shell: &Shell, database: &str, id: &str) -> Result<String, Failure> {
+    let extended = extended(id);
     let needs_node =
         extended == id && (constructor_len(id) == Some(id.len()) || (id.starts_with('{') && typed::needs_node(id)));
     if (extended == id && !needs_node) || shell.outside().database(database).model().await? != Some(ValueModel::Bson) {

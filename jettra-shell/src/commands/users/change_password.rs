@@ -1,6 +1,11 @@
-//! `change password [keep-connections]`
+//! `change password [option…]`
+
+use std::time::Duration;
+
+use jettra_client::PasswordChangeOptions;
 
 use super::create_user::new_password;
+use super::old_password::{self, OldPassword};
 use crate::commands::command::Command;
 use crate::config::secrets::{self, PASSWORD_VARIABLE};
 use crate::failure::Failure;
@@ -11,28 +16,39 @@ use crate::shell::{Shell, password_for};
 pub const COMMAND: Command = Command {
     name: "change password",
     aliases: &[],
-    usage: "change password [keep-connections]",
+    usage: "change password [keep-connections] [retain-old[=<period>]] [discard-old]",
     help: "change your own password; prompts for the old and new passwords unless JETTRA_PASSWORD and \
-           JETTRA_NEW_PASSWORD are set",
+           JETTRA_NEW_PASSWORD are set; retain-old keeps the old password valid, and discard-old alone ends it",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let keeps_connections = match arguments {
-        [] => false,
-        ["keep-connections"] => true,
-        _ => return Err(Failure::Usage(COMMAND.usage)),
-    };
+    let mut options = PasswordChangeOptions::new();
+    for word in arguments {
+        options = match old_password::parse(word)? {
+            Some(OldPassword::Retain) => options.retain_old_password(),
+            Some(OldPassword::RetainFor(ms)) => options.retain_old_password_for(Duration::from_millis(ms)),
+            Some(OldPassword::Discard) if arguments.len() == 1 => return discard(shell).await,
+            None if *word == "keep-connections" => options.keep_connections(),
+            _ => return Err(Failure::Usage(COMMAND.usage)),
+        };
+    }
 
     let user = shell.client.whoami().await?.username;
-    let old = secrets::from_environment(PASSWORD_VARIABLE)?.map_or_else(|| password_for(&user), Ok)?;
+    let old = current_password(&user)?;
     let new = new_password(&user)?;
-    if keeps_connections {
-        shell.client.rotate_password(&old, &new).await?;
-    } else {
-        shell.client.change_password(&old, &new).await?;
-    }
+    shell.client.change_password_with(&old, &new, &options).await?;
     shell.settings.credentials = Some((user, new));
     Ok(Report::status("Changed the password", "changed"))
+}
+
+async fn discard(shell: &mut Shell) -> Result<Report, Failure> {
+    let user = shell.client.whoami().await?.username;
+    shell.client.discard_old_password(&current_password(&user)?).await?;
+    Ok(Report::status("Discarded the old password", "changed"))
+}
+
+fn current_password(user: &str) -> Result<String, Failure> {
+    secrets::from_environment(PASSWORD_VARIABLE)?.map_or_else(|| password_for(user), Ok)
 }

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::create_user::new_password;
+use super::old_password::{self, OldPassword};
 use super::roles;
 use crate::commands::command::Command;
 use crate::failure::Failure;
@@ -15,9 +16,10 @@ pub const COMMAND: Command = Command {
     name: "change user",
     aliases: &[],
     usage: "change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password] [keep-connections] \
-            [grant=<role@db,…>] [revoke=<role@db,…>] [roles=<role@db,…>]",
+            [retain-old[=<period>]] [discard-old] [grant=<role@db,…>] [revoke=<role@db,…>] [roles=<role@db,…>]",
     help: "change a user's roles, databases (dbs=* means all) or password; keep-connections keeps the user's \
-           logins valid; prompts for the password unless JETTRA_NEW_PASSWORD is set",
+           logins valid; retain-old keeps the old password valid until discard-old; \
+           prompts for the password unless JETTRA_NEW_PASSWORD is set",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -26,6 +28,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
     let mut change = Map::new();
     for word in more {
+        if let Some(option) = old_password::parse(word)? {
+            match option {
+                OldPassword::Retain => change.insert("retain_old_password".into(), true.into()),
+                OldPassword::RetainFor(ms) => change.insert("retain_for_ms".into(), ms.into()),
+                OldPassword::Discard => change.insert("discard_old_password".into(), true.into()),
+            };
+            continue;
+        }
         match word.split_once('=') {
             Some(("role", role)) => change.insert("role".into(), role.into()),
             Some(("dbs", databases)) => {

@@ -1,6 +1,7 @@
 //! Authentication of users by password or token, and of nodes by the cluster secret.
 //!
 //! - `protected`: protected mode, which lasts until a node knows of a password
+//! - `configured`: an `AdminPassword` that differs from the stored one
 //! - `routes`: the access rules of each route, and the data that it must not reveal
 //! - `guessing`: rate limits for wrong passwords
 //! - `tokens`: tokens and password changes across the cluster
@@ -8,6 +9,7 @@
 //! - `pages`: cross-origin requests and unauthenticated clients
 //! - `secrets`: authentication between nodes
 
+mod configured;
 mod guessing;
 mod pages;
 mod protected;

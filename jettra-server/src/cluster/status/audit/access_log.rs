@@ -10,6 +10,7 @@ use super::access_event::AccessEvent;
 use super::folding::Groups;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
 use crate::cluster::routing::write::Writer;
 use crate::cluster::status::events::EVENT_TIMEOUT;
@@ -59,7 +60,7 @@ impl AccessLog {
             }
             // Unauthenticated clients must not use up the disk reserve.
             if !self.disk.is_full()
-                && let Err(error) = self.replicate().await
+                && let Err(error) = self.local.failures.track(&Task::AUDIT_LOG, self.replicate().await)
             {
                 tracing::debug!(%error, "failed to replicate audit entries; retrying");
             }

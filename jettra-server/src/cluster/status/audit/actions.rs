@@ -1,7 +1,7 @@
 //! The commands that are audited, and their names in the audit log.
 
 use crate::document::{CollectionName, DatabaseName};
-use crate::state::{Action, CollectionAction, HistoryOp, Op, RULES, Settings, Write};
+use crate::state::{Action, CollectionAction, ErasureStep, HistoryOp, Op, RULES, Settings, Write};
 
 /// The documents of `_rules` that one target names.
 const MAX_NAMED_RULES: usize = 20;
@@ -21,8 +21,14 @@ pub(super) fn audited_action(op: &Op, caller: &str) -> Option<AuditedAction> {
         | Op::Commit { writes, .. } => {
             return rules(writes);
         }
+        Op::History(HistoryOp::Erase(ErasureStep::Begin { db, col, count })) => {
+            ("begin_erasure", format!("{db}/{col} ids={count}"))
+        }
+        Op::History(HistoryOp::Erase(ErasureStep::Finish { db, col, counts, .. })) => {
+            ("erase_documents", format!("{db}/{col} documents={}", counts.documents))
+        }
         Op::History(HistoryOp::SetRetention { db, col, .. }) => ("set_retention", format!("{db}/{col}")),
-        Op::History(HistoryOp::Purge { db, col }) => {
+        Op::History(HistoryOp::Purge { db, col } | HistoryOp::PurgeAndClean { db, col }) => {
             ("purge_history", [db, col].map(|name| name.as_deref().unwrap_or("*")).join("/"))
         }
         Op::CreateDatabase { name, .. } => ("create_db", name.to_string()),

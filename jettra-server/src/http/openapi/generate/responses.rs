@@ -149,6 +149,9 @@ pub struct User {
     id: String,
     #[serde(flatten)]
     user: wire::UserInfo,
+    /// Present while the user has a retained password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retained_password: Option<wire::RetainedPassword>,
     /// All roles, if `role` and `allowed_dbs` describe only a part of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     roles: Option<Vec<wire::RoleGrant>>,
@@ -159,6 +162,9 @@ pub struct User {
 pub struct WhoAmI {
     #[serde(flatten)]
     user: wire::WhoAmI,
+    /// Present while the user has a retained password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retained_password: Option<wire::RetainedPassword>,
     /// All roles, if `role` and `allowed_dbs` describe only a part of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     roles: Option<Vec<wire::RoleGrant>>,

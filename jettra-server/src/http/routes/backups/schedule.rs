@@ -14,11 +14,16 @@ use crate::service::backups::schedule;
 
 pub(super) async fn get(app: &Arc<App>, request: &Request) -> Result<Response> {
     let index = schedule::prepare_read(&app.service, &request.context).await?;
-    Ok(Response::json(&current(app, request).await?)?.index(index))
+    let cluster = &app.service.cluster;
+    let mut bucket_warnings = cluster.backups.observed.lock().bucket_warnings.clone();
+    if cluster.state()?.settings().backup_to.is_empty() {
+        bucket_warnings.clear();
+    }
+    Ok(Response::json(&current(app, request, &bucket_warnings).await?)?.index(index))
 }
 
 /// The schedule, whose `last` is the newest scheduled backup that a reachable node or the bucket has now.
-async fn current(app: &Arc<App>, request: &Request) -> Result<BackupReport> {
+async fn current(app: &Arc<App>, request: &Request, bucket_warnings: &[String]) -> Result<BackupReport> {
     let (schedule, made) = app.service.cluster.backup_schedule().await?;
     let (directory, settings) = (&app.service.cluster.backups, app.service.cluster.state()?.settings());
     let observed = directory.observed.lock().clone();
@@ -42,15 +47,16 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupReport> {
 
     let mut report = BackupReport::from(status);
     report.warnings = app.service.cluster.backup_warnings().await?;
+    report.warnings.extend(bucket_warnings.iter().map(|warning| format!("{}{warning}", BackupReport::BUCKET_PREFIX)));
     Ok(report)
 }
 
 pub(super) async fn set(app: &Arc<App>, request: &Request) -> Result<Response> {
-    schedule::replace(&app.service, &request.context, request.json()?).await?;
-    Response::json(&current(app, request).await?)
+    let bucket_warnings = schedule::replace(&app.service, &request.context, request.json()?).await?;
+    Response::json(&current(app, request, &bucket_warnings).await?)
 }
 
 pub(super) async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
-    schedule::alter(&app.service, &request.context, request.json()?).await?;
-    Response::json(&current(app, request).await?)
+    let bucket_warnings = schedule::alter(&app.service, &request.context, request.json()?).await?;
+    Response::json(&current(app, request, &bucket_warnings).await?)
 }

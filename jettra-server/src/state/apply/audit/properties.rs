@@ -49,7 +49,16 @@ fn of_user(stage: &Stage<'_>, name: &str) -> Properties {
     let Some(user) = stage.core.users.get(name) else { return Properties::new() };
     let roles: Vec<String> = user.roles.list().iter().map(ToString::to_string).collect();
 
-    Properties::from([("roles".to_owned(), roles.join(", ")), (PASSWORD.to_owned(), user.password_hash.clone())])
+    let mut properties =
+        Properties::from([("roles".to_owned(), roles.join(", ")), (PASSWORD.to_owned(), user.password_hash.clone())]);
+    if let Some(retained) = &user.retained {
+        let term = match retained.expires_ms {
+            Some(expires_ms) => format!("for {} ms", expires_ms.saturating_sub(retained.since_ms)),
+            None => "until discarded".to_owned(),
+        };
+        properties.insert("retainedPassword".to_owned(), term);
+    }
+    properties
 }
 
 fn of_settings(stage: &Stage<'_>) -> Properties {

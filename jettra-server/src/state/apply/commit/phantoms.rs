@@ -70,7 +70,8 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), App
         let here = places.get(&(record.db, record.col));
         let met = match change {
             Change::Renamed { db, col } => here.into_iter().chain(places.get(&(&**db, &**col))).min(),
-            Change::Dropped => here,
+            // An erased change no longer says which document it has written.
+            Change::Dropped | Change::Erased => here,
             Change::Defined => None,
             Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => match here {
                 Some(n) if changed[*n].has(stage, since, id, &mut known)? => here,

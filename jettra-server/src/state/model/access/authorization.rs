@@ -32,10 +32,10 @@ fn permits(roles: &Roles, permission: Permission, db: Option<&str>) -> bool {
 }
 
 impl Authorization {
-    /// For a request that the password of `user` has authenticated.
-    pub fn of(user: &User) -> Self {
+    /// For a request that a password of `user` has authenticated.
+    pub fn of(user: &User, password_id: &str) -> Self {
         Authorization(Some(Arc::new(Mutex::new(Record {
-            password_id: user.password_id().into(),
+            password_id: password_id.into(),
             roles: Arc::clone(&user.roles),
             changed: user.changed,
             passed: Vec::new(),
@@ -65,6 +65,11 @@ impl Authorization {
         self.0.as_ref().map(|record| Arc::clone(&record.lock().roles))
     }
 
+    /// The revision of `user` that the request's password has now, if there is a record and that login has not ended.
+    pub fn login_rev(&self, user: &User) -> Option<u64> {
+        user.login_rev(&self.0.as_ref()?.lock().password_id)
+    }
+
     /// Moves the request to a later state of its user. Returns false if it must end instead.
     pub fn renew(&self, user: &User) -> bool {
         let Some(record) = &self.0 else { return false };
@@ -72,7 +77,7 @@ impl Authorization {
 
         // Administrators skip some checks, which are then not recorded.
         let is_permitted = record.is_renewable
-            && record.password_id == user.password_id()
+            && user.login_rev(&record.password_id).is_some()
             && record.roles.is_admin() == user.roles.is_admin()
             && record.passed.iter().all(|(permission, db)| permits(&user.roles, *permission, db.as_deref()));
         if is_permitted && user.changed > record.changed {
@@ -111,7 +116,7 @@ mod tests {
     #[test]
     fn a_request_is_renewed_only_with_its_password_and_the_permissions_that_it_has_used() {
         let first = user(1, UserRole::Owner, "a b", "one");
-        let request = Authorization::of(&first);
+        let request = Authorization::of(&first, "one");
         assert!(request.check(&first.roles, Permission::Write, Some("a")));
 
         assert!(!request.renew(&user(2, UserRole::Owner, "b", "one")));
@@ -126,9 +131,9 @@ mod tests {
     #[test]
     fn a_request_with_unrecorded_checks_is_not_renewed() {
         let reader = user(1, UserRole::Reader, "*", "one");
-        assert!(!Authorization::of(&user(0, UserRole::Admin, "*", "one")).renew(&reader));
+        assert!(!Authorization::of(&user(0, UserRole::Admin, "*", "one"), "one").renew(&reader));
 
-        let request = Authorization::of(&reader);
+        let request = Authorization::of(&reader, "one");
         assert!((0..=MAX_CHECKS).all(|n| request.check(&reader.roles, Permission::Read, Some(&n.to_string()))));
         assert!(!request.renew(&reader));
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::grants::{RoleGrant, Roles};
+use super::passwords::{LoginGroup, RetainedPassword, ScramKeys, ScramVerifiers};
 use super::role::UserRole;
 
 /// A user's roles and credentials. The name is the key under which the user is stored.
@@ -14,9 +15,9 @@ pub struct User {
     pub roles: Arc<Roles>,
     /// The password's hash, as a PHC string.
     pub password_hash: String,
-    /// The revision of the last change that invalidated earlier authentications.
+    /// The revision of the last change that invalidated earlier authentications with the current password.
     pub rev: u64,
-    /// The revision of the last change of anything but [`Self::outlasted`].
+    /// The revision of the last change of anything but [`Self::outlasted`] and the use of a retained password.
     pub changed: u64,
     /// The revision that created the user, if known.
     pub created: Option<u64>,
@@ -24,8 +25,11 @@ pub struct User {
     pub revoked: Vec<u64>,
     /// The names of the databases whose drop has left the user a role, until it is revoked or granted again.
     pub outlasted: BTreeSet<String>,
-    /// The [`User::password_id`] that rotations of the password have preserved.
+    /// The [`User::password_id`], unless that is the password's salt.
     pub first_password_id: Option<String>,
+    pub retained: Option<RetainedPassword>,
+    /// The logins of retained passwords that were ended by a change which keeps connections, oldest first.
+    pub kept_logins: Vec<LoginGroup>,
 }
 
 impl User {
@@ -42,14 +46,59 @@ impl User {
             revoked: doc.revoked,
             outlasted: doc.outlasted,
             first_password_id: doc.first_password_id,
+            retained: doc.retained,
+            kept_logins: doc.kept_logins,
         }
     }
 
-    /// A logged-in connection is valid while this stays the same. It is the random salt of a password.
+    /// The id that the connections of the current password hold.
     pub fn password_id(&self) -> &str {
-        let salt = || self.password_hash.rsplit('$').nth(1).unwrap_or(&self.password_hash);
-        self.first_password_id.as_deref().unwrap_or_else(salt)
+        self.first_password_id.as_deref().unwrap_or_else(|| password_salt(&self.password_hash))
     }
+
+    /// The revision under which a login with `password_id` acts; `None` if that login has ended.
+    pub fn login_rev(&self, password_id: &str) -> Option<u64> {
+        if password_id == self.password_id() {
+            return Some(self.rev);
+        }
+        self.former_logins().find(|group| group.password_id == password_id).map(|group| group.rev)
+    }
+
+    /// Whether the tokens and commands that carry the revision `rev` are valid.
+    pub fn accepts_rev(&self, rev: u64) -> bool {
+        rev == self.rev || self.former_logins().any(|group| group.rev == rev)
+    }
+
+    fn former_logins(&self) -> impl Iterator<Item = &LoginGroup> {
+        self.retained.iter().map(|retained| &retained.logins).chain(&self.kept_logins)
+    }
+
+    /// The hash of the retained password, even if that has expired.
+    pub fn retained_hash(&self) -> Option<&str> {
+        self.retained.as_ref().map(|retained| retained.password_hash.as_str())
+    }
+
+    /// The hashes of the current and of the retained password.
+    pub fn password_hashes(&self) -> impl Iterator<Item = &str> {
+        [self.password_hash.as_str()].into_iter().chain(self.retained_hash())
+    }
+
+    /// The field of `verifiers` for a password of this user; `None` if the user has no such password.
+    pub fn scram_keys_mut<'a>(
+        &self,
+        password_hash: &str,
+        verifiers: &'a mut ScramVerifiers,
+    ) -> Option<&'a mut Option<ScramKeys>> {
+        if password_hash == self.password_hash {
+            return Some(&mut verifiers.current);
+        }
+        (self.retained_hash() == Some(password_hash)).then_some(&mut verifiers.retained)
+    }
+}
+
+/// The random salt in a PHC string.
+pub fn password_salt(password_hash: &str) -> &str {
+    password_hash.rsplit('$').nth(1).unwrap_or(password_hash)
 }
 
 impl std::fmt::Debug for User {
@@ -76,7 +125,7 @@ pub struct UserDoc {
     /// Recorded from [`crate::feature::ROLES_AFTER_DROPS`] on.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub outlasted: BTreeSet<String>,
-    /// [`User::changed`], if only `outlasted` was written since.
+    /// [`User::changed`], if only `outlasted` or the use of `retained` was written since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_rev: Option<u64>,
     /// See [`Roles::grants`]. This and the following fields exist from [`crate::feature::DATABASE_ROLES`] on.
@@ -87,6 +136,11 @@ pub struct UserDoc {
     pub login_rev: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_password_id: Option<String>,
+    /// This and the following field exist from [`crate::feature::RETAINED_PASSWORDS`] on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retained: Option<RetainedPassword>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_logins: Vec<LoginGroup>,
 }
 
 impl UserDoc {
@@ -104,6 +158,8 @@ impl UserDoc {
             roles: roles.grants().to_vec(),
             login_rev: None,
             first_password_id: None,
+            retained: None,
+            kept_logins: Vec::new(),
         }
     }
 }

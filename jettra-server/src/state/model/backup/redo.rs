@@ -37,6 +37,10 @@ pub enum EffectKind {
     SetWindow = 6,
     /// Changes nothing; the [`Redo::hash`] of the previous record takes the place of the collection.
     Link = 7,
+    /// Erases a document with its previous versions.
+    Erase = 8,
+    /// Gives up the versions of a document before the revision that is the data.
+    Truncate = 9,
 }
 
 /// One effect of a revision.
@@ -110,9 +114,10 @@ impl Redo {
 }
 
 fn take_effect(rest: &mut Bytes) -> Option<Effect> {
-    use EffectKind::{Check, Enter, Leave, Link, Remove, Save, SetWindow};
+    use EffectKind::{Check, Enter, Erase, Leave, Link, Remove, Save, SetWindow, Truncate};
     let number = rest.try_get_u8().ok()?;
-    let kind = [Save, Remove, Enter, Leave, Check, SetWindow, Link].into_iter().find(|kind| *kind as u8 == number)?;
+    let kinds = [Save, Remove, Enter, Leave, Check, SetWindow, Link, Erase, Truncate];
+    let kind = kinds.into_iter().find(|kind| *kind as u8 == number)?;
     let target = CollectionId(rest.try_get_u64().ok()?);
     let (id, data) = (usize::from(rest.try_get_u16().ok()?), rest.try_get_u32().ok()? as usize);
     if rest.len() < id + data {

@@ -44,6 +44,9 @@ pub struct Settings {
     /// 1 if only an administrator can shorten the recovery window.
     #[serde(skip_serializing_if = "is_zero")]
     pub recovery_window_locked: u64,
+    /// How long everything that change streams need is retained, whatever the other retention settings say; 0 if it is off.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub change_stream_ms: u64,
     /// How long the outcome of an idempotent request is retained, in milliseconds of cluster time.
     pub request_ms: u64,
     /// The maximum number of stored outcomes of idempotent requests.
@@ -141,6 +144,7 @@ impl Default for Settings {
             recovery_window_ms: None,
             recovery_window_bytes: None,
             recovery_window_locked: 0,
+            change_stream_ms: 0,
             request_ms: DAY_MS,
             max_requests: 1_000_000,
             max_request_bytes: 256 * MIB,
@@ -185,6 +189,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("recoveryWindowMs", 0, 365 * DAY_MS),
     ("recoveryWindowBytes", MIB, 1 << 50),
     (Settings::WINDOW_LOCKED, 0, 1),
+    ("changeStreamMs", 0, 365 * DAY_MS),
     ("requestMs", 60_000, 365 * DAY_MS),
     ("maxRequests", 1_000, 100_000_000),
     ("maxRequestBytes", MIB, 1 << 40),
@@ -285,9 +290,14 @@ impl Settings {
         serde_json::from_value(Value::Object(all)).map_err(|error| Error::bad_request(format!("the settings: {error}")))
     }
 
-    /// The length of the recovery window. It cannot exceed the time for which deleted documents are retained.
+    /// The length of the recovery window. Only `changeStreamMs` extends it beyond the retention of deleted documents.
     pub fn window_ms(&self) -> u64 {
-        self.recovery_window_ms.unwrap_or(DEFAULT_WINDOW_MS).min(self.tombstone_ms)
+        self.recovery_window_ms.unwrap_or(DEFAULT_WINDOW_MS).min(self.tombstone_ms).max(self.change_stream_ms)
+    }
+
+    /// Whether the recovery window overrides the lowered limits in these settings, instead of yielding to them.
+    pub fn retains_for_streams(&self) -> bool {
+        self.change_stream_ms > 0
     }
 
     /// The size limit of the recovery window.
@@ -348,7 +358,7 @@ impl Settings {
 
     /// Whether `maxChangeRevisions` overrides the recovery window.
     pub fn lowers_changes(&self) -> bool {
-        self.max_change_revisions < DEFAULT_CHANGE_REVISIONS
+        self.max_change_revisions < DEFAULT_CHANGE_REVISIONS && !self.retains_for_streams()
     }
 
     /// These settings with the defaults of the recovery window spelled out.
@@ -426,6 +436,7 @@ mod tests {
             backup_every_ms: MIN_BACKUP_INTERVAL_MS,
             backup_keep: 1,
             recovery_window_locked: 1,
+            change_stream_ms: 1,
             insertion_order: 1,
             drop_revokes_roles: 1,
             backup_continuous: 1,

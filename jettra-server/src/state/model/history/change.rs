@@ -13,11 +13,14 @@
 //! From [`crate::feature::SCHEMA_EVENTS`] on, a `bson` database also has operation 17, with an empty id and a detail.
 //!
 //! A purge redacts a record: it becomes the deletion of an empty id, with only the time as its detail.
+//!
+//! An erasure turns a record into operation 10, or into 18 with such a detail. In a shared record it empties the id.
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
 use smallvec::{SmallVec, smallvec};
 
+use super::erasure::ErasedIds;
 use crate::document::{Value, ValueModel};
 use crate::state::model::halt::Halt;
 use crate::storage::keys::{self, CollectionId};
@@ -34,6 +37,8 @@ pub enum Change {
     Expired {
         id: String,
     },
+    /// A change of a document that has since been erased.
+    Erased,
     /// The collection was created, or its options or indexes changed. The detail has `event` (`create`, `modify`,
     /// `createIndexes` or `dropIndexes`) and `time`, and may have `options`, `index`, `oldOptions` and `oldIndex`.
     Defined,
@@ -78,6 +83,7 @@ const LONG: u8 = u8::MAX;
 
 const RENAMED: u8 = 6;
 const DEFINED: u8 = 9;
+const ERASED: u8 = 10;
 /// The operation code of a record that contains several saves.
 const SAVES: u8 = 8;
 /// Added to the operation of a record that has a detail.
@@ -118,6 +124,19 @@ fn take_name<'a>(rest: &mut &'a [u8]) -> Option<&'a str> {
 }
 
 impl Change {
+    /// The id of the changed document, if the change has one.
+    pub fn id(&self) -> Option<&str> {
+        match self {
+            Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => Some(id),
+            Change::Erased | Change::Defined | Change::Dropped | Change::Renamed { .. } => None,
+        }
+    }
+
+    /// A change of a shared record.
+    fn of_shared(id: &str) -> Change {
+        if id.is_empty() { Change::Erased } else { Change::Saved { id: id.to_owned() } }
+    }
+
     /// Encodes the change. `db` and `col` are the names before it.
     pub(in crate::state) fn encode(
         &self,
@@ -131,6 +150,7 @@ impl Change {
             Change::Deleted { id } => (4, id.as_str()),
             Change::Dropped => (5, ""),
             Change::Defined => (DEFINED, ""),
+            Change::Erased => (ERASED, ""),
             Change::Renamed { .. } => (RENAMED, ""),
             Change::Expired { id } => (7, id.as_str()),
         };
@@ -257,6 +277,27 @@ impl<'a> ChangeRecord<'a> {
         Self::up_to(last, value).ok_or_else(|| Halt::damage(format!("the record of change {last} cannot be read")))
     }
 
+    /// The record without the ids and values of erased documents; `None` if it has none. Its changes keep their positions.
+    pub fn without(&self, ids: &ErasedIds) -> Option<Bytes> {
+        let is_erased = |change: &Change| change.id().is_some_and(|id| ids.has_key(id));
+        if !self.changes.iter().any(is_erased) {
+            return None;
+        }
+
+        if self.changes.len() == 1 {
+            // Streams find their start by the times of records.
+            let time = self.detail.and_then(|detail| ValueModel::Bson.value(detail).member("time")?.integer());
+            let detail = time.map(|ms| format!(r#"{{"time":{ms}}}"#).into_bytes());
+            return Some(Change::Erased.encode(self.collection, self.db, self.col, detail.as_deref()));
+        }
+
+        let mut record = begin(self.collection, SAVES, (self.db, self.col), 0);
+        for change in &self.changes {
+            push_name(&mut record, change.id().filter(|_| !is_erased(change)).unwrap_or_default());
+        }
+        Some(record.into())
+    }
+
     fn up_to(last: Position, value: &'a [u8]) -> Option<Self> {
         let (collection, rest) = value.split_first_chunk()?;
         let (operation, mut rest) = rest.split_first()?;
@@ -265,7 +306,7 @@ impl<'a> ChangeRecord<'a> {
 
         let mut operation = *operation;
         let mut detail = None;
-        if matches!(operation.checked_sub(DETAILED), Some(3 | 4 | 7 | DEFINED)) {
+        if matches!(operation.checked_sub(DETAILED), Some(3 | 4 | 7 | DEFINED | ERASED)) {
             let id = take_name(&mut rest)?;
             operation -= DETAILED;
             detail = Some(rest);
@@ -278,14 +319,15 @@ impl<'a> ChangeRecord<'a> {
             4 => Change::Deleted { id: id()? },
             5 => Change::Dropped,
             DEFINED => Change::Defined,
+            ERASED => Change::Erased,
             RENAMED => Change::Renamed { db: take_name(&mut rest)?.to_owned(), col: take_name(&mut rest)?.to_owned() },
             7 => Change::Expired { id: id()? },
-            SAVES => Change::Saved { id: take_name(&mut rest)?.to_owned() },
+            SAVES => Change::of_shared(take_name(&mut rest)?),
             _ => return None,
         };
         let mut changes: SmallVec<[Change; 1]> = smallvec![change];
         while operation == SAVES && !rest.is_empty() {
-            changes.push(Change::Saved { id: take_name(&mut rest)?.to_owned() });
+            changes.push(Change::of_shared(take_name(&mut rest)?));
         }
 
         let first = Position { n: last.n.checked_sub(u32::try_from(changes.len() - 1).ok()?)?, ..last };

@@ -17,7 +17,8 @@ use crate::storage::keys::CollectionId;
 /// The id of the policy of all collections that have none of their own.
 pub const DEFAULT_POLICY: CollectionId = CollectionId(0);
 const MAX_FORMER_LIMITS: usize = 32;
-const MAX_DROPPED_COLLECTIONS: usize = 10_000;
+/// The dropped collections that the recovery window retains.
+pub const MAX_DROPPED_COLLECTIONS: usize = 10_000;
 
 /// A limit on the previous versions of each document, counted from the newest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,9 +73,25 @@ pub struct Policy {
     /// See [`crate::feature::INHERITED_HISTORY`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inherited: Option<InheritedLimits>,
+    /// The revision of the last erasure of single documents, whose bytes the store's files must lose.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub erased: u64,
+    /// The cluster time of that erasure.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub erased_ms: u64,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 impl Policy {
+    /// The revision of the last purge or erasure.
+    pub fn last_removal(&self) -> u64 {
+        self.purged.rev.max(self.erased)
+    }
+
     /// The limit that is in force, ending at `until`. The collection's recovery window starts at `floor`.
     pub fn limit(&self, settings: &Settings, floor: RestorePoint, until: RestorePoint) -> VersionLimit {
         let (count, bytes) = (self.own.max_versions.unwrap_or(settings.max_versions), settings.max_version_bytes);
@@ -83,13 +100,12 @@ impl Policy {
 
     /// Whether the limit on versions overrides the recovery window.
     pub fn is_lowered(&self, settings: &Settings) -> bool {
-        self.own.max_versions.unwrap_or(settings.max_versions) < DEFAULT_VERSIONS
-            || settings.max_version_bytes < DEFAULT_VERSION_BYTES
+        overrides_window(self.own, settings)
     }
 
     /// Whether no previous version is retained.
     pub fn retains_nothing(&self, settings: &Settings) -> bool {
-        self.own.max_versions.unwrap_or(settings.max_versions) == 0
+        self.own.max_versions.unwrap_or(settings.max_versions) == 0 && self.is_lowered(settings)
     }
 
     /// Versions that were replaced up to the returned time are too old at `now_ms`.
@@ -106,7 +122,8 @@ impl Policy {
 
         // Merging former limits prolongs the lower one.
         let keeps_former = self.former.len() < MAX_FORMER_LIMITS;
-        count(own) >= count(self.own) && age(own) >= age(self.own) && keeps_inherited && keeps_former
+        let keeps_window = self.is_lowered(settings) || !overrides_window(own, settings);
+        count(own) >= count(self.own) && age(own) >= age(self.own) && keeps_inherited && keeps_former && keeps_window
     }
 
     /// Replaces the collection's own limits.
@@ -136,7 +153,10 @@ impl Policy {
     /// Makes the effect of the present limits permanent, before they change.
     pub fn close_limits(&mut self, settings: &Settings, floor: RestorePoint, now: RestorePoint) {
         let last = self.limit(settings, floor, now);
-        self.former.retain(|earlier| earlier.count < last.count || earlier.bytes < last.bytes);
+        self.former.retain(|earlier| {
+            let was_stricter_in_window = earlier.window_floor.is_none() && last.window_floor.is_some();
+            earlier.count < last.count || earlier.bytes < last.bytes || was_stricter_in_window
+        });
         self.former.push(last);
         if self.former.len() > MAX_FORMER_LIMITS {
             let first = self.former.remove(0);
@@ -146,6 +166,15 @@ impl Policy {
         }
         self.aged_ms = self.aged_at(now.time_ms);
     }
+}
+
+/// Whether the limit on the versions of a collection with the retention `own` applies inside the recovery window too.
+fn overrides_window(own: Retention, settings: &Settings) -> bool {
+    if settings.retains_for_streams() {
+        return own.max_versions.is_some_and(|count| count < DEFAULT_VERSIONS);
+    }
+    own.max_versions.unwrap_or(settings.max_versions) < DEFAULT_VERSIONS
+        || settings.max_version_bytes < DEFAULT_VERSION_BYTES
 }
 
 /// All policies by collection.

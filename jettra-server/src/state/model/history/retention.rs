@@ -6,6 +6,7 @@
 use super::point::{RestorePoint, When};
 use super::policy::{InheritedLimits, Policies, VersionLimit};
 use super::version::StoredVersion;
+use super::window::Window;
 use crate::state::model::cluster::settings::Settings;
 use crate::state::model::envelope::{Content, Envelope};
 use crate::state::model::meta::Meta;
@@ -71,6 +72,9 @@ impl RetentionRule {
         if self.outlasts_window(newest.written()) {
             return false;
         }
+        if newest.content == Content::ERASED {
+            return true;
+        }
 
         let deleted_ms = match self.inherited_limits(newest.rev) {
             Some(limits) => self.now_ms.checked_sub(limits.tombstone_ms),
@@ -84,6 +88,14 @@ impl RetentionRule {
     pub fn protects(&self, written: RestorePoint) -> bool {
         let spares = |limit: &VersionLimit| written.rev >= limit.window_floor.unwrap_or(limit.until.rev);
         !self.is_erased(written) && self.limits.iter().all(spares)
+    }
+
+    /// A revision after which every replaced version is retained, however many follow it; `u64::MAX` if there is none.
+    pub fn retains_all_after(&self, window: &Window) -> u64 {
+        let Some(floor) = self.window_floor else { return u64::MAX };
+        let by_limits = self.limits.iter().map(|limit| limit.window_floor.unwrap_or(limit.until.rev));
+        let by_age = self.aged_ms.map_or(0, |ms| window.rev_later_than(ms));
+        by_limits.fold(floor.max(self.purged.rev).max(by_age), u64::max)
     }
 
     /// Whether all of a document's `count` versions of `bytes` in total are within the limits.
@@ -102,7 +114,11 @@ impl RetentionRule {
             Some("its history was purged after that point")
         } else if self.own_floor.is_some_and(|floor| floor.is_after(when)) {
             Some("rewrites of its large documents have filled recoveryWindowBytes since that point")
-        } else if self.limits.iter().any(|limit| limit.count == 0 && limit.until.is_after(when)) {
+        } else if self
+            .limits
+            .iter()
+            .any(|limit| limit.count == 0 && limit.window_floor.is_none() && limit.until.is_after(when))
+        {
             Some("it retained no previous versions (maxVersions is or was 0)")
         } else if Some(time_ms) < self.aged_ms {
             Some(match when {

@@ -208,6 +208,12 @@ impl Window {
         next.map_or(u64::MAX, |segment| segment.start_ms.saturating_sub(1))
     }
 
+    /// The oldest known revision in the window whose time is after `time_ms`; `u64::MAX` if there is none.
+    pub fn rev_later_than(&self, time_ms: u64) -> u64 {
+        let mut ends = std::iter::once(self.floor).chain(self.segments.iter().map(|segment| segment.end));
+        ends.find(|end| end.time_ms > time_ms).map_or(u64::MAX, |end| end.rev)
+    }
+
     /// The closest known writes around a time; `None` if it is outside the window.
     pub fn neighbours(&self, at_ms: u64) -> Option<Neighbours> {
         let ends = std::iter::once(self.floor).chain(self.segments.iter().map(|segment| segment.end));

@@ -33,7 +33,7 @@ type KeyRange = (Vec<u8>, Vec<u8>);
 
 /// Whether a collection was purged after the purge at the revision `erased`.
 pub(super) fn awaits_erasure(view: &View, collection: CollectionId, erased: u64) -> bool {
-    let purged = view.core.policies.of(collection).purged.rev;
+    let purged = view.core.policies.of(collection).last_removal();
     purged > erased && purged >= created_revision(collection.0)
 }
 
@@ -110,9 +110,10 @@ impl State {
     /// Whether the sweep and the reclaimer have deleted everything that the purge at `rev` covers.
     fn has_deleted(&self, view: &View, rev: u64) -> Result<bool, Halt> {
         let is_swept = |id: CollectionId| {
-            let (census, purged) =
-                (self.ledger().lock().account(id).census, view.core.policies.of(id).purged.rev.min(rev));
-            system::is_system(id)
+            let census = self.ledger().lock().account(id).census;
+            // Expired versions of the catalog may name a document as the position of an index build.
+            let purged = if id == system::CATALOG { rev } else { view.core.policies.of(id).last_removal().min(rev) };
+            !system::is_versioned(id)
                 || purged < created_revision(id.0)
                 || census.is_some_and(|census| census.policy >= purged)
         };

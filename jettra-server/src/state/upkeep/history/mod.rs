@@ -1,13 +1,15 @@
 //! The background sweep over previous versions: it deletes expired ones, converts full copies to deltas and measures the rest.
 //!
-//! This file chooses the collections; `pass` sweeps one of them; `erase` removes purged data from the engine's files. Every step
-//! is one atomic batch that changes no result, so a crash only repeats work.
+//! This file chooses the collections; `pass` sweeps one of them; `erase` removes purged data from the engine's files, and
+//! `cleanup` completes that on request. Every step is one atomic batch that changes no result, so a crash only repeats work.
 
+mod cleanup;
 mod erase;
 mod pass;
 
 use std::sync::Arc;
 
+pub use self::cleanup::StoreCleanup;
 pub use self::erase::Erasure;
 use self::erase::awaits_erasure;
 use self::pass::{Pass, rule_revision};

@@ -142,7 +142,8 @@ pub fn queries() -> Vec<Operation> {
                  (`ChangeData`). `progress` (`ProgressData`) is sent at the start and about every 5 s. `lagging` ends the \
                  stream of a slow client, which can reconnect at its position. `compacted` (`CompactedData`) ends a stream \
                  whose position is no longer retained. `undecided` replaces a save for which `filter` exceeds a work limit, \
-                 and has `db`, `col`, `id`, `rev` and `message`. `timeout` applies only to the start of the stream.",
+                 and has `db`, `col`, `id`, `rev` and `message`. `erased` replaces a change of a document that was erased, \
+                 and has `db`, `col` and `rev`. `timeout` applies only to the start of the stream.",
             )
             .parameter(name("db", "shop", "The database, or `*` for all that the user may read except `_system`."))
             .parameter(name("col", "users", "Watch only this collection."))

@@ -106,7 +106,10 @@ pub fn backups() -> Vec<Operation> {
         operation("GET /api/backup/schedule", "getBackupSchedule", "Get the backup schedule")
             .returns::<BackupReport>(schedule()),
         operation("PUT /api/backup/schedule", "setBackupSchedule", "Set the backup schedule")
-            .describe("Omitted fields get their defaults. If `to` is a bucket, the node first checks its access.")
+            .describe(
+                "Omitted fields get their defaults. If `to` is a bucket, the node must be able to list it. A failed \
+                 test of a write, a read or a deletion causes a warning.",
+            )
             .body::<BackupPolicy>(json!({"every": "6h", "keep": 28}))
             .returns::<BackupReport>(schedule()),
         operation("PATCH /api/backup/schedule", "alterBackupSchedule", "Change fields of the backup schedule")

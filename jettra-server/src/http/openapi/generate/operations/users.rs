@@ -4,7 +4,7 @@ use jettra_client::wire::{Login, LoginAnswer, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
-use crate::http::openapi::generate::parameters::{integer, text};
+use crate::http::openapi::generate::parameters::{flag, integer, text};
 use crate::http::openapi::generate::requests::{CreateUserRequest, UpdateUserRequest};
 use crate::http::openapi::generate::responses::{User, WhoAmI};
 use crate::http::request_bodies::{ChangePasswordRequest, LoginRequest, LogoutRequest};
@@ -31,6 +31,13 @@ pub fn operations() -> Vec<Operation> {
             .returns::<WhoAmI>(json!({"username": "admin", "role": "admin", "allowed_dbs": ["*"], "mode": "password"})),
         operation("POST /api/change-password", "changePassword", "Set a password")
             .describe("Setting the first password of `admin` ends protected mode.")
+            .parameter(flag(
+                "retain_old_password",
+                true,
+                "Keep the current password and its logins valid in addition to the new one.",
+            ))
+            .parameter(integer("retain_for_ms", 86_400_000, "Retain the old password for this many milliseconds."))
+            .parameter(flag("discard_old_password", false, "End the retained password and its logins."))
             .body::<ChangePasswordRequest>(json!({"newPassword": "correct horse"}))
             .returns::<StatusAnswer>(json!({"status": "Password updated"}))
             .statuses(&[404, 409]),
