@@ -35,16 +35,22 @@ struct Process {
 impl Process {
     /// Returns `None` if the process has ended.
     fn read(pid: Pid) -> Option<Process> {
+        Process::parse(&fs::read(format!("/proc/{pid}/stat")).ok()?)
+    }
+
+    fn parse(stat: &[u8]) -> Option<Process> {
         // The name, in parentheses, can contain any bytes.
-        let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        let stat = String::from_utf8_lossy(&stat);
+        let stat = String::from_utf8_lossy(stat);
         let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
 
         let [state, _parent, group, session, ..] = fields[..] else { return None };
         if state == "Z" {
             return None;
         }
-        Some(Process { group: parse_pid(group)?, session: parse_pid(session)? })
+
+        // In a container, the session may have begun outside the PID namespace. Its id is then 0, as `getsid` reports it too.
+        let session = Pid::from_raw(session.parse().ok()?);
+        Some(Process { group: parse_pid(group)?, session })
     }
 }
 
@@ -58,4 +64,17 @@ fn children(pid: Pid) -> Vec<Pid> {
 /// A process outside this namespace has the id 0, to which a signal must not be sent.
 fn parse_pid(text: &str) -> Option<Pid> {
     text.parse().ok().filter(|id| *id > 0).map(Pid::from_raw)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_may_lie_outside_the_namespace_but_a_group_may_not() {
+        let process = Process::parse(b"9 (a) b) S 8 7 0 0 -1").unwrap();
+        assert_eq!((process.group.as_raw(), process.session.as_raw()), (7, 0));
+
+        assert!(Process::parse(b"9 (a) S 8 0 0 0 -1").is_none());
+    }
 }
