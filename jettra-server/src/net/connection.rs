@@ -132,6 +132,10 @@ impl Connection {
         }
     }
 
+    pub fn age(&self) -> Duration {
+        self.began.elapsed()
+    }
+
     /// Whether the connection occupies one of the slots reserved for nodes, administrators and probes.
     pub fn is_extra(&self) -> bool {
         self.is_extra.load(Ordering::Relaxed)

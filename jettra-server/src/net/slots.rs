@@ -22,6 +22,9 @@ use crate::net::connection::{AuthLevel, Connection};
 const RESERVED_SLOTS: usize = 16;
 /// An authenticated client's connection can be evicted after this long without a request in progress or any traffic.
 const EVICTABLE_AFTER: Duration = Duration::from_secs(10);
+/// A new connection has this long to authenticate before a newer one may take its slot. Otherwise a full node would close each
+/// before reading its request, and spend its time on the clients that reconnect.
+const GRACE: Duration = Duration::from_millis(50);
 /// How often to check for an evictable connection while all slots are taken.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A search of all connections that has found no idle one is not repeated for this long.
@@ -74,7 +77,7 @@ impl ConnectionSlots {
         loop {
             {
                 let mut inner = self.inner.lock();
-                if inner.all.len() < self.most + RESERVED_SLOTS || inner.weakest(|_| true).is_some() {
+                if inner.all.len() < self.most + RESERVED_SLOTS || inner.weakest(is_past_grace).is_some() {
                     return;
                 }
             }
@@ -95,7 +98,7 @@ impl ConnectionSlots {
         }
         if inner.all.len() >= self.most {
             // Spare the reserved slots until they are all taken, so that their clients have time to authenticate.
-            let mut weakest = inner.weakest(|one| !one.is_extra());
+            let mut weakest = inner.weakest(|one| !one.is_extra() && is_past_grace(one));
             if weakest.is_none() && inner.all.len() >= self.most + RESERVED_SLOTS {
                 weakest = inner.weakest(|_| true);
             }
@@ -207,6 +210,10 @@ impl Drop for Slot {
     }
 }
 
+fn is_past_grace(connection: &Connection) -> bool {
+    connection.age() >= GRACE
+}
+
 /// Returns the eviction order of a connection, lowest first, or `None` if it must not be evicted.
 fn eviction_order(connection: &Connection) -> Option<(u8, Instant)> {
     let rank = match (connection.auth_level(), connection.is_asking()) {
@@ -254,7 +261,7 @@ mod tests {
         let taken: Vec<Slot> = (0..4).map(|port| places.take(from("127.0.0.1", port)).unwrap()).collect();
         taken[0].connection().raise_auth_level(AuthLevel::Node);
         taken[1].connection().raise_auth_level(AuthLevel::User);
-        std::thread::sleep(Duration::from_millis(5));
+        std::thread::sleep(GRACE);
         taken[2].connection().touch();
         let fifth = places.take(from("127.0.0.1", 5)).unwrap();
         assert_eq!(taken.iter().map(is_cut).collect::<Vec<_>>(), [false, false, false, true]);
@@ -282,6 +289,23 @@ mod tests {
             RESERVED_SLOTS - 2,
             "two moved up"
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_connection_has_time_to_authenticate() {
+        let slots = ConnectionSlots::new(2, 2);
+        let start = Instant::now();
+        let mut taken = Vec::new();
+        for port in 0..2 + RESERVED_SLOTS as u16 {
+            slots.room().await;
+            taken.push(slots.take(from("127.0.0.1", port)).unwrap());
+        }
+        assert!(start.elapsed().is_zero() && !taken.iter().any(is_cut));
+
+        slots.room().await;
+        assert_eq!(start.elapsed(), GRACE);
+        let _next = slots.take(from("127.0.0.1", 99)).unwrap();
+        assert!(is_cut(&taken[0]));
     }
 
     #[test]
