@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -48,11 +48,15 @@ const MAX_ORDERED_WEIGHT: usize = SMALL_WORK_BYTES >> 10;
 const OPERATION_BYTES: usize = 320;
 const STEP_OPERATION_BYTES: usize = 768;
 const HEAD_START_POLL: Duration = Duration::from_millis(5);
+/// The early rejections in one round of the runtime's tasks.
+const REJECTIONS_PER_ROUND: usize = 64;
 
 pub(in crate::service) struct WriteQueue {
     order: Mutex<Order<oneshot::Sender<Charge>>>,
     /// Held by the one waiter that lets the order see time pass.
     ticker: tokio::sync::Mutex<()>,
+    /// The turns of the writes that are to be rejected early.
+    rejections: Semaphore,
     drops: LogLimiter,
 }
 
@@ -104,7 +108,21 @@ impl WriteQueue {
     pub fn new(cores: usize, shared_bytes: usize) -> Self {
         // A unit of weight takes about 1 KiB.
         let order = Order::new((shared_bytes / 8) >> 10, cores.clamp(3, 8), Instant::now());
-        WriteQueue { order: Mutex::new(order), ticker: tokio::sync::Mutex::new(()), drops: LogLimiter::default() }
+        WriteQueue {
+            order: Mutex::new(order),
+            ticker: tokio::sync::Mutex::new(()),
+            rejections: Semaphore::new(REJECTIONS_PER_ROUND),
+            drops: LogLimiter::default(),
+        }
+    }
+
+    /// Waits until the node has time for an early rejection.
+    ///
+    /// A rejection and its retry cost as much as a small write, and the runtime runs its tasks in their order. Thousands of
+    /// them would delay every step of the started writes, which would cause further rejections long after the overload.
+    async fn turn_to_reject(&self) {
+        let _turn = self.rejections.acquire().await;
+        tokio::task::yield_now().await;
     }
 }
 

@@ -138,6 +138,8 @@ pub(super) struct Order<T> {
     /// The commands of bulk writes that are in flight, and when the window last had one, was empty or was widened.
     commands: usize,
     idle_since: Instant,
+    /// The waiters up to this number have waited for [`STANDING`].
+    last_standing: u64,
     /// Numbers arrivals and starts.
     counter: u64,
 }
@@ -164,6 +166,7 @@ impl<T> Order<T> {
             wasted_at: None,
             commands: 0,
             idle_since: now,
+            last_standing: 0,
             counter: 0,
         }
     }
@@ -291,6 +294,7 @@ impl<T> Order<T> {
         }
 
         self.widen_if_idle(now);
+        self.advance_standing(now);
 
         let passed = self.tenants.values().find_map(|tenant| tenant.abandoned.range(..tenant.newest_started).next());
         let number = match passed {
@@ -320,6 +324,13 @@ impl<T> Order<T> {
             let window = &mut self.windows[1];
             window.limit = window.limit.max(2 * window.weight);
             self.idle_since = now;
+        }
+    }
+
+    fn advance_standing(&mut self, now: Instant) {
+        let recent = self.waiters.range(self.last_standing + 1..);
+        if let Some((&number, _)) = recent.take_while(|(_, waiter)| now - waiter.since >= STANDING).last() {
+            self.last_standing = number;
         }
     }
 
@@ -353,8 +364,8 @@ impl<T> Order<T> {
     /// The write that a flow would start now.
     fn next_of(&self, tenant: &Tenant, flow: &Flow, now: Instant) -> Option<u64> {
         let first_ordered = tenant.flows[Class::Ordered as usize].waiting.first();
-        let eligible = flow.waiting.range(..=first_ordered.copied().unwrap_or(u64::MAX));
-        let oldest = *eligible.clone().next()?;
+        let last_eligible = first_ordered.copied().unwrap_or(u64::MAX);
+        let oldest = *flow.waiting.range(..=last_eligible).next()?;
         let Waiter { write, arrival, .. } = self.waiters[&oldest];
         if !self.fits(write, flow.started == 0) {
             return None;
@@ -364,8 +375,8 @@ impl<T> Order<T> {
             return Some(oldest);
         }
 
-        let is_awaited = |number: &u64| self.has_stood(*number, now) && !self.abandoned.contains(number);
-        Some(eligible.copied().rfind(is_awaited).unwrap_or(oldest))
+        let standing = flow.waiting.range(..=last_eligible.min(self.last_standing));
+        Some(standing.copied().rfind(|number| !self.abandoned.contains(number)).unwrap_or(oldest))
     }
 
     /// The write that must start or be dropped next, so that `number` can start.

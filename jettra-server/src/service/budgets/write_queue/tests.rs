@@ -1,4 +1,5 @@
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -8,6 +9,7 @@ use super::order::{
     Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, MemoryState, Order, STANDING,
     Step, Verdict, Waiter, Write,
 };
+use super::{REJECTIONS_PER_ROUND, WriteQueue};
 
 const MIN_WRITES: usize = 2;
 const BULK: Write = Write { tenant: 1, class: Class::LongBulk, weight: MAX_WEIGHT, bytes: 0 };
@@ -372,6 +374,29 @@ fn the_window_follows_whole_writes_only_while_clients_give_up() {
         node.running.len()
     };
     assert_eq!([false, true].map(&mut running_after_steps), [10, MIN_WRITES]);
+}
+
+#[tokio::test]
+async fn started_writes_take_steps_between_early_rejections() {
+    let queue = Arc::new(WriteQueue::new(2, MEMORY_BYTES));
+    let rejections = (0..100 * REJECTIONS_PER_ROUND).map(|_| {
+        let queue = queue.clone();
+        tokio::spawn(async move { queue.turn_to_reject().await })
+    });
+    let rejections: Vec<_> = rejections.collect();
+
+    let write = tokio::spawn(async move {
+        for _ in 0..10 {
+            tokio::task::yield_now().await;
+        }
+        rejections
+    });
+    let rejections = write.await.unwrap();
+    assert!(!rejections.last().unwrap().is_finished());
+
+    for rejection in rejections {
+        rejection.await.unwrap();
+    }
 }
 
 proptest! {

@@ -21,6 +21,8 @@ const WAITER_BYTES: usize = 8 << 10;
 const WAITING_OPERATION_BYTES: usize = 16;
 /// A waiter looks for progress this many times within `RequestTimeoutMs`.
 const PROGRESS_CHECKS: u32 = 8;
+/// The longest wait for a turn to be rejected early. A client that gives up first costs more, because it reconnects.
+const MAX_REJECTION_DELAY: Duration = Duration::from_secs(1);
 
 /// The last time at which this node was seen to have applied new entries.
 ///
@@ -131,7 +133,8 @@ impl Service {
         let early = self.early_rejection().filter(|wait| *wait < patience);
 
         let timeout = self.config.request_timeout;
-        let end = Instant::now() + early.unwrap_or(patience);
+        let start = Instant::now();
+        let end = start + early.unwrap_or(patience);
         while Instant::now() < end {
             tokio::time::sleep_until(end.min(Instant::now() + timeout / PROGRESS_CHECKS)).await;
             progress.update(self);
@@ -141,6 +144,9 @@ impl Service {
         }
 
         if early.is_some() {
+            // The write can still start meanwhile.
+            let latest = (end + MAX_REJECTION_DELAY).min(start + patience.min(timeout));
+            tokio::time::timeout_at(latest, self.write_queue.turn_to_reject()).await.ok();
             count_rejection("early");
             return Error::busy(
                 "this node has more writes than it can start soon, and RejectWritesEarly is set: try again later",
