@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
       - run: .ci/prerequisites buildah debian-archive-keyring debootstrap python3-yaml
-      - run: packaging/release --pgo
+      - run: packaging/release
         env:
           RELEASE_TAG: ${{ github.ref_name }}
       - run: packaging/manual/build
