@@ -138,7 +138,7 @@ fn run(mut cli: Cli, matches: &ArgMatches, parameters: Parameters) -> Result<u8,
         Some(Task::Migrate(options)) => return migrate::run(&options.with_secret_files()?),
         #[cfg(not(feature = "migrate"))]
         Some(Task::Migrate(_)) => {
-            let install = "cargo install --locked --path jettra-shell --features migrate";
+            let install = "RUSTFLAGS= cargo install --locked --path jettra-shell --features migrate";
             return Err(Failure::Message(format!(
                 "this build lacks migrate; in JettraDB's repository, run: {install}"
             )));

@@ -194,8 +194,8 @@ async fn stop(mut nodes: Vec<RunningNode>, signals: &mut Signals) {
     }
 }
 
-const UNOPTIMIZED_NOTICE: &str = "build   partly unoptimized; for full speed: cargo install --locked --path jettra-server, \
-                                  and the same for jettra-shell\n";
+const UNOPTIMIZED_NOTICE: &str = "build   partly unoptimized; for full speed: RUSTFLAGS= cargo install --locked \
+                                  --path jettra-server, and the same for jettra-shell\n";
 
 /// Formats the table of nodes and the instructions for connecting.
 fn welcome(site: &Site, members: &[MemberInfo]) -> String {
