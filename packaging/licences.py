@@ -27,6 +27,13 @@ def packages(target: str) -> list[Any]:
     return json.loads(cargo("metadata", "--format-version=1", f"--filter-platform={target}", *FEATURES))["packages"]
 
 
+def linked_crates(target: str) -> set[str]:
+    """The crates in the programs for a Rust target, each as `NAME vVERSION`."""
+    selection = ["--workspace", f"--target={target}", "--edges=normal,no-proc-macro", *FEATURES]
+    tree = cargo("tree", "--prefix=none", *selection)
+    return {" ".join(line.split()[:2]) for line in tree.splitlines() if line}
+
+
 def licence_texts(package: Any) -> set[str]:
     """Includes subfolders, where a bundled C library has its own licence."""
     folder = Path(package["manifest_path"]).parent
@@ -36,9 +43,7 @@ def licence_texts(package: Any) -> set[str]:
 
 def third_party_notices(target: str) -> str:
     """A list of the crates, then each distinct text with the crates that have it."""
-    selection = ["--workspace", f"--target={target}", "--edges=normal,no-proc-macro", *FEATURES]
-    tree = cargo("tree", "--prefix=none", *selection)
-    linked = {" ".join(line.split()[:2]) for line in tree.splitlines()}
+    linked = linked_crates(target)
 
     lines = ["JettraDB's programs contain these crates. Their licence files follow the list.", ""]
     crates_by_text: dict[str, list[str]] = defaultdict(list)
