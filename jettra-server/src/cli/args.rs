@@ -104,6 +104,10 @@ pub struct DemoArgs {
     /// Port of the first node; the other nodes use the following ports
     #[arg(long, default_value_t = 8080, value_parser = clap::value_parser!(u16).range(1..=65_500))]
     pub port: u16,
+    /// MongoDB port of the first node; the other nodes use the following ports [default: 27017 with the default --port if it
+    /// is free, otherwise any free port]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
+    pub mongo_port: Option<u16>,
     /// Use TLS with the certificate in this directory, such as certs/localhost (from: jettra-server certs localhost)
     #[arg(long, value_name = "DIR")]
     pub tls: Option<PathBuf>,

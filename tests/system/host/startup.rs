@@ -371,3 +371,28 @@ async fn the_demo_says_which_port_is_in_use() {
     let line = refusal(&run_to_end(dir.path(), &["demo", "--nodes", "1", "--port", &port]).await);
     assert!(line.contains(&port) && line.contains("--port"), "{line}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_demo_uses_the_requested_mongodb_ports() {
+    let first = free_ports(3);
+    let mut demo = Demo::launch(&["--mongo-port", &first.to_string()]);
+    let welcome = demo.welcome().await;
+
+    let hosts: Vec<_> = (first..first + 3).map(|port| format!("localhost:{port}")).collect();
+    assert!(welcome.contains(&format!("mongodb://{}/", hosts.join(","))), "{welcome}");
+    for place in 0..3 {
+        let config = get(&format!("http://localhost:{}/api/config", demo.port + place)).await.unwrap();
+        assert_eq!(config["MongoPort"], first + place);
+    }
+
+    // A second demo does not fall back to other ports.
+    let other = free_ports(3);
+    for (mongo_port, problem) in [(first, "cannot be used"), (other + 2, "overlap")] {
+        let arguments = ["demo", "--port", &other.to_string(), "--mongo-port", &mongo_port.to_string()];
+        let line = refusal(&run_to_end(demo.folder.path(), &arguments).await);
+        assert!(line.contains(problem) && line.contains("--mongo-port"), "{line}");
+    }
+
+    let (code, errors, _) = demo.stop().await;
+    assert_eq!(code, Some(0), "{errors}");
+}

@@ -62,8 +62,12 @@ impl Site {
         let root = dir.path().to_owned();
         let tls = args.tls.as_ref().map(|dir| std::path::absolute(dir.join(tls::CERT)));
         let mut tls = tls.transpose().map_err(|error| unusable(&root, &error))?;
+        let mongo_ports = match args.mongo_port {
+            Some(first) => requested_mongo_ports(first, args)?,
+            None => mongo_ports(args.nodes, args.port),
+        };
         let mut nodes: Vec<NodeSite> = (0..args.nodes)
-            .zip(mongo_ports(args.nodes, args.port))
+            .zip(mongo_ports)
             .map(|(place, mongo_port)| NodeSite::new(&root, place, args.port, mongo_port))
             .collect();
         refuse_more_nodes_than_asked_for(&root, args)?;
@@ -74,7 +78,7 @@ impl Site {
             } else if tls.is_some() {
                 node.url = node.url.clone().by_tls();
             }
-            refuse_port_in_use(args.port + u16::try_from(place).unwrap_or(u16::MAX))?;
+            refuse_port_in_use(args.port + u16::try_from(place).unwrap_or(u16::MAX), "--port")?;
         }
         std::fs::create_dir_all(&root).map_err(|error| unusable(&root, &error))?;
         for (place, node) in nodes.iter().enumerate() {
@@ -199,14 +203,15 @@ fn refuse_more_nodes_than_asked_for(root: &Path, args: &DemoArgs) -> Result<(), 
     )))
 }
 
-fn refuse_port_in_use(port: u16) -> Result<(), DemoError> {
+/// `flag` is the option that chooses the port.
+fn refuse_port_in_use(port: u16, flag: &str) -> Result<(), DemoError> {
     // A node binds both the IPv4 and the IPv6 loopback address.
     let taken = |ip| TcpListener::bind((ip, port)).err().filter(|error| error.kind() == io::ErrorKind::AddrInUse);
     match taken("127.0.0.1").or_else(|| taken("::1")) {
         None => Ok(()),
         Some(error) => Err(DemoError::Refused(format!(
             "port {port} cannot be used ({error}): stop the process that listens on it, or choose other ports with \
-             --port"
+             {flag}"
         ))),
     }
 }
@@ -222,6 +227,17 @@ fn unusable(path: &Path, error: &io::Error) -> DemoError {
         "cannot use {} ({error}): check its permissions or choose another --dir",
         path.display()
     ))
+}
+
+/// The ports from `first` on, which must be free and differ from the HTTP ports.
+fn requested_mongo_ports(first: u16, args: &DemoArgs) -> Result<Vec<u16>, DemoError> {
+    if first.abs_diff(args.port) < args.nodes {
+        return Err(DemoError::Refused(format!(
+            "the ports from --mongo-port {first} overlap those from --port {}: choose them at least {} apart",
+            args.port, args.nodes
+        )));
+    }
+    (first..first + args.nodes).map(|port| refuse_port_in_use(port, "--mongo-port").map(|()| port)).collect()
 }
 
 /// Chooses each node's port for MongoDB's protocol. A demo on the default HTTP ports gets MongoDB's usual port and those
@@ -240,7 +256,7 @@ fn mongo_ports(nodes: u16, first_http_port: u16) -> Vec<u16> {
     };
 
     let choose = |usual| {
-        if first_http_port == DEFAULT_HTTP_PORT && refuse_port_in_use(usual).is_ok() {
+        if first_http_port == DEFAULT_HTTP_PORT && refuse_port_in_use(usual, "--mongo-port").is_ok() {
             return usual;
         }
         reserve_free_port().unwrap_or(usual)
@@ -255,7 +271,7 @@ mod tests {
     use super::*;
 
     fn args(dir: &Path, nodes: u16, port: u16) -> DemoArgs {
-        DemoArgs { nodes, dir: Some(dir.to_owned()), port, tls: None }
+        DemoArgs { nodes, dir: Some(dir.to_owned()), port, mongo_port: None, tls: None }
     }
 
     fn refusal(args: &DemoArgs) -> String {
