@@ -29,6 +29,7 @@ mod attempts;
 mod configured;
 mod logins;
 mod origin;
+mod owner_lookups;
 mod page;
 mod password;
 mod principal;

@@ -4,17 +4,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::OnceCell;
 
 use super::attempts::Network;
+use super::owner_lookups::OwnerLookups;
 use super::protected_mode;
 use crate::error::{Error, Result};
-use crate::peers::far_end_is_trusted;
-use crate::sys::platform::socket_owner::try_far_end_is_trusted;
-use crate::sys::task;
+use crate::sys::platform::socket_owner::{far_ends_are_trusted, try_far_end_is_trusted};
 
-/// Limits concurrent lookups, each of which blocks a thread and may read the table of all connections.
-static OWNER_LOOKUPS: Semaphore = Semaphore::const_new(2);
+static OWNER_LOOKUPS: OwnerLookups = OwnerLookups::new(2);
 
 /// The other end of a connection. Its owner is looked up once, on demand.
 #[derive(Debug)]
@@ -30,18 +28,14 @@ impl FarEnd {
         FarEnd { far, near, is_trusted: OnceCell::new() }
     }
 
-    #[allow(clippy::disallowed_methods, reason = "simulated nodes have no loopback connections")]
     async fn is_trusted(&self) -> bool {
         let (far, near) = (self.far, self.near);
-        let look = move || far_end_is_trusted(far, near);
         let looked = self.is_trusted.get_or_init(async || {
             // Under overload, clients that reconnect would give up in the queue for a thread.
             if let Some(is_trusted) = try_far_end_is_trusted(far, near) {
                 return is_trusted;
             }
-            // The semaphore is never closed.
-            let _place = OWNER_LOOKUPS.acquire().await.ok();
-            task::spawn_blocking(look).await.unwrap_or(false)
+            OWNER_LOOKUPS.is_trusted((far, near), far_ends_are_trusted).await
         });
         *looked.await
     }

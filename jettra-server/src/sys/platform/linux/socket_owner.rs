@@ -41,6 +41,11 @@ pub fn far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> bool {
     }
 }
 
+/// [`far_end_is_trusted`] for each pair of `far` and `near`. The iterator blocks.
+pub fn far_ends_are_trusted(connections: Vec<(SocketAddr, SocketAddr)>) -> impl Iterator<Item = bool> {
+    connections.into_iter().map(|(far, near)| far_end_is_trusted(far, near))
+}
+
 /// Like [`far_end_is_trusted`], if the kernel can tell at once. Does not block.
 pub fn try_far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> Option<bool> {
     let owner = indexed_owner(canonical(far), canonical(near), &OPEN_STATES).ok()??;

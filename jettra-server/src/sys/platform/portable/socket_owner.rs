@@ -2,6 +2,7 @@
 //!
 //! It shows an ordinary user only that user's processes. A process that it does not show is not trusted, even if root owns it.
 
+use std::collections::HashMap;
 use std::io::{self, Read as _};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -31,12 +32,25 @@ struct Holder {
 /// often run as root, so for root it must also belong to this program. Blocks.
 pub fn far_end_is_ours(far: SocketAddr, near: SocketAddr) -> bool {
     let own = geteuid().as_raw();
-    all_holders(far, near, |holder| holder.uid == Some(own) && (own != ROOT || is_this_program(&holder.program)))
+    let is_ours = |holder: &Holder| holder.uid == Some(own) && (own != ROOT || is_this_program(&holder.program));
+    canonical(far).ip().is_loopback() && Verdicts::of(&holders_at(far.port()), is_ours).accepts(far, near)
 }
 
 /// Whether this process's user or root owns the `far` end of a loopback connection. Blocks.
 pub fn far_end_is_trusted(far: SocketAddr, near: SocketAddr) -> bool {
-    all_holders(far, near, |holder| holder.uid.is_some_and(|uid| uid == ROOT || uid == geteuid().as_raw()))
+    far_ends_are_trusted(vec![(far, near)]).any(|is_trusted| is_trusted)
+}
+
+/// [`far_end_is_trusted`] for each pair of `far` and `near`, from one listing. Blocks.
+pub fn far_ends_are_trusted(connections: Vec<(SocketAddr, SocketAddr)>) -> impl Iterator<Item = bool> {
+    let holders = match connections[..] {
+        [] => Vec::new(),
+        [(far, _)] => holders_at(far.port()),
+        _ => holders_of("-iTCP"),
+    };
+    let own = geteuid().as_raw();
+    let verdicts = Verdicts::of(&holders, |holder| holder.uid.is_some_and(|uid| uid == ROOT || uid == own));
+    connections.into_iter().map(move |(far, near)| verdicts.accepts(far, near))
 }
 
 /// Always `None`, because no lookup is quick enough for an async worker.
@@ -50,16 +64,26 @@ pub fn listeners_at(port: u16) -> Vec<(SocketAddr, u32)> {
     holders_at(port).into_iter().filter_map(listener).collect()
 }
 
-/// Whether a process holds the far end, and each one that does is accepted.
-fn all_holders(far: SocketAddr, near: SocketAddr, is_accepted: impl Fn(&Holder) -> bool) -> bool {
-    let ends = (canonical(far), canonical(near));
-    if !ends.0.ip().is_loopback() || !ends.1.ip().is_loopback() {
-        return false;
+/// For each loopback socket of a listing, by its own and its peer's address, whether all of its holders are accepted.
+struct Verdicts(HashMap<(SocketAddr, SocketAddr), bool>);
+
+impl Verdicts {
+    fn of(holders: &[Holder], is_accepted: impl Fn(&Holder) -> bool) -> Verdicts {
+        let mut verdicts = HashMap::new();
+        for holder in holders {
+            if let Some(ends) =
+                ends_of(holder).filter(|(own, other)| own.ip().is_loopback() && other.ip().is_loopback())
+            {
+                *verdicts.entry(ends).or_insert(true) &= is_accepted(holder);
+            }
+        }
+        Verdicts(verdicts)
     }
 
-    let mut holders = holders_at(far.port());
-    holders.retain(|holder| ends_of(holder) == Some(ends));
-    !holders.is_empty() && holders.iter().all(is_accepted)
+    /// Whether a process holds the far end, and each one that does is accepted.
+    fn accepts(&self, far: SocketAddr, near: SocketAddr) -> bool {
+        self.0.get(&(canonical(far), canonical(near))) == Some(&true)
+    }
 }
 
 fn ends_of(holder: &Holder) -> Option<(SocketAddr, SocketAddr)> {
@@ -73,9 +97,14 @@ fn canonical(address: SocketAddr) -> SocketAddr {
 
 /// The holders of the TCP sockets that have this port at either end.
 fn holders_at(port: u16) -> Vec<Holder> {
+    holders_of(&format!("-iTCP:{port}"))
+}
+
+/// The holders of the sockets that an option of `lsof` selects.
+fn holders_of(selection: &str) -> Vec<Holder> {
     let program = PROGRAMS.into_iter().find(|path| Path::new(path).exists()).unwrap_or(PROGRAMS[0]);
     // `-b` avoids the calls that can block, and `-n` and `-P` those that look up names.
-    let arguments = ["-b", "-w", "-n", "-P", "+c0", "-Fcun", &format!("-iTCP:{port}")];
+    let arguments = ["-b", "-w", "-n", "-P", "+c0", "-Fcun", selection];
 
     match output_within(Command::new(program).args(arguments), TIMEOUT) {
         Ok(output) => parse(&String::from_utf8_lossy(&output)),
@@ -151,6 +180,30 @@ mod tests {
         assert!(!far_end_is_trusted(other, far));
         drop(stream);
         assert!(!far_end_is_trusted(near, far));
+    }
+
+    #[test]
+    fn one_listing_judges_connections_to_different_ports() {
+        let connect = || {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let near = listener.local_addr().unwrap();
+            let stream = TcpStream::connect(near).unwrap();
+            let (accepted, far) = listener.accept().unwrap();
+            (stream, accepted, (far, near))
+        };
+        let [first, closed, last] = [connect(), connect(), connect()];
+        drop(closed.0);
+
+        let verdicts: Vec<_> = far_ends_are_trusted(vec![first.2, closed.2, last.2]).collect();
+        assert_eq!(verdicts, [true, false, true]);
+    }
+
+    #[test]
+    fn a_socket_needs_a_loopback_address_and_only_accepted_holders() {
+        let listing = "p1\nu2\nn[::1]:5->[::1]:6\np2\nu1\nn[::1]:5->[::1]:6\nn[::1]:7->[::1]:6\nn[::2]:8->[::1]:6\n";
+        let verdicts = Verdicts::of(&parse(listing), |holder| holder.uid == Some(1));
+        let accepts = |far: &str| verdicts.accepts(far.parse().unwrap(), "[::1]:6".parse().unwrap());
+        assert_eq!(["[::1]:5", "[::1]:7", "[::2]:8", "[::1]:9"].map(accepts), [false, true, false, false]);
     }
 
     #[test]
