@@ -22,7 +22,7 @@ mod failing_tasks;
 mod garbage;
 mod history;
 mod past_definitions;
-mod quarantine;
+pub mod quarantine;
 mod restart;
 mod restore;
 mod restored_keys;

@@ -11,10 +11,10 @@ use crate::requests::until;
 
 /// These have the same CRC-32, so the log does not notice if one replaces the other.
 const RIGHT: &str = "plumless";
-const WRONG: &str = "buckeroo";
+pub const WRONG: &str = "buckeroo";
 
 /// The document of `collection` that one member gets wrong.
-fn document(collection: &str) -> String {
+pub fn document(collection: &str) -> String {
     format!("/api/doc?db=shop&col={collection}&id=1")
 }
 
@@ -33,7 +33,7 @@ fn alter_log(node: &Node, right: &str, wrong: &str) {
 }
 
 /// Writes a document to `collection`, which `node` gets wrong, and waits for the quarantine.
-async fn quarantine(node: &mut Node, collection: &str) {
+pub async fn quarantine(node: &mut Node, collection: &str) {
     let path = document(collection);
     let body = |value: &str| json!({ "collection": collection, "value": value }).to_string();
     eventually(LIMIT, "the document is written", async || node.try_put(&path, body(RIGHT)).await?.success()).await;
@@ -50,7 +50,7 @@ async fn quarantine(node: &mut Node, collection: &str) {
 }
 
 /// Runs the server with the words of `command`, checks its exit code, and returns its output.
-async fn run(root: &Path, command: &str, code: i32) -> String {
+pub async fn run(root: &Path, command: &str, code: i32) -> String {
     let output = run_to_end(root, &command.split(' ').collect::<Vec<_>>()).await;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert_eq!(output.status.code(), Some(code), "{command}: {printed}");
