@@ -19,8 +19,9 @@ const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// # Databases and collections
 impl JettraClient {
-    /// Creates a collection or a view, unless it exists with the same options. The options are those of MongoDB's `create`
-    /// as JSON, such as `json!({"capped":true,"size":4096})` or `json!({"viewOn":"users","pipeline":[]})`.
+    /// Creates a collection or a view, unless it exists with the same options. The options are listed in
+    /// `docs/reference/query-language.md`, and given as JSON, such as `json!({"capped":true,"size":4096})` or
+    /// `json!({"viewOn":"users","pipeline":[]})`.
     /// With `json!({"insertionOrder":true})`, documents are ordered by insertion instead of by `_id`.
     ///
     /// # Errors
@@ -30,7 +31,8 @@ impl JettraClient {
         self.call(request.bytes(options.to_string().into())).await.map(drop)
     }
 
-    /// Changes the options of a collection, a view or an index. The changes are those of MongoDB's `collMod` as JSON, such as
+    /// Changes the options of a collection, a view or an index. The changes are listed in
+    /// `docs/reference/query-language.md`, and given as JSON, such as
     /// `json!({"validator":{"age":{"$gte":0}}})` or `json!({"index":{"name":"age","hidden":true}})`.
     ///
     /// # Errors

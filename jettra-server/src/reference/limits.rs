@@ -129,7 +129,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Size of an SQL or JQL statement", Bytes(Private("dialect/mod.rs", "MAX_SQL_BYTES"))),
         ("`params` of a statement", Count(size(crate::dialect::MAX_PARAMETERS))),
         ("Size of those parameters, counting each use", Bytes(Private("dialect/parameters.rs", "MAX_COPIED_BYTES"))),
-        ("Nesting depth of SQL, where the statement counts up to four times and a subquery twice", Count(Private("dialect/sql/syntax.rs", "MAX_DEPTH"))),
+        ("Nesting depth of SQL, which allows about 22 nested subqueries", Count(Private("dialect/sql/syntax.rs", "MAX_DEPTH"))),
         ("Collections and subqueries in one `FROM`", Count(Private("dialect/sql/query/from.rs", "MAX_SOURCES"))),
         ("`SELECT`s in a statement, counting those in `WITH` at each use", Count(Private("dialect/sql/counters.rs", "MAX_SELECTS"))),
         ("Nesting depth of queries, if each table of a `WITH` counts where it is used", Count(Private("dialect/sql/counters.rs", "MAX_LEVELS"))),

@@ -1,14 +1,17 @@
 //! Generates the reference pages of the manual from the tables in the code, and checks that they are current.
 //!
 //! A page in `docs/reference/` is ordinary Markdown with regions between `<!-- generated: NAME -->` and `<!-- end -->`.
-//! `JETTRA_WRITE_EXPECTED=1 cargo test --workspace --lib reference::` rewrites the regions.
+//! `JETTRA_WRITE_EXPECTED=1 cargo test --workspace --lib reference` rewrites the regions.
 
+mod accepted;
 pub mod configuration;
 mod errors;
 mod feature_levels;
 mod limits;
 mod metrics;
 mod mongodb;
+pub mod query_options;
+pub mod sql_options;
 
 use std::path::Path;
 

@@ -47,6 +47,7 @@ fn the_query_language_page_lists_the_tables() {
             ("expressions", expression::reference().into_iter().map(family).collect::<Vec<_>>().join("\n")),
         ],
     );
+    crate::reference::query_options::check();
 }
 
 #[test]
@@ -59,4 +60,5 @@ fn the_sql_page_lists_the_tables() {
             ("functions", markdown(["function", "arguments and result"], scalar::FUNCTIONS.iter().map(Entry::row))),
         ],
     );
+    crate::reference::sql_options::check();
 }

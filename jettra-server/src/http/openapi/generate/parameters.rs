@@ -89,7 +89,7 @@ pub fn shared() -> Vec<Parameter> {
         text("txID", TRANSACTION, "The transaction id."),
         text("retry", TRANSACTION, "The id of a transaction that has just failed with a conflict.")
             .pattern("^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"),
-        text("filter", r#"{"city":"London"}"#, "A MongoDB-style filter as JSON. By default all documents match."),
+        text("filter", r#"{"city":"London"}"#, "A filter of the query language, as JSON. By default all documents match."),
         text("sort", "born:desc,name", "The order: `born:desc,name` or `{\"born\":-1,\"name\":1}`. By default `_id`."),
         text("fields", "name,city", "The fields to return: `name,address.city`, or `{\"notes\":0}` to omit some."),
         integer("limit", 20, "The maximum number of documents; 0 means all. The default is 100."),

@@ -35,7 +35,7 @@ open_object! {
     Document
 }
 open_object! {
-    /// A MongoDB-style filter, such as `{"born":{"$lt":1900}}`.
+    /// A filter of the query language, such as `{"born":{"$lt":1900}}`.
     Filter
 }
 open_object! {

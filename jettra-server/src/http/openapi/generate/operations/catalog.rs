@@ -55,13 +55,13 @@ pub fn operations() -> Vec<Operation> {
         operation("GET /api/cols/options", "listCollectionOptions", "List collections and views with their options")
             .returns::<Vec<CollectionInfo>>(json!([{"name": "log", "type": "collection", "options": {"capped": true, "size": 4096}}])),
         operation("POST /api/cols/options", "createCollectionWithOptions", "Create a view, or a collection with options")
-            .describe("The body has the options of MongoDB's `create`, and `insertionOrder`. Fails with `conflict` if the name exists with others.")
+            .describe("The body has the collection options of the query language, such as `validator` or `capped`. Fails with `conflict` if the name exists with others.")
             .parameter(name("col", "log", "The collection."))
             .body::<Document>(json!({"capped": true, "size": 4096}))
             .returns::<StatusAnswer>(json!({"status": "created"}))
             .statuses(&[404]),
         operation("PATCH /api/cols/options", "alterCollection", "Change the options of a collection, a view or an index")
-            .describe("The body has the options of MongoDB's `collMod`. With `capped` and `size`, it converts the collection.")
+            .describe("The body has the changes that the query language lists under its collection options, such as `validator` or `index`. With `capped` and `size`, it converts the collection.")
             .parameter(name("col", "log", "The collection."))
             .body::<Document>(json!({"cappedMax": 100}))
             .returns::<StatusAnswer>(json!({"status": "altered"}))

@@ -81,7 +81,7 @@ pub fn queries() -> Vec<Operation> {
             .headers(&["X-Jettra-Rev"]),
         operation("GET /api/count", "countDocuments", "Count documents").returns::<Either<CountAnswer, Explanation>>(json!({"count": 3})).headers(&["X-Jettra-Rev"]),
         operation("POST /api/aggregate", "aggregate", "Run an aggregation pipeline")
-            .describe("The body is an array of MongoDB-style stages. With `$out` or `$merge` it writes, and returns no rows.")
+            .describe("The body is an array of the query language's stages. With `$out` or `$merge` it writes, and returns no rows.")
             .idempotency_key(true)
             .statuses(&[404, 409, 422, 507])
             .body::<Vec<JsonObject>>(json!([{"$group": {"_id": "$city", "users": {"$sum": 1}}}]))
