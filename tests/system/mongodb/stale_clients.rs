@@ -52,6 +52,41 @@ async fn stale_clients_keep_no_correct_password_out_of_a_restarted_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_proofs_of_the_passwords_that_have_ended_last_are_exempt() {
+    const THIRD: &str = "the third password";
+    let node = node_with_password().await;
+    let change = async |user: &str, password: &str, retains: bool| {
+        let change = json!({ "password": password, "retain_old_password": retains });
+        node.put(&format!("/api/users?id={user}"), change).await.ok();
+    };
+    let passes_after_stale_proofs = async |user: &str, password: &str| {
+        for _ in 0..ATTEMPTS {
+            failed_login(&node, user, PASSWORD).await;
+        }
+        connect(&node).await.login(user, password).await.unwrap().is_ok()
+    };
+
+    for (user, retains, last) in [("repeated", false, NEW), ("retained", true, THIRD)] {
+        add_user(&node, user, "reader", "*").await;
+        change(user, NEW, retains).await;
+        change(user, last, false).await;
+        assert!(passes_after_stale_proofs(user, last).await, "{user}");
+    }
+
+    // The allowance may refill just before the correct password.
+    for round in 0.. {
+        assert!(round < 3, "an older password is exempt");
+        let user = format!("older{round}");
+        add_user(&node, &user, "reader", "*").await;
+        change(&user, NEW, false).await;
+        change(&user, THIRD, false).await;
+        if !passes_after_stale_proofs(&user, THIRD).await {
+            break;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stale_client_gets_the_reply_of_a_guess_and_guesses_stay_limited() {
     let node = node_after_changes(&["http", "driver"]).await;
     assert_eq!(failed_login(&node, "driver", PASSWORD).await, failed_login(&node, "driver", "a guess").await);

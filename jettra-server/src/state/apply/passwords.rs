@@ -16,8 +16,6 @@ use crate::state::stage::Stage;
 
 /// The number of ended passwords whose logins can be kept. Beyond it, the oldest logins end.
 const MAX_KEPT_GROUPS: usize = 8;
-/// One change can end two passwords.
-const MAX_PREVIOUS_KEYS: usize = 2;
 
 /// Fills in the passwords and logins of `doc`, which replaces `known` at the revision `rev`.
 pub(super) fn carry_over(doc: &mut UserDoc, known: &User, user: &NewUser, rev: u64, now_ms: u64) {
@@ -109,14 +107,19 @@ pub(super) fn move_verifiers(stage: &mut Stage<'_>, name: &str, before: &User) -
     let Some(mut doc) = verifiers(stage, name)? else { return Ok(()) };
 
     let held = [(before.retained_hash(), doc.retained.take()), (Some(&*before.password_hash), doc.current.take())];
+    let mut ended = Vec::new();
     for (hash, keys) in held {
         let Some((hash, keys)) = hash.zip(keys) else { continue };
         match after.scram_keys_mut(hash, &mut doc) {
             Some(slot) => *slot = Some(keys),
-            None => doc.previous.push(keys.stored_key),
+            None => ended.push(keys.stored_key),
         }
     }
-    doc.previous.drain(..doc.previous.len().saturating_sub(MAX_PREVIOUS_KEYS));
+
+    if !ended.is_empty() {
+        let former = std::mem::replace(&mut doc.previous, ended);
+        doc.displaced = if doc.current.is_none() { former } else { Vec::new() };
+    }
     stage.save(system::VERIFIERS, name, json(&doc)?)?;
     Ok(())
 }
@@ -142,7 +145,13 @@ pub(super) fn set_verifier(
         _ => ScramVerifiers::new(salt, iterations),
     };
 
+    // A password that is set again has not ended, so the one before it stays the previous one.
     doc.previous.retain(|previous| *previous != stored_key);
+    let displaced = std::mem::take(&mut doc.displaced);
+    if doc.previous.is_empty() {
+        doc.previous = displaced;
+    }
+
     let Some(slot) = user.scram_keys_mut(password_hash, &mut doc) else { return unchanged };
     *slot = Some(ScramKeys { stored_key, server_key });
     stage.save(system::VERIFIERS, name, json(&doc)?)?;

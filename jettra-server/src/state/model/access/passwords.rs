@@ -69,15 +69,19 @@ pub struct ScramVerifiers {
     pub current: Option<ScramKeys>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained: Option<ScramKeys>,
-    /// The stored keys of the last passwords that have ended, oldest first. They only tell a stale client from a guess.
+    /// The stored key of the password that has ended last, and of a retained one that has ended with it. They only tell
+    /// a stale client from a guess.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous: Vec<String>,
+    /// The former `previous`, while `current` is absent. Only that verifier shows whether the password is really new.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub displaced: Vec<String>,
 }
 
 impl ScramVerifiers {
     /// A document without keys.
     pub fn new(salt: String, iterations: u32) -> Self {
-        ScramVerifiers { salt, iterations, current: None, retained: None, previous: Vec::new() }
+        ScramVerifiers { salt, iterations, current: None, retained: None, previous: Vec::new(), displaced: Vec::new() }
     }
 
     /// The verifier of the current password.
