@@ -25,6 +25,8 @@ pub struct Observed {
     /// Since when this node has been working on the archive without catching up.
     pub archiving_since: Option<Instant>,
     pub backlog_bytes: u64,
+    /// The segments of an archive in a bucket as of the last audit, or 0 unless this node is the leader.
+    pub bucket_segments: u64,
     /// Whether a client has requested the end of the archive since the head was last read.
     pub is_head_wanted: bool,
     /// Whether this node has skipped its last read of the head, because the cluster is idle.

@@ -234,7 +234,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Public keys in `backupRecipients`", Count(Private("sys/age_key.rs", "MAX_RECIPIENTS"))),
         ("Private keys of one restore", Count(Private("sys/age_key.rs", "MAX_IDENTITIES"))),
         ("Size of a key file", Bytes(Private("sys/age_key.rs", "MAX_KEY_FILE_BYTES"))),
-        ("Files in one S3 folder", Count(Private("backup/bucket/listing.rs", "MAX_LISTED_NAMES"))),
+        ("Files in one S3 folder", Count(size(crate::backup::bucket::MAX_LISTED_NAMES))),
         ("Versions listed for one document", Count(Private("state/read/documents.rs", "MAX_LISTED_VERSIONS"))),
         ("Documents written since the target of a point-in-time restore", Count(Private("state/read/past.rs", "MAX_CHANGED_DOCUMENTS"))),
     ]),

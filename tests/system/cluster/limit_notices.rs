@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::common::{Cluster, Node};
+use crate::common::{Cluster, LIMIT, Node, eventually};
 use crate::requests::until;
+use crate::storage::archive_recovery::Site;
 
 const DOCTOR: &str = "/api/cluster/doctor";
 const SETTINGS: &str = "/api/cluster/settings";
@@ -68,4 +69,23 @@ async fn other_limits_have_notices_that_name_their_settings() {
         assert!(has_notice(&report, text), "{text}: {report}");
     }
     assert_eq!(report["notices"].as_array().unwrap().len(), 3, "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_segments_in_the_bucket_are_counted_while_the_archive_is_there() {
+    let site = Site::new().await;
+    let node = site.archiving_node().await;
+    let wait_for_count = async |is_counted: bool| {
+        eventually(LIMIT, "the gauge follows the archive", async || {
+            let used = gauge(&node, "jettra_limit_used", "bucket_segments").await;
+            if (used > 0) == is_counted { Ok(used) } else { Err(used.to_string()) }
+        })
+        .await
+    };
+
+    assert!(wait_for_count(true).await <= site.bucket.requests(".redo") as u64);
+    assert_eq!(gauge(&node, "jettra_limit_max", "bucket_segments").await, 20_000_000);
+
+    node.patch("/api/backup/schedule", json!({ "to": "dir" })).await.ok();
+    wait_for_count(false).await;
 }

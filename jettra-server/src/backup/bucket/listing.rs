@@ -11,7 +11,7 @@ use crate::sys::s3::PageEnd;
 /// The approximate size of a full page of a listing.
 const PAGE_BYTES: u64 = 128 << 10;
 /// The limits that end a listing which would otherwise continue forever.
-const MAX_LISTED_NAMES: usize = 20_000_000;
+pub const MAX_LISTED_NAMES: usize = 20_000_000;
 const MAX_PAGES_WITHOUT_PROGRESS: usize = 10_000;
 
 /// The direct children of a folder.

@@ -19,6 +19,7 @@ use object_store::{GetOptions, ObjectStore as _, ObjectStoreExt as _};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::errors::{describe, is_rejection};
+pub use self::listing::MAX_LISTED_NAMES;
 use crate::sys::s3::{self, Client, Store};
 use crate::sys::supervise::contain;
 

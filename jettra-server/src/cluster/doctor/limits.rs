@@ -5,12 +5,17 @@ use jettra_client::wire::Finding;
 use super::finding::Found;
 use super::input::HealthInput;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::status::limit_usage::{self, LimitUsage};
+use crate::cluster::status::limit_usage::{self, ArchiveUsage, LimitUsage};
 use crate::state::State;
 
 pub(super) fn nearly_reached(state: &State, input: &HealthInput) -> Vec<Found> {
-    let backlog_bytes = input.members.iter().filter_map(|member| member.report.as_ref()?.backlog_bytes).max();
-    let all = limit_usage::measure(state, backlog_bytes.unwrap_or(0));
+    let reports = || input.members.iter().filter_map(|member| member.report.as_ref());
+    let archive = ArchiveUsage {
+        backlog_bytes: reports().filter_map(|report| report.backlog_bytes).max().unwrap_or(0),
+        bucket_segments: reports().filter_map(|report| report.bucket_segments).max().unwrap_or(0),
+    };
+
+    let all = limit_usage::measure(state, archive);
     all.iter().filter(|usage| usage.is_nearly_full()).map(notice).collect()
 }
 

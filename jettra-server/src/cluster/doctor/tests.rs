@@ -38,6 +38,7 @@ fn member(n: u64) -> MemberHealth {
         garbage: None,
         failing_tasks: Vec::new(),
         backlog_bytes: None,
+        bucket_segments: None,
         fsyncs: 1000,
         fsync_p99_us: 2_000,
         fsync_all_us: 1_500_000,

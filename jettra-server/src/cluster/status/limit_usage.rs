@@ -1,5 +1,7 @@
 //! The cluster-wide limits that fill slowly. One table gives each its metrics and its notice.
 
+use crate::backup::bucket::MAX_LISTED_NAMES;
+use crate::backup::status::Observed;
 use crate::state::{Fill, State};
 
 /// A limit has a notice from this use on.
@@ -42,9 +44,22 @@ impl LimitUsage {
     }
 }
 
-/// The use of all limits. `backlog_bytes` is a node's backlog of the continuous backup, which is not replicated.
+/// The use of the limits of the continuous backup, which is not replicated.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ArchiveUsage {
+    pub backlog_bytes: u64,
+    pub bucket_segments: u64,
+}
+
+impl ArchiveUsage {
+    pub fn of(observed: &Observed) -> Self {
+        ArchiveUsage { backlog_bytes: observed.backlog_bytes, bucket_segments: observed.bucket_segments }
+    }
+}
+
+/// The use of all limits.
 #[rustfmt::skip]
-pub fn measure(state: &State, backlog_bytes: u64) -> Vec<LimitUsage> {
+pub fn measure(state: &State, archive: ArchiveUsage) -> Vec<LimitUsage> {
     use WhenFull::{Evicts, Rejects};
     const EARLY_RETRY: &str = "results are removed before requestMs has passed, so a late retry may be applied twice";
     const EARLY_EVENTS: &str = "the oldest events are removed before eventMs has passed";
@@ -52,7 +67,8 @@ pub fn measure(state: &State, backlog_bytes: u64) -> Vec<LimitUsage> {
     const SAVE_AUDIT: &str = "if you need older entries, save them regularly from GET /api/audit, or keep the nodes' logs";
 
     let used = state.occupancy();
-    let backlog = Fill { used: backlog_bytes, max: state.settings().max_backlog_bytes() };
+    let backlog = Fill { used: archive.backlog_bytes, max: state.settings().max_backlog_bytes() };
+    let segments = Fill { used: archive.bucket_segments, max: MAX_LISTED_NAMES as u64 };
     let limit = |name, fill, when_full, subject, at_risk, next| LimitUsage { name, fill, when_full, subject, at_risk, next };
 
     vec![
@@ -71,6 +87,9 @@ pub fn measure(state: &State, backlog_bytes: u64) -> Vec<LimitUsage> {
         limit("rule_bytes", used.rule_bytes, Rejects, "the memory of the rules of all databases",
             "new rules are rejected",
             "delete or simplify rules"),
+        limit("bucket_segments", segments, Rejects, "the number of archive segments in the bucket",
+            "the archive cannot be listed, so a point-in-time restore fails and no segment expires",
+            "lower keep in the backup schedule, or continue in a new folder"),
         limit("recovery_window_bytes", used.window_bytes, Evicts, "the size of the recovery window",
             "the window gets shorter, so undo and change streams cannot go back as far as configured",
             "raise the setting recoveryWindowBytes"),
@@ -102,8 +121,8 @@ pub fn measure(state: &State, backlog_bytes: u64) -> Vec<LimitUsage> {
 }
 
 /// Sets the gauges of every limit.
-pub fn update_gauges(state: &State, backlog_bytes: u64) {
-    for usage in measure(state, backlog_bytes) {
+pub fn update_gauges(state: &State, archive: ArchiveUsage) {
+    for usage in measure(state, archive) {
         let when_full = match usage.when_full {
             WhenFull::Rejects => "rejects",
             WhenFull::Evicts => "evicts",
@@ -129,23 +148,24 @@ mod tests {
     fn a_limit_is_nearly_full_from_80_percent_on() {
         let state = empty_state();
         let threshold = (state.settings().max_backlog_bytes() * 4).div_ceil(5);
-        let nearly_full = |backlog_bytes| -> Vec<&str> {
-            measure(&state, backlog_bytes)
+        let nearly_full = |backlog_bytes, bucket_segments| -> Vec<&str> {
+            measure(&state, ArchiveUsage { backlog_bytes, bucket_segments })
                 .iter()
                 .filter(|usage| usage.is_nearly_full())
                 .map(|usage| usage.name)
                 .collect()
         };
 
-        assert_eq!(nearly_full(threshold - 1), [""; 0]);
-        assert_eq!(nearly_full(threshold), ["backup_backlog_bytes"]);
-        assert_eq!(nearly_full(u64::MAX), ["backup_backlog_bytes"]);
+        assert_eq!(nearly_full(threshold - 1, 15_999_999), [""; 0]);
+        assert_eq!(nearly_full(threshold, 0), ["backup_backlog_bytes"]);
+        assert_eq!(nearly_full(u64::MAX, 0), ["backup_backlog_bytes"]);
+        assert_eq!(nearly_full(0, 16_000_000), ["bucket_segments"]);
     }
 
     #[test]
     fn the_manual_names_every_limit() {
         let page = include_str!("../../../../docs/operate/monitoring.md");
-        for usage in measure(&empty_state(), 0) {
+        for usage in measure(&empty_state(), ArchiveUsage::default()) {
             assert!(page.contains(&format!("`{}`", usage.name)), "monitoring.md lacks {}", usage.name);
         }
     }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::Instant;
 
+use super::limit_usage::ArchiveUsage;
 use super::machines::MachineCache;
 use crate::backup::shelf::BackupDirectory;
 use crate::cluster::local::copies::Sighting;
@@ -71,6 +72,9 @@ pub struct Report {
     /// The changes that it holds for the continuous backup, if there are any. Versions before 0.7 do not send this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog_bytes: Option<u64>,
+    /// The segments of the archive in the bucket, if it has counted them. Versions before 0.7 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bucket_segments: Option<u64>,
     /// The number of Raft log fsyncs in the last minute.
     pub fsyncs: u64,
     /// The 99th percentile of their latency, in microseconds.
@@ -203,6 +207,7 @@ impl Reports {
         let machine = self.machines.own().await;
         let consensus = self.local.lifecycle.running();
         let fsyncs = consensus.as_ref().map(|c| c.log().fsyncs());
+        let archive = ArchiveUsage::of(&self.backups.observed.lock());
         let reports_password =
             consensus.as_ref().is_some_and(|c| c.state().feature_level() >= feature::RETAINED_PASSWORDS);
         Report {
@@ -219,7 +224,8 @@ impl Reports {
             slowdown: self.disk.throttle.slowdown(),
             garbage: self.disk.garbage_monitor.report(),
             failing_tasks: self.local.failures.current(self.local.environment.clock.now_ms()),
-            backlog_bytes: Some(self.backups.observed.lock().backlog_bytes).filter(|bytes| *bytes > 0),
+            backlog_bytes: Some(archive.backlog_bytes).filter(|bytes| *bytes > 0),
+            bucket_segments: Some(archive.bucket_segments).filter(|count| *count > 0),
             fsyncs: fsyncs.map_or(0, |f| f.count),
             fsync_p99_us: fsyncs.map_or(0, |f| u64::try_from(f.p99.as_micros()).unwrap_or(u64::MAX)),
             fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),

@@ -71,6 +71,7 @@ impl Audit {
 
         let archive = Archive::new(repository, &tag(consensus));
         let Some(head) = head else {
+            cx.backups.observed.lock().bucket_segments = 0;
             let retired = self.retire(cx, consensus, repository, &archive, view).await;
             if let Err(error) = cx.local.failures.track(&Task::ARCHIVE_EXPIRY, retired) {
                 tracing::warn!(error, "failed to remove the expired part of a former archive");
@@ -80,6 +81,9 @@ impl Audit {
         };
 
         let segments = archive.segments().await?;
+        if let Repository::Bucket(_) = repository {
+            cx.backups.observed.lock().bucket_segments = segments.len() as u64;
+        }
         self.read_bases(repository, view).await;
         self.report_unreadable(cx, view).await;
         let since = self.unbroken_since(&archive, &segments, head.rev, view).await?;

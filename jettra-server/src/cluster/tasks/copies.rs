@@ -58,18 +58,20 @@ impl PeriodicTask for Copies {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let settings = consensus.state().settings();
-        if self.destination.follow(&settings) {
+        let is_moved = self.destination.follow(&settings);
+        if is_moved {
             *self = Copies { destination: std::mem::take(&mut self.destination), ..Copies::default() };
             cx.backups.observed.lock().copies = None;
             cx.local.failures.clear(&Task::BACKUP_UPLOAD);
             cx.local.failures.clear(&Task::BUCKET_EXPIRY);
-            cx.local.failures.clear(&Task::ARCHIVE_EXPIRY);
         }
+        // Only the leader audits the archive, and only while there is a schedule.
+        if is_moved || settings.backup_every_ms == 0 || consensus.standing().0 != ServerState::Leader {
+            cx.local.failures.clear(&Task::ARCHIVE_EXPIRY);
+            cx.backups.observed.lock().bucket_segments = 0;
+        }
+
         let is_on = !settings.backup_to.is_empty() || settings.backup_every_ms > 0;
-        if settings.backup_every_ms == 0 || consensus.standing().0 != ServerState::Leader {
-            // Only the leader audits the archive, and only while there is a schedule.
-            cx.local.failures.clear(&Task::ARCHIVE_EXPIRY);
-        }
         let is_due = self.next_listing.is_none_or(|next| next <= Instant::now())
             && self.polling.is_due(consensus.state().applied().rev, MAX_IDLE_PAUSE);
         if !is_due && settings.backup_to.is_empty() && !settings.is_backup_continuous() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jettra_client::wire::HealthReport;
 
-use crate::cluster::{Cluster, EventQuery, FaultKind};
+use crate::cluster::{Cluster, EventQuery, FaultKind, limit_usage};
 use crate::error::Result;
 use crate::raft::ServerState;
 use crate::service::access;
@@ -137,8 +137,8 @@ pub async fn update_gauges(service: &Service) {
 
     if let Ok(state) = service.cluster.state() {
         metrics::gauge!("jettra_recovery_window_shortened").set(u8::from(state.shortened_window().is_some()));
-        let backlog_bytes = service.cluster.backups.observed.lock().backlog_bytes;
-        crate::cluster::limit_usage::update_gauges(&state, backlog_bytes);
+        let archive = limit_usage::ArchiveUsage::of(&service.cluster.backups.observed.lock());
+        limit_usage::update_gauges(&state, archive);
     }
     service.cluster.local.failures.update_gauges();
 
