@@ -4,6 +4,7 @@ mod consensus;
 mod load;
 mod mongo;
 mod network;
+mod passwords;
 
 use std::path::PathBuf;
 
