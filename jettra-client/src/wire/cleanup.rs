@@ -46,7 +46,7 @@ pub struct MemberCleanup {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct UncleanedPlace {
-    /// `backup`, `archive`, `store`, `files`, `member` or `results`.
+    /// `backup`, `archive`, `store`, `files` or `member`.
     pub kind: String,
     /// The member that has it; absent if it is outside the cluster or on every member.
     #[serde(default, skip_serializing_if = "Option::is_none")]

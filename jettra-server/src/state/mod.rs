@@ -88,7 +88,7 @@ pub use model::{
     Stats, User, UserRole, When, WriteResult, created_revision, staging_name,
 };
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
-pub use model::{CleanupProgress, CleanupRequest, CleanupStep, Cleanups, Remnant};
+pub use model::{CleanupProgress, CleanupStep, Cleanups, Remnant};
 pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
 pub use model::{Leadership, Placement, PlacementUpdate};
 pub use model::{OldPassword, RetainedPassword, ScramKeys, ScramVerifiers};
@@ -98,7 +98,9 @@ pub use read::{
     AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, RestoreSelection, Saved,
     Tally,
 };
-pub use read::{AuditScan, CachedVectors, ChangeAccess, ErasureAction, ErasurePlan, Fill, ResumeSearch, VectorReader};
+pub use read::{
+    AuditScan, CachedVectors, ChangeAccess, ErasureAction, ErasurePlan, Fill, PurgedResults, ResumeSearch, VectorReader,
+};
 pub use salvage::{Loss, SalvagedLog, members_in, salvage};
 pub use upkeep::{
     Backlog, Difference, Erasure, HistorySweep, Quarantines, Replay, SCRUB_STEP, Scrub, Scrubbed, StoreCleanup,

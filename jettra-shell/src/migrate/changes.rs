@@ -24,7 +24,7 @@ pub enum Event {
         id: Id,
         operation: Operation,
     },
-    /// The collection was dropped, or renamed from or to this name.
+    /// The collection was dropped, or renamed from or to this name, or an erasure has hidden which document changed.
     Replaced(Namespace),
     DatabaseDropped(String),
 }
@@ -146,7 +146,19 @@ impl<'a> Changes<'a> {
     }
 
     async fn open(&self) -> Result<RawBatchCursor> {
-        let mut options = self.resume.clone();
+        // Only expanded events report an erasure. A cluster that rejects them is too old to have one.
+        if self.endpoint.product == Product::JettraDb {
+            let mut options = self.resume.clone();
+            options.insert("showExpandedEvents", true);
+            match self.open_with(options).await {
+                Err(error) if error.is_rejection() => {}
+                result => return result,
+            }
+        }
+        self.open_with(self.resume.clone()).await
+    }
+
+    async fn open_with(&self, mut options: Document) -> Result<RawBatchCursor> {
         let selected: Vec<&str> = self.scope.databases.iter().map(String::as_str).collect();
         // The stream of one database needs no permission on the others.
         let (db, filter) = match selected[..] {
@@ -180,7 +192,7 @@ fn parse(event: &RawDocument, scope: &Scope, events: &mut Vec<Event>) -> Result<
         "insert" => Operation::Insert,
         "update" | "replace" => Operation::Update,
         "delete" => Operation::Delete,
-        "drop" | "rename" => {
+        "drop" | "rename" | "erased" => {
             events.extend([namespace("ns")?, namespace("to")?].into_iter().flatten().map(Event::Replaced));
             return Ok(());
         }
@@ -188,7 +200,7 @@ fn parse(event: &RawDocument, scope: &Scope, events: &mut Vec<Event>) -> Result<
             events.push(Event::DatabaseDropped(event.get_document("ns")?.get_str("db")?.to_owned()));
             return Ok(());
         }
-        "invalidate" => return Ok(()),
+        "invalidate" | "create" | "modify" | "createIndexes" | "dropIndexes" => return Ok(()),
         other => return Err(Error::new(format!("the change event {other} is not supported"))),
     };
     if let Some(namespace) = namespace("ns")? {
@@ -210,6 +222,17 @@ mod tests {
 
         assert_eq!(position("826B348013000000072B0229296E04"), Some(Position::of_time(time)));
         assert_eq!(position("016B348013000000072B0229296E04"), None);
+    }
+
+    #[test]
+    fn an_erased_change_replaces_its_collection_and_a_definition_does_not() {
+        let mut events = Vec::new();
+        for operation in ["create", "modify", "createIndexes", "dropIndexes", "erased"] {
+            let event = rawdoc! { "operationType": operation, "ns": { "db": "shop", "coll": "people" } };
+            parse(&event, &Scope::default(), &mut events).unwrap();
+        }
+
+        assert!(matches!(&events[..], [Event::Replaced(namespace)] if namespace.name == "people"), "{events:?}");
     }
 
     #[test]

@@ -84,6 +84,11 @@ fn a_stalled_leader_rejects_no_write_that_it_has_replicated() {
 }
 
 #[test]
+fn the_cleanup_after_an_erasure_loses_no_write() {
+    survives("erase,power-loss", 1, 15);
+}
+
+#[test]
 fn a_corrupt_state_is_replaced() {
     survives("corrupt-state", 1, 4);
 }

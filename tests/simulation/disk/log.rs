@@ -3,12 +3,16 @@
 use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use jettra_server::environment::{Entry, LogId, SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
+use jettra_server::environment::{
+    Disk as _, Entry, LogId, SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState,
+};
 use openraft::EntryPayload;
 use parking_lot::Mutex;
+use raft_log::ChunkId;
+use raft_log::chunked_wal::Config;
 use tokio::sync::Notify;
 
 use super::device::Handle;
@@ -20,6 +24,11 @@ const CHUNK_BYTES: [u64; 3] = [16 << 10, 64 << 10, 8 << 20];
 
 impl WalBackend for Handle {
     fn open_wal(&self, dir: &Path, _retain_bytes: u64, _acknowledged: Option<LogId>) -> io::Result<Box<dyn Wal>> {
+        // A node that restarts closes a chunk again.
+        for name in self.list(dir)?.iter().filter(|name| Config::parse_chunk_file_name(name).is_ok()) {
+            self.remove_file(&dir.join(name))?;
+        }
+
         let inode = self.open(&dir.join("records"), Node::Log(LogFile::default()))?;
         let mut volume = self.update()?;
         volume.sync(dir)?;
@@ -40,7 +49,9 @@ impl WalBackend for Handle {
         tokio::spawn(writer.clone().run());
 
         let max_chunk_bytes = *self.rng().pick(&CHUNK_BYTES);
-        Ok(Box::new(OpenLog { content: file.durable.clone(), writer, max_chunk_bytes, open_chunk_bytes: 0 }))
+        let content = file.durable.clone();
+        let dir = dir.to_owned();
+        Ok(Box::new(OpenLog { content, writer, max_chunk_bytes, open_chunk_bytes: 0, dir, closed: Vec::new() }))
     }
 }
 
@@ -55,9 +66,23 @@ struct OpenLog {
     writer: Arc<Writer>,
     max_chunk_bytes: u64,
     open_chunk_bytes: u64,
+    dir: PathBuf,
+    /// The last entry of each chunk that a cleanup has closed. An empty file stands for the chunk until that is purged.
+    closed: Vec<Option<LogId>>,
 }
 
 impl OpenLog {
+    fn chunk_path(&self, position: usize) -> PathBuf {
+        self.dir.join(Config::chunk_file_name(ChunkId(position as u64)))
+    }
+
+    fn remove_purged_chunks(&self) -> io::Result<()> {
+        let purged = self.closed.iter().take_while(|last| **last <= self.content.state.purged).count();
+        let mut paths =
+            (0..purged).map(|position| self.chunk_path(position)).filter(|path| self.writer.handle.exists(path));
+        paths.try_for_each(|path| self.writer.handle.remove_file(&path))
+    }
+
     fn check_append(&self, previous: Option<LogId>, entry: &Entry) {
         let Some(member) = self.writer.handle.member() else { return };
         let term_before = member.ledger.newest_term();
@@ -120,6 +145,7 @@ impl Wal for OpenLog {
     }
 
     fn sync(&mut self, waiters: Box<dyn SyncWaiters>) -> io::Result<()> {
+        self.remove_purged_chunks()?;
         let end = log_file(&mut *self.writer.handle.cached()?, self.writer.inode).end();
         self.writer.requests.lock().push_back(SyncRequest { end, waiters });
         self.writer.requested.notify_one();
@@ -144,6 +170,17 @@ impl Wal for OpenLog {
 
     fn open_chunk_bytes(&self) -> u64 {
         self.open_chunk_bytes
+    }
+
+    fn open_chunk_start(&self) -> Option<u64> {
+        Some(self.closed.len() as u64)
+    }
+
+    fn fill_chunk(&mut self, _max_bytes: u64) -> io::Result<()> {
+        self.writer.handle.open(&self.chunk_path(self.closed.len()), Node::File(Vec::new()))?;
+        self.closed.push(self.content.state.last);
+        self.open_chunk_bytes = 0;
+        Ok(())
     }
 
     fn sync_driver(&self) -> Option<SyncDriver> {

@@ -6,7 +6,7 @@ use jettra_server::feature;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::api::{Member, change, leader, members};
+use super::api::{Member, change, erase, leader, members};
 use super::formation::update_peers;
 use crate::world::{Machine, Rng, World};
 
@@ -26,10 +26,11 @@ pub enum Action {
     Demote,
     ChangeUrl,
     Upgrade,
+    Erase,
 }
 
 impl Action {
-    pub const ALL: [Action; 10] = [
+    pub const ALL: [Action; 11] = [
         Action::Register,
         Action::Deregister,
         Action::Stop,
@@ -40,6 +41,7 @@ impl Action {
         Action::Demote,
         Action::ChangeUrl,
         Action::Upgrade,
+        Action::Erase,
     ];
 
     pub fn name(self) -> &'static str {
@@ -54,6 +56,7 @@ impl Action {
             Action::Demote => "demote",
             Action::ChangeUrl => "change-url",
             Action::Upgrade => "upgrade",
+            Action::Erase => "erase",
         }
     }
 }
@@ -80,6 +83,7 @@ pub async fn perform(world: &World, action: Action, rng: Rng) {
         Action::Promote => operator.undo("demote", "promote", |member| member.replica).await,
         Action::ChangeUrl => operator.change_url().await,
         Action::Upgrade => operator.upgrade().await,
+        Action::Erase => erase(world, &operator.via).await,
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::future::join_all;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::network::HttpResponse;
 use crate::world::{ADMIN_PASSWORD, Machine, World};
@@ -67,6 +67,19 @@ pub async fn change(world: &World, via: &Machine, call: &str, body: Value) -> bo
     let kind = if is_done { "operator-done" } else { "operator-failed" };
     world.trace().record(Some(via.id()), kind, format_args!("{call}: {outcome}"));
     is_done
+}
+
+/// Saves a document and erases it through `via`. Every member then purges its log, whatever the others still need.
+pub async fn erase(world: &World, via: &Machine) {
+    let timeout = Duration::from_secs(CHANGE_SECONDS);
+    for (path, body) in [("doc", json!({ "_id": "ann" })), ("history/erase", json!({ "ids": ["ann"] }))] {
+        let url = format!("{}/api/{path}?db=erased&col=people", via.url());
+        let response = world.http().request("POST", url).json(&body).timeout(timeout).send().await;
+        if !response.is_ok_and(|response| response.status < 300) {
+            return;
+        }
+    }
+    world.trace().record(Some(via.id()), "erased", "");
 }
 
 /// The members, by a linearizable read through `via`.

@@ -9,6 +9,7 @@ mod bulk_retries;
 mod consensus;
 mod copies;
 mod elections;
+mod erasure;
 mod failover;
 mod formation;
 mod former_urls;

@@ -156,3 +156,17 @@ async fn the_vector_cache_follows_an_installed_snapshot() {
     assert_eq!(ids(&mut connect(follower).await, search(0)).await, [0, 100, 2]);
     assert_eq!(follower.metric(CACHED_SEARCHES).await, Ok(2));
 }
+
+#[tokio::test]
+async fn a_search_finds_no_erased_document_and_all_others() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    fill(&mut connection, 100).await;
+    assert_eq!(ids(&mut connection, search(50)).await, [50, 48, 52]);
+
+    node.post("/api/history/erase?db=shop&col=items", json!({"ids": ["50"]})).await.ok();
+    assert_eq!(ids(&mut connection, search(50)).await, [48, 52, 46]);
+    connection.run("shop", insert(doc! { "_id": 50, "odd": 0, "v": [1_000, 0] })).await.ok();
+    assert_eq!(ids(&mut connection, search(50)).await, [48, 52, 46]);
+    assert_eq!(ids(&mut connection, search(1_000)).await, [50, 98, 96]);
+}

@@ -126,6 +126,7 @@ async fn an_invalid_request_erases_nothing() {
     let erase =
         async |names: &str, ids: Value| node.post(&format!("/api/history/erase?{names}"), json!({"ids": ids})).await;
     assert_eq!(erase("db=people&col=c", json!(["a"])).await.error("conflict")["featureLevel"], 13);
+    assert_eq!(node.post("/api/history/purge?db=people&clean=true", "").await.error("conflict")["featureLevel"], 13);
 
     node.post("/api/cluster/upgrade", json!({"featureLevel": 13})).await.ok();
     for ids in [

@@ -45,13 +45,12 @@ impl PeriodicTask for FileCleanup {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let state = consensus.state();
-        let cleanups = state.cleanups();
         let is_current = state.applied().index >= Some(self.reported_at);
-        if cleanups.due_rev() == 0 || !is_current || !state.has_member(consensus.id()) {
+        if state.cleanups().due_rev() == 0 || !is_current || !state.has_member(consensus.id()) {
             return;
         }
 
-        if let Err(error) = cx.local.failures.track(&Task::FILE_CLEANUP, self.report(cx, consensus, &cleanups).await) {
+        if let Err(error) = cx.local.failures.track(&Task::FILE_CLEANUP, self.report(cx, consensus, &state).await) {
             tracing::debug!(%error, "failed to remove erased data from the files, or to report that; retrying");
         }
     }
@@ -59,19 +58,33 @@ impl PeriodicTask for FileCleanup {
 
 impl FileCleanup {
     /// Advances the cleanup, and reports its progress if that has changed.
-    async fn report(&mut self, cx: &TaskContext, consensus: &Consensus, cleanups: &Cleanups) -> io::Result<()> {
-        let progress = self.advance(cx, consensus, cleanups).await?;
-        if progress == cleanups.progress_of(consensus.id()) {
+    ///
+    /// If a snapshot replaces `state` meanwhile, its files stay for as long as this holds it, so nothing is confirmed.
+    async fn report(&mut self, cx: &TaskContext, consensus: &Consensus, state: &State) -> io::Result<()> {
+        let seen = state.applied().rev;
+        let cleanups = state.cleanups();
+        let members = state.members();
+        let reported = cleanups.progress_of(consensus.id());
+        let mut progress = self.advance(cx, consensus, &cleanups).await?;
+
+        // The files are checked after the reports of the others were read. A snapshot may be arriving from before them.
+        let others = members.iter().filter(|member| member.raft_id != consensus.id());
+        let by_all = others.map(|member| cleanups.progress_of(member.raft_id).cleaned).fold(progress.cleaned, u64::min);
+        progress.confirmed = reported.confirmed.min(progress.cleaned);
+        if progress.confirmed < by_all && !has_temporary_files(cx, consensus).await? {
+            progress.confirmed = by_all;
+        }
+        if progress == reported {
             return Ok(());
         }
 
-        let command = Command::new(Op::History(HistoryOp::ReportCleanup { raft_id: consensus.id(), progress }));
+        let command = Command::new(Op::History(HistoryOp::ReportCleanup { raft_id: consensus.id(), progress, seen }));
         let committed = cx.writer.submit(&Call::internal(PROPOSE_TIMEOUT), &command).await;
         self.reported_at = committed.map_err(|error| io::Error::other(error.to_string()))?.index;
         Ok(())
     }
 
-    /// Does the steps that are possible now, and returns the progress.
+    /// Does the steps that are possible now, and returns the progress without a new confirmation.
     async fn advance(
         &mut self,
         cx: &TaskContext,
@@ -82,16 +95,17 @@ impl FileCleanup {
 
         // A snapshot from a member that is not done yet may have brought erased data back, so the claim is withdrawn.
         let store_cleaned = read(cx, consensus, State::store_cleaned).await?;
-        let cleaned = reported.cleaned.min(store_cleaned.max(cleanups.cleaned_by_all()));
+        let cleaned = reported.cleaned.min(store_cleaned.max(cleanups.completed));
 
         self.attempt.take_if(|attempt| attempt.rev <= cleaned);
         if cleaned >= cleanups.due_rev() {
-            return Ok(CleanupProgress { cleaned, waiting_for: None, remains: existing(cx, reported.remains).await? });
+            let remains = existing(cx, reported.remains).await?;
+            return Ok(CleanupProgress { cleaned, waiting_for: None, remains, ..reported });
         }
 
         let attempt = self.attempt.get_or_insert(Attempt { rev: cleanups.due_rev(), chunk: None });
         if let Some(step) = attempt.next_step(cx, consensus).await? {
-            return Ok(CleanupProgress { cleaned, waiting_for: Some(step), remains: reported.remains });
+            return Ok(CleanupProgress { cleaned, waiting_for: Some(step), ..reported });
         }
 
         let mut remains =
@@ -103,7 +117,7 @@ impl FileCleanup {
                 removal: "sled does not overwrite its free slots: replace the member with an empty one".to_owned(),
             });
         }
-        Ok(CleanupProgress { cleaned: attempt.rev, waiting_for: None, remains })
+        Ok(CleanupProgress { cleaned: attempt.rev, waiting_for: None, remains, ..reported })
     }
 }
 
@@ -124,15 +138,16 @@ impl Attempt {
             return Ok(Some(CleanupStep::Log));
         }
 
-        // The owners of these directories remove them when they are done with them.
-        let store = consensus.store().clone();
-        let scratch_dir = cx.backups.space.scratch_dir();
-        let is_in_use = cx
-            .local
-            .data_dir
-            .read(move |_, environment| Ok(environment.disk.exists(&scratch_dir) || store.has_other_stores()?));
-        Ok(is_in_use.await?.then_some(CleanupStep::Files))
+        Ok(has_temporary_files(cx, consensus).await?.then_some(CleanupStep::Files))
     }
+}
+
+/// Whether a restore or a snapshot has a directory with data. Its owner removes it when it is done.
+async fn has_temporary_files(cx: &TaskContext, consensus: &Consensus) -> io::Result<bool> {
+    let store = consensus.store().clone();
+    let scratch_dir = cx.backups.space.scratch_dir();
+    let data_dir = &cx.local.data_dir;
+    data_dir.read(move |_, environment| Ok(environment.disk.exists(&scratch_dir) || store.has_other_stores()?)).await
 }
 
 /// Those of `remains` that the operator has not deleted.

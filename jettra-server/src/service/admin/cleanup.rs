@@ -2,13 +2,13 @@
 
 use jettra_client::wire::{CleanupStatus, MemberCleanup, Status, UncleanedPlace};
 
-use super::history::{RESULTS_LOCATION, RESULTS_REMOVAL, archive_location};
+use super::history::archive_location;
 use crate::backup::shelf::{stamp, time_in};
 use crate::error::{Error, Result};
 use crate::service::access::ADMINISTER;
 use crate::service::context::Context;
 use crate::service::shared::Service;
-use crate::state::{CleanupRequest, CleanupStep, Cleanups, MemberDoc, Settings};
+use crate::state::{CleanupStep, Cleanups, MemberDoc, RestorePoint, Settings};
 
 /// The backup files of one member, which are `None` if it did not respond.
 pub type MemberBackups = (String, Option<Vec<String>>);
@@ -27,10 +27,10 @@ pub async fn status(
     let cleanups = state.cleanups();
 
     let request = match rev {
-        None => cleanups.combined(),
+        None => cleanups.requests.last().copied(),
         Some(rev) => Some(cleanups.request_at(rev).ok_or_else(|| {
             Error::not_found(format!(
-                "rev: no cleanup was requested at or after revision {rev}: give the revision of an erasure, or of a \
+                "rev: no cleanup was requested at revision {rev}: give the revision of an erasure, or of a \
                  purge with clean=true"
             ))
         })?),
@@ -42,9 +42,6 @@ pub async fn status(
     };
 
     let mut status = progress(&cleanups, request, &state.members());
-    if request.keeps_results {
-        status.remaining.push(place("results", None, RESULTS_LOCATION, RESULTS_REMOVAL));
-    }
 
     // A member that is not done may still write records into a backup that it has not deleted yet.
     let last_done_ms = status.members.iter().filter_map(|member| member.done_time).max();
@@ -69,22 +66,24 @@ fn place(kind: &str, node: Option<&str>, location: &str, removal: &str) -> Uncle
 }
 
 /// The part of the status that the members have reported.
-fn progress(cleanups: &Cleanups, request: CleanupRequest, members: &[MemberDoc]) -> CleanupStatus {
-    let due_rev = request.at.rev;
+fn progress(cleanups: &Cleanups, request: RestorePoint, members: &[MemberDoc]) -> CleanupStatus {
+    let due_rev = request.rev;
     let mut status = CleanupStatus::default();
     status.rev = Some(due_rev);
-    status.requested_time = Some(request.at.time_ms);
+    status.requested_time = Some(request.time_ms);
 
+    // A member is done for the present, until the last one has finished. Each must then confirm that it still is.
+    let needs_confirmation = members.iter().all(|doc| cleanups.progress_of(doc.raft_id).cleaned >= due_rev);
     for doc in members {
         let progress = cleanups.progress_of(doc.raft_id);
         let mut member = MemberCleanup::default();
         member.node.clone_from(&doc.id);
-        member.done = progress.cleaned >= due_rev;
+        member.done = due_rev <= if needs_confirmation { progress.confirmed } else { progress.cleaned };
 
         if member.done {
             member.done_time = cleanups.reports.get(&doc.raft_id).map(|report| report.cleaned_ms);
         } else {
-            let step = progress.waiting_for.filter(|_| doc.status != Status::Inactive);
+            let step = progress.waiting_for.filter(|_| doc.status != Status::Inactive && !needs_confirmation);
             member.waiting_for = Some(step.map_or("member", CleanupStep::name).to_owned());
         }
         status.members.push(member);
@@ -96,8 +95,8 @@ fn progress(cleanups: &Cleanups, request: CleanupRequest, members: &[MemberDoc])
     status.complete = status.members.iter().all(|member| member.done);
 
     for (raft_id, report) in &cleanups.reports {
-        if report.progress.cleaned < due_rev && members.iter().all(|doc| doc.raft_id != *raft_id) {
-            let removal = "this member was removed before it had cleaned its files: wipe its disk";
+        if report.progress.confirmed < due_rev && members.iter().all(|doc| doc.raft_id != *raft_id) {
+            let removal = "this member was removed before the cleanup was complete: wipe its disk";
             status.remaining.push(place("member", Some(&report.node), "DataDir and BackupDir", removal));
         }
     }

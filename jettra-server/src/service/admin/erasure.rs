@@ -1,4 +1,4 @@
-//! Erases documents by id, with their history.
+//! Erases documents by id with their history, and completes a purge in the same way.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::service::access::ADMINISTER;
 use crate::service::context::{Context, Namespace};
 use crate::service::quarantine::Extent;
 use crate::service::shared::Service;
-use crate::state::{CommandResult, ErasureAction, ErasurePlan, Op, Outcome};
+use crate::state::{CommandResult, ErasureAction, ErasurePlan, HistoryOp, Op, Outcome, PurgedResults, State};
 
 /// The ids of one request.
 pub const MAX_ERASED_IDS: usize = 1_000;
@@ -39,7 +39,7 @@ pub async fn erase(
     }
     let (db, col) = namespace;
     // Only the last command stores its outcome, which has no id.
-    let keyless = Context { idempotency_key: Ok(None), ..context.for_copying() };
+    let keyless = without_key(context);
 
     let index = service.wait_until_readable(&keyless).await?;
     check(service, &db, &col, &ids)?;
@@ -58,13 +58,44 @@ pub async fn erase(
     Ok((erased, committed.index))
 }
 
-fn check(service: &Service, db: &DatabaseName, col: &CollectionName, ids: &[String]) -> Result<()> {
-    let state = service.cluster.state()?;
-    let level = feature::ERASURE;
+/// Removes the stored results that the purge at `rev` covers, and then requests the cleanup of the members' files. Returns
+/// the revision and the log index of that request.
+pub(super) async fn clean_after_purge(service: &Service, context: &Context, rev: u64) -> Result<(u64, u64)> {
+    let context = without_key(context);
+    let steps = async {
+        service.wait_until_readable(&context.renewed(service)).await?;
+        let mut search = PurgedResults::new(rev);
+        while !search.is_done() {
+            let op;
+            (op, search) = service.read_state(move |state| Ok((search.advance(state)?, search))).await?;
+            if let Some(op) = op {
+                commit(service, &context, op).await?;
+            }
+        }
+
+        let committed = service.propose(&context.renewed(service), Op::History(HistoryOp::Clean)).await?;
+        let request = (committed.outcome.rev, committed.index);
+        committed.outcome.into_result().map(|_| request)
+    };
+    steps.await.map_err(incomplete)
+}
+
+fn without_key(context: &Context) -> Context {
+    Context { idempotency_key: Ok(None), ..context.for_copying() }
+}
+
+/// Rejects `work` of several commands before the first, if a later one needs a higher `level`.
+pub(super) fn check_level(state: &State, level: u64, work: &str) -> Result<()> {
     if state.feature_level() < level {
-        let message = format!("erasing documents needs feature level {level}: run cluster upgrade");
+        let message = format!("{work} needs feature level {level}: run cluster upgrade");
         return Err(Error::conflict(message).because(Cause::FeatureLevel, level));
     }
+    Ok(())
+}
+
+fn check(service: &Service, db: &DatabaseName, col: &CollectionName, ids: &[String]) -> Result<()> {
+    let state = service.cluster.state()?;
+    check_level(&state, feature::ERASURE, "erasing documents")?;
     if db.is_system() || is_reserved(col.as_str()) {
         return Err(Error::bad_request(format!("{db}/{col} belongs to the system: name a collection of documents")));
     }

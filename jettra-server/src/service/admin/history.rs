@@ -2,19 +2,17 @@
 
 use jettra_client::wire::{HistoryReport, Purged, RemainingCopy, Retention};
 
+use super::erasure;
 use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::service::access::{self, ADMINISTER};
 use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::state::{HistoryOp, Op, Settings, State, staging_name};
 
 const MAX_AGE_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
-
-pub(super) const RESULTS_LOCATION: &str = "stored results of writes";
-pub(super) const RESULTS_REMOVAL: &str =
-    "ids and returned documents are kept for retries, and evicted after requestMs or sessionMs";
 
 /// The recovery window and the collections that the user may see. Only administrators see those of dropped databases.
 pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<(HistoryReport, u64)> {
@@ -74,13 +72,22 @@ pub async fn purge(
     db.as_ref().map_or(Ok(()), DatabaseName::check_creatable)?;
     let db = db.map(|db| db.to_string());
     let col = col.flatten().map(|col| col.to_string());
-    let op = if cleans { HistoryOp::PurgeAndClean { db, col } } else { HistoryOp::Purge { db, col } };
-    let committed = service.propose(context, Op::History(op)).await?;
+    if cleans {
+        service.wait_until_readable(&context.for_copying()).await?;
+        erasure::check_level(&service.cluster.state()?, feature::FILE_CLEANUP, "a purge with a cleanup")?;
+    }
+
+    let committed = service.propose(context, Op::History(HistoryOp::Purge { db, col })).await?;
+    let mut index = committed.index;
     let mut purged = Purged::default();
     purged.rev = committed.outcome.rev;
     committed.outcome.into_result()?;
+    if cleans {
+        (purged.rev, index) = erasure::clean_after_purge(service, context, purged.rev).await?;
+    }
+
     purged.copies = remaining_copies(&service.cluster.state().map_err(Error::after_write)?, purged.rev, cleans);
-    Ok((purged, committed.index))
+    Ok((purged, index))
 }
 
 fn copy(kind: &str, node: Option<&str>, location: &str, removal: &str) -> RemainingCopy {
@@ -113,7 +120,10 @@ fn remaining_copies(state: &State, rev: u64, cleans: bool) -> Vec<RemainingCopy>
             copies.push(copy("archive", Some(&member.id), "the backlog in DataDir/state", backlog));
         }
     }
-    copies.push(copy("results", None, RESULTS_LOCATION, RESULTS_REMOVAL));
+    if !cleans {
+        let removal = "ids and returned documents are kept for retries, and evicted after requestMs or sessionMs";
+        copies.push(copy("results", None, "stored results of writes", removal));
+    }
     if let Some(location) = archive_location(&settings) {
         let removal = if settings.backup_to.is_empty() {
             "delete any segments from before the purge"

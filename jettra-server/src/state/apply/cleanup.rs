@@ -6,9 +6,7 @@ use std::sync::Arc;
 
 use super::{history, json};
 use crate::feature;
-use crate::state::model::{
-    ApplyError, CLEANUPS_DOC, CleanupProgress, CleanupReport, CleanupRequest, Cleanups, CommandResult, system,
-};
+use crate::state::model::{ApplyError, CLEANUPS_DOC, CleanupProgress, CleanupReport, Cleanups, CommandResult, system};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -26,7 +24,7 @@ pub(super) fn request(stage: &mut Stage<'_>, collections: &[CollectionId]) -> Re
     for id in collections {
         history::change_policy(stage, *id, |policy| policy.erased = now.rev)?;
     }
-    change(stage, |cleanups| cleanups.record(CleanupRequest { at: now, keeps_results: false }))?;
+    change(stage, |cleanups| cleanups.record(now))?;
 
     // This starts the rewrite of the store's files, as for any purge.
     if let Some(window) = &mut stage.meta.window {
@@ -35,26 +33,19 @@ pub(super) fn request(stage: &mut Stage<'_>, collections: &[CollectionId]) -> Re
     Ok(())
 }
 
-/// Like [`request`], for the purge of history that this entry has made.
-pub(super) fn request_for_purge(stage: &mut Stage<'_>) -> Result<()> {
-    let now = stage.now();
-    change(stage, |cleanups| cleanups.record(CleanupRequest { at: now, keeps_results: true }))
-}
-
 /// Records the progress of the member `raft_id`. A delayed report may replace a newer one; the member then reports again.
-pub(super) fn report(stage: &mut Stage<'_>, raft_id: u64, progress: &CleanupProgress) -> Result<CommandResult> {
+pub(super) fn report(
+    stage: &mut Stage<'_>,
+    raft_id: u64,
+    progress: &CleanupProgress,
+    seen: u64,
+) -> Result<CommandResult> {
     if !stage.core.members.values().any(|member| member.raft_id == raft_id) {
         return Ok(CommandResult::Done { changed: false });
     }
 
-    let now_ms = stage.now_ms();
-    change(stage, |cleanups| {
-        let Some(report) = cleanups.reports.get_mut(&raft_id) else { return };
-        if report.progress.cleaned != progress.cleaned {
-            report.cleaned_ms = now_ms;
-        }
-        report.progress = progress.clone();
-    })?;
+    let now = stage.now();
+    change(stage, |cleanups| cleanups.report(raft_id, progress, seen, now))?;
     Ok(CommandResult::Done { changed: true })
 }
 
@@ -73,13 +64,16 @@ fn change(stage: &mut Stage<'_>, edit: impl FnOnce(&mut Cleanups)) -> Result<()>
 
     // A member that was removed before it was done has taken its files with it, and must still be named.
     let is_member = |raft_id: u64| members.values().any(|member| member.raft_id == raft_id);
-    cleanups.reports.retain(|raft_id, report| is_member(*raft_id) || report.progress.cleaned < before.due_rev());
+    cleanups.reports.retain(|raft_id, report| is_member(*raft_id) || report.progress.confirmed < before.due_rev());
     let removed: Vec<u64> = cleanups.reports.keys().copied().filter(|raft_id| !is_member(*raft_id)).collect();
     for raft_id in removed.iter().rev().skip(MAX_REMOVED_MEMBERS) {
         cleanups.reports.remove(raft_id);
     }
 
     edit(&mut cleanups);
+    let confirmed = members.values().map(|member| cleanups.progress_of(member.raft_id).confirmed).min();
+    cleanups.completed = cleanups.completed.max(confirmed.unwrap_or(0));
+
     stage.save(system::CLEANUPS, CLEANUPS_DOC, json(&cleanups)?)?;
     stage.core.cleanups = Arc::new(cleanups);
     Ok(())

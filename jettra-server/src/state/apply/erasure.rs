@@ -2,6 +2,8 @@
 //!
 //! The results say nothing about the records that were found, because replicas delete garbage at their own pace.
 
+use std::collections::BTreeSet;
+
 use super::indexes::{self, CHANGED, UNCHANGED};
 use super::{cleanup, history, requests};
 use crate::state::command::ErasureStep;
@@ -20,7 +22,13 @@ pub(super) fn run(stage: &mut Stage<'_>, step: &ErasureStep) -> Result<CommandRe
         ErasureStep::Results { ids, collection, records } => {
             let ids = ErasedIds::new(ids);
             for record in records {
-                requests::redact(stage, *collection, record, &ids)?;
+                requests::redact(stage, *collection, record, |outcome| outcome.redact(Some(&ids)))?;
+            }
+        }
+        ErasureStep::PurgedResults { revs, collection, records } => {
+            let revs: BTreeSet<_> = revs.iter().collect();
+            for record in records {
+                requests::redact(stage, *collection, record, |one| revs.contains(&one.rev) && one.redact(None))?;
             }
         }
         ErasureStep::Versions { ids, collection, since } => {

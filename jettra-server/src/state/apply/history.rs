@@ -32,11 +32,10 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<CommandResult
         }
         HistoryOp::SetRetention { db, col, retention } => return set_retention(stage, db, col, *retention),
         HistoryOp::Purge { db, col } => purge(stage, db.as_deref(), col.as_deref())?,
-        HistoryOp::PurgeAndClean { db, col } => {
-            purge(stage, db.as_deref(), col.as_deref())?;
-            cleanup::request_for_purge(stage)?;
+        HistoryOp::Clean => cleanup::request(stage, &[])?,
+        HistoryOp::ReportCleanup { raft_id, progress, seen } => {
+            return cleanup::report(stage, *raft_id, progress, *seen);
         }
-        HistoryOp::ReportCleanup { raft_id, progress } => return cleanup::report(stage, *raft_id, progress),
     }
     Ok(CommandResult::Done { changed: true })
 }

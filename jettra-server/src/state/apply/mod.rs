@@ -51,7 +51,7 @@ pub use documents::MAX_TOUCHED_BYTES;
 pub(super) use membership::only_members;
 pub(super) use modify::Program;
 pub use modify::upsert_conflict;
-pub(super) use requests::{is_redactable, outcome_of};
+pub(super) use requests::{outcome_of, redacted};
 pub use sequence::is_operation_error;
 pub(super) use size_limits::{MAX_DEFINITION_BYTES, rule_sizes};
 pub(super) use users::{check_caller, take_users};

@@ -15,7 +15,7 @@ use crate::error::{Error, KeyRejection};
 use crate::feature;
 use crate::probes::probe;
 use crate::state::command::{Head, Op, RequestKey};
-use crate::state::model::{Envelope, ErasedIds, Halt, Outcome, Settings, User, system};
+use crate::state::model::{Envelope, Halt, Outcome, Settings, User, system};
 use crate::state::stage::{Queue, Stage};
 use crate::storage::keys::CollectionId;
 
@@ -304,10 +304,16 @@ impl SessionDoc {
     }
 }
 
-/// Removes erased documents from a record of `_requests` or `_sessions`.
-pub(super) fn redact(stage: &mut Stage<'_>, collection: CollectionId, id: &str, ids: &ErasedIds) -> Result<(), Halt> {
+/// Edits the outcomes in a record of `_requests` or `_sessions`. `edit` returns whether it has changed one.
+pub(super) fn redact(
+    stage: &mut Stage<'_>,
+    collection: CollectionId,
+    id: &str,
+    edit: impl Fn(&mut Outcome) -> bool,
+) -> Result<(), Halt> {
     let Some(record) = stage.live(collection, id)? else { return Ok(()) };
-    let Some(body) = redacted(collection, record.body().map_or(&[], |body| body), ids)? else { return Ok(()) };
+    let stored = record.body().map_or(&[][..], |body| body);
+    let Some(body) = redacted(collection, stored, |outcome| Ok(edit(outcome)))? else { return Ok(()) };
 
     // Saving a record renews it, which must not bring back one that has expired.
     let settings = &stage.core.settings;
@@ -318,15 +324,15 @@ pub(super) fn redact(stage: &mut Stage<'_>, collection: CollectionId, id: &str, 
     stage.save(collection, id, body)
 }
 
-/// Whether [`redact`] would change a record.
-pub(in crate::state) fn is_redactable(collection: CollectionId, record: &[u8], ids: &ErasedIds) -> Result<bool, Halt> {
-    Ok(redacted(collection, record, ids)?.is_some())
-}
-
-fn redacted(collection: CollectionId, record: &[u8], ids: &ErasedIds) -> Result<Option<Bytes>, Halt> {
-    let redact = |stored: &mut Box<RawValue>| -> Result<bool, Halt> {
+/// The record as [`redact`] would store it; `None` if it would not change.
+pub(in crate::state) fn redacted(
+    collection: CollectionId,
+    record: &[u8],
+    mut edit: impl FnMut(&mut Outcome) -> Result<bool, Halt>,
+) -> Result<Option<Bytes>, Halt> {
+    let mut redact = |stored: &mut Box<RawValue>| -> Result<bool, Halt> {
         let mut outcome: Outcome = system::parse(stored.get().as_bytes(), "the outcome of a request")?;
-        let is_changed = outcome.redact(ids);
+        let is_changed = edit(&mut outcome)?;
         if is_changed {
             *stored = raw(&outcome)?;
         }

@@ -18,6 +18,8 @@ pub enum ErasureStep {
     Changes { ids: Vec<String>, records: Vec<(u64, u32)> },
     /// Removes them from these documents of `_requests` or `_sessions`.
     Results { ids: Vec<String>, collection: CollectionId, records: Vec<String> },
+    /// Removes all ids and documents from the outcomes of the revisions `revs` in such documents. It follows a purge.
+    PurgedResults { revs: Vec<u64>, collection: CollectionId, records: Vec<String> },
     /// Erases all versions of deleted documents, and of the documents of a dropped collection.
     Versions {
         ids: Vec<String>,

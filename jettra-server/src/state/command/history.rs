@@ -30,8 +30,13 @@ pub enum HistoryOp {
         /// The collection; all if absent.
         col: Option<String>,
     },
-    /// A `Purge` that also requests the cleanup of every member's files.
-    PurgeAndClean { db: Option<String>, col: Option<String> },
+    /// Requests that every member removes the data of earlier purges from its files.
+    Clean,
     /// A member reports how far it has cleaned its files.
-    ReportCleanup { raft_id: u64, progress: CleanupProgress },
+    ReportCleanup {
+        raft_id: u64,
+        progress: CleanupProgress,
+        /// The revision of the member's state.
+        seen: u64,
+    },
 }

@@ -226,9 +226,7 @@ fn of_history(action: &HistoryOp) -> u64 {
         | HistoryOp::Shorten
         | HistoryOp::SetRetention { db: _, col: _, retention: _ }
         | HistoryOp::Purge { db: _, col: _ } => feature::HISTORY,
-        HistoryOp::PurgeAndClean { db: _, col: _ } | HistoryOp::ReportCleanup { raft_id: _, progress: _ } => {
-            feature::FILE_CLEANUP
-        }
+        HistoryOp::Clean | HistoryOp::ReportCleanup { raft_id: _, progress: _, seen: _ } => feature::FILE_CLEANUP,
     }
 }
 

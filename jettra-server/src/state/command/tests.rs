@@ -204,6 +204,7 @@ fn commands() -> Vec<Command> {
                 collection: CollectionId(7),
                 records: vec!["k".into()],
             }),
+            erase(ErasureStep::PurgedResults { revs: vec![5], collection: CollectionId(7), records: vec!["k".into()] }),
             erase(ErasureStep::Versions { ids: vec!["a".into()], collection: CollectionId(65_536), since: 9 }),
             erase(ErasureStep::IndexHistory { index: CollectionId(131_072), oldest: 8 }),
             erase(ErasureStep::IndexFailure { collection: CollectionId(65_536), index: CollectionId(131_072) }),
@@ -219,11 +220,13 @@ fn commands() -> Vec<Command> {
                 retention: jettra_client::wire::Retention { max_versions: Some(3), max_age_ms: Some(5) },
             }),
             Op::History(HistoryOp::Purge { db: Some("shop".into()), col: None }),
-            Op::History(HistoryOp::PurgeAndClean { db: Some("shop".into()), col: None }),
+            Op::History(HistoryOp::Clean),
             Op::History(HistoryOp::ReportCleanup {
                 raft_id: 2,
+                seen: 8,
                 progress: crate::state::CleanupProgress {
                     cleaned: 7,
+                    confirmed: 5,
                     waiting_for: Some(crate::state::CleanupStep::Log),
                     remains: vec![crate::state::Remnant {
                         kind: "k".into(),

@@ -59,9 +59,7 @@ pub use envelope::{Content, Envelope, HistorySummary};
 pub use halt::{ApplyError, Halt};
 pub use history::bulk_writes::ReplacedVersion;
 pub use history::change::{Change, ChangeRecord, Changed, Saves, position_of};
-pub use history::cleanup::{
-    CLEANUPS_DOC, CleanupProgress, CleanupReport, CleanupRequest, CleanupStep, Cleanups, Remnant,
-};
+pub use history::cleanup::{CLEANUPS_DOC, CleanupProgress, CleanupReport, CleanupStep, Cleanups, Remnant};
 pub use history::drops::{DropDoc, MAX_DROPS};
 pub use history::erasure::{ERASED_ID, ErasedIds, ErasureCounts};
 pub use history::garbage::Note;

@@ -12,11 +12,11 @@ use crate::error::{Cause, Error};
 const NAMES: [&str; 3] = ["cause", "index", "model"];
 
 impl Outcome {
-    /// Returns whether anything was removed.
-    pub(in crate::state) fn redact(&mut self, ids: &ErasedIds) -> bool {
+    /// Removes the documents with these `ids`, or all if there are none. Returns whether anything was removed.
+    pub(in crate::state) fn redact(&mut self, ids: Option<&ErasedIds>) -> bool {
         match &mut self.result {
             Ok(CommandResult::Amended { written, document: Some(document), .. })
-                if may_be_erased(document, written, ids) =>
+                if ids.is_none_or(|ids| may_be_erased(document, written, ids)) =>
             {
                 // Without its document, the result would claim that nothing has matched.
                 self.result = Err(result_erased(self.rev));
@@ -46,9 +46,9 @@ impl Outcome {
     }
 }
 
-fn redact_ids<'a>(texts: impl Iterator<Item = &'a mut String>, ids: &ErasedIds) -> bool {
+fn redact_ids<'a>(texts: impl Iterator<Item = &'a mut String>, ids: Option<&ErasedIds>) -> bool {
     let mut is_changed = false;
-    for text in texts.filter(|text| text.as_str() != ERASED_ID && ids.has_text(text)) {
+    for text in texts.filter(|text| text.as_str() != ERASED_ID && ids.is_none_or(|ids| ids.has_text(text))) {
         ERASED_ID.clone_into(text);
         is_changed = true;
     }

@@ -9,11 +9,11 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
 
 use super::erased_indexes::index_steps;
+use super::erased_results::ResultScan;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
-use crate::state::apply::is_redactable;
 use crate::state::command::{Action, ErasureStep, HistoryOp, Op, Write};
 use crate::state::machine::State;
-use crate::state::model::{ChangeRecord, Changed, Envelope, ErasedIds, ErasureCounts, Halt, position_of, system};
+use crate::state::model::{ChangeRecord, Changed, Envelope, ErasedIds, ErasureCounts, Halt, position_of};
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Pair};
@@ -21,7 +21,7 @@ use crate::storage::{ChunkLimit, Pair};
 /// The records that one command rewrites or deletes. The last one may exceed the bytes.
 const COMMAND: ChunkLimit = ChunkLimit { pairs: 256, bytes: 1 << 20 };
 /// One read of a scan.
-const READ: ChunkLimit = ChunkLimit { pairs: 4_096, bytes: 1 << 20 };
+pub(super) const READ: ChunkLimit = ChunkLimit { pairs: 4_096, bytes: 1 << 20 };
 /// The reads of one call.
 const MAX_READS: usize = 64;
 /// An erasure needs two rounds, unless others write its documents or an index build has stopped at one.
@@ -52,8 +52,7 @@ enum Phase {
     /// Follows the commands of [`Phase::Delete`].
     Deleted,
     Changes,
-    /// Continues after this key.
-    Results(CollectionId, Vec<u8>),
+    Results(ResultScan),
     /// The position of the next collection.
     Versions(usize),
     Indexes,
@@ -86,25 +85,25 @@ pub struct ErasurePlan {
 
 /// The records for one command.
 #[derive(Default)]
-struct Load {
+pub(super) struct Load {
     pairs: usize,
     bytes: usize,
 }
 
 impl Load {
     /// Adds a record, and returns whether the command is full.
-    fn add(&mut self, bytes: usize) -> bool {
+    pub fn add(&mut self, bytes: usize) -> bool {
         self.pairs += 1;
         self.bytes += bytes;
         self.pairs >= COMMAND.pairs || self.bytes >= COMMAND.bytes
     }
 }
 
-fn erase(step: ErasureStep) -> Op {
+pub(super) fn erase(step: ErasureStep) -> Op {
     Op::History(HistoryOp::Erase(step))
 }
 
-fn read(state: &State, after: &[u8], end: &[u8]) -> Result<Vec<Pair>, Halt> {
+pub(super) fn read(state: &State, after: &[u8], end: &[u8]) -> Result<Vec<Pair>, Halt> {
     if after >= end {
         return Ok(Vec::new());
     }
@@ -147,7 +146,7 @@ impl ErasurePlan {
                 return Ok(ErasureAction::Pause);
             }
             Phase::Changes => self.search_changes(state)?,
-            Phase::Results(collection, after) => self.search_results(state, collection, after)?,
+            Phase::Results(scan) => self.search_results(state, scan)?,
             Phase::Versions(n) => self.plan_versions(state, n)?,
             Phase::Indexes => return self.end_round(state),
         }
@@ -245,7 +244,7 @@ impl ErasurePlan {
             self.ready.push_back(erase(ErasureStep::Changes { ids: self.texts.clone(), records }));
         }
         if matches!(self.phase, Phase::Versions(_)) && self.has_work {
-            self.phase = Phase::Results(system::REQUESTS, keys::current_prefix(system::REQUESTS));
+            self.phase = Phase::Results(ResultScan::new());
         }
         Ok(())
     }
@@ -260,35 +259,17 @@ impl ErasurePlan {
         self.counts.changes > before
     }
 
-    fn search_results(&mut self, state: &State, collection: CollectionId, mut after: Vec<u8>) -> Result<(), Halt> {
-        let chunk = read(state, &after, &keys::current_end(collection))?;
-        if chunk.is_empty() {
-            self.phase = match collection {
-                system::REQUESTS => Phase::Results(system::SESSIONS, keys::current_prefix(system::SESSIONS)),
-                _ => Phase::Versions(0),
-            };
+    fn search_results(&mut self, state: &State, mut scan: ResultScan) -> Result<(), Halt> {
+        let Some((collection, records)) = scan.advance(state, |outcome| Ok(outcome.redact(Some(&self.ids))))? else {
+            self.phase = Phase::Versions(0);
             return Ok(());
-        }
-
-        let mut records = Vec::new();
-        let mut load = Load::default();
-        for (key, value) in chunk {
-            after = key.to_vec();
-            let Some(body) = Envelope::decode_owned(value)?.into_body() else { continue };
-            if is_redactable(collection, &body, &self.ids)? {
-                let id = keys::current_id(&key).ok_or_else(|| Halt::damage("the id of a stored result is invalid"))?;
-                records.push(id.to_owned());
-                if load.add(body.len()) {
-                    break;
-                }
-            }
-        }
+        };
 
         self.counts.results += records.len() as u64;
         if !records.is_empty() {
             self.ready.push_back(erase(ErasureStep::Results { ids: self.texts.clone(), collection, records }));
         }
-        self.phase = Phase::Results(collection, after);
+        self.phase = Phase::Results(scan);
         Ok(())
     }
 

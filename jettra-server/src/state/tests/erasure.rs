@@ -3,10 +3,11 @@
 use jettra_client::wire::{ErrorCode, Position};
 use serde_json::{Value, json};
 
-use super::history::{drop_collection, settings};
+use super::history::{HOUR_MS, drop_collection, settings};
 use super::indexes::{create, index};
 use super::modify::modify;
 use super::*;
+use crate::document::IndexDefinition;
 use crate::state::model::ErasureCounts;
 use crate::storage::keys;
 
@@ -31,7 +32,7 @@ fn put(replica: &Replica, id: &str, body: &Value) -> Write {
 fn person(name: &str, n: u64) -> Value {
     json!({
         "name": name, "tags": [format!("{name}{n}"), "all"], "bio": format!("about {name}"), "n": n, "pad": "x".repeat(200),
-        "at": {"type": "Point", "coordinates": [n % 80, 1]}, "until": "2100-01-01T00:00:00Z",
+        "at": {"type": "Point", "coordinates": [n % 80, 1]}, "until": "2100-01-01T00:00:00Z", "v": [1, n],
     })
 }
 
@@ -118,13 +119,16 @@ fn no_record_has_the_id_or_a_value_whatever_the_indexes_and_options() {
         for key in [json!(["tags", 1]), json!(["bio", "text"]), json!(["at", "2dsphere"]), json!(["$**", 1])] {
             create_index(&mut replica, json!({"keys": [key]}));
         }
+        let fields = br#"[{"type":"vector","path":"v","numDimensions":2,"similarity":"cosine"}]"#;
+        let definition = Box::new(IndexDefinition::of_vector_fields("v", model.value(fields)).unwrap());
+        replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
         if !options.contains("capped") {
             create_index(&mut replica, json!({"field": "until", "expireAfterSeconds": 0}));
         }
 
         let both = vec![put(&replica, "other", &person("plain", 0)), put(&replica, ID, &person(SECRET, 0))];
         replica.apply(&Command { request: Some(key("both")), op: Op::Batch(both) }).result.unwrap();
-        for n in 1..300 {
+        for n in 1..4 {
             save_person(&mut replica, ID, SECRET, n);
         }
         let point = save_person(&mut replica, "other", "plain", 1);
@@ -135,7 +139,7 @@ fn no_record_has_the_id_or_a_value_whatever_the_indexes_and_options() {
         assert_eq!(traces(&replica.state), [keys::CURRENT, keys::HISTORY, keys::CHANGES, keys::ENTRIES]);
 
         let counts = erase(&mut replica, &[ID, "absent"]);
-        assert_eq!(counts, ErasureCounts { documents: 1, changes: 301, results: 1 }, "{model:?} {options}");
+        assert_eq!(counts, ErasureCounts { documents: 1, changes: 5, results: 1 }, "{model:?} {options}");
         assert_eq!(replica.contents_as_of(When::Rev(point)).unwrap(), expected);
         assert_eq!(traces(&replica.state), [0; 0], "{model:?} {options}");
         assert_eq!(replica.contents_as_of(When::Rev(point)).unwrap(), expected);
@@ -154,6 +158,76 @@ fn no_record_has_the_id_or_a_value_whatever_the_indexes_and_options() {
             }
         }
     }
+}
+
+#[test]
+fn a_history_that_takes_several_steps_is_erased_and_the_resume_point_stays() {
+    let mut replica = started(ValueModel::Json);
+    create_index(&mut replica, json!({"field": "tags"}));
+    save_person(&mut replica, "other", "plain", 0);
+    for n in 0..300 {
+        save_person(&mut replica, ID, SECRET, n);
+    }
+    assert_eq!(erase(&mut replica, &[ID]), ErasureCounts { documents: 1, changes: 301, results: 0 });
+    assert_eq!(traces(&replica.state), [0; 0]);
+
+    // Outside the window, the search examines every change.
+    for wait_ms in [0, 10_000, 2 * HOUR_MS] {
+        replica.pass_time(wait_ms);
+        replica.sweep();
+        assert_eq!(replica.resume_point(false), (0, true), "after {wait_ms} ms");
+        assert!(replica.streams_from(0));
+    }
+}
+
+#[test]
+fn the_resume_point_follows_a_released_collection_whose_changes_an_erasure_has_redacted() {
+    let mut replica = started(ValueModel::Json);
+    replica.run(settings(json!({"recoveryWindowMs": 0}))).unwrap();
+    save_person(&mut replica, ID, SECRET, 0);
+    let last = save_person(&mut replica, "other", "plain", 0);
+    replica.run(drop_collection()).unwrap();
+
+    erase(&mut replica, &[ID]);
+    replica.pass_time(10_000);
+    replica.sweep();
+    assert_eq!(replica.resume_point(false), (last, true));
+    assert!(replica.streams_from(last) && !replica.streams_from(last - 1));
+}
+
+#[test]
+fn a_purge_with_a_cleanup_removes_only_its_own_stored_results() {
+    let mut replica = started(ValueModel::Json);
+    let returning = modify(r#"{"n":0}"#, Access::Scan, r#"{"$inc":{"n":1}}"#);
+    let commands = [
+        (key("save"), Op::Write(put(&replica, ID, &person(SECRET, 0)))),
+        (numbered(1), Op::Modify(Box::new(returning))),
+        (numbered(2), Op::Write(Write { col: collection("spared"), ..put(&replica, "a", &person("plain", 0)) })),
+        (key("delete"), Op::Write(write("db", "c", delete(ID)))),
+        (key("delete again"), Op::Write(write("db", "c", delete(ID)))),
+    ];
+    let commands = commands.map(|(request, op)| Command { request: Some(request), op });
+    let first = replica.apply_all(&commands);
+    replica.run(Op::History(HistoryOp::Purge { db: Some("db".into()), col: Some("c".into()) })).unwrap();
+    let mut search = PurgedResults::new(replica.index);
+    let later = Command { request: Some(numbered(3)), op: Op::Write(put(&replica, "later", &person("plain", 0))) };
+    let later_result = replica.apply(&later).result;
+
+    replica.pass_time(10_000);
+    replica.sweep();
+    assert_eq!(traces(&replica.state), [keys::CURRENT]);
+    while !search.is_done() {
+        if let Some(op) = search.advance(&replica.state).unwrap() {
+            replica.run(op).unwrap();
+        }
+    }
+    assert_eq!(traces(&replica.state), [0; 0]);
+
+    let retried = replica.apply_all(&commands);
+    assert!(retried.iter().zip(&first).all(|(retry, first)| retry.replayed && retry.rev == first.rev));
+    assert_eq!(retried[2].result, first[2].result);
+    assert_eq!(replica.apply(&later).result, later_result);
+    assert_eq!(replica.body("db", "c", ID), None);
 }
 
 #[test]

@@ -11,7 +11,7 @@ const IDS: [&str; 2] = ["a", "b"];
 
 impl Replica {
     /// The revision of the resume point of `db`, and whether it is exact.
-    fn resume_point(&self, gives_up: bool) -> (u64, bool) {
+    pub(super) fn resume_point(&self, gives_up: bool) -> (u64, bool) {
         let mut search = ResumeSearch::new(&self.state);
         if gives_up {
             search.give_up();
@@ -24,7 +24,7 @@ impl Replica {
     }
 
     /// Whether a stream of `db` from `rev` on gets all its changes and documents.
-    fn streams_from(&self, rev: u64) -> bool {
+    pub(super) fn streams_from(&self, rev: u64) -> bool {
         let limit = ChangesLimit { records: usize::MAX, bytes: usize::MAX };
         match self.state.changes(Position::after(rev), self.index, |db, _| db == "db", limit).unwrap() {
             Changes::Run { changes, .. } => {

@@ -28,7 +28,7 @@ pub(super) fn audited_action(op: &Op, caller: &str) -> Option<AuditedAction> {
             ("erase_documents", format!("{db}/{col} documents={}", counts.documents))
         }
         Op::History(HistoryOp::SetRetention { db, col, .. }) => ("set_retention", format!("{db}/{col}")),
-        Op::History(HistoryOp::Purge { db, col } | HistoryOp::PurgeAndClean { db, col }) => {
+        Op::History(HistoryOp::Purge { db, col }) => {
             ("purge_history", [db, col].map(|name| name.as_deref().unwrap_or("*")).join("/"))
         }
         Op::CreateDatabase { name, .. } => ("create_db", name.to_string()),

@@ -1,6 +1,9 @@
 //! The requests to remove erased data from the files of every member, and the members' reports: the document of `_cleanups`.
 //!
 //! Cleanups are cumulative. A member that has cleaned its files through a revision has served every request up to it.
+//!
+//! A member that is clean may still get a snapshot from one that is not. Completion therefore takes two reports. A member
+//! *confirms* its report if its files are still clean after it has seen that all members are. Any later snapshot is clean too.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +15,6 @@ use super::point::RestorePoint;
 pub const CLEANUPS_DOC: &str = "cleanups";
 /// The requests that are remembered.
 const MAX_REQUESTS: usize = 64;
-
-/// One request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct CleanupRequest {
-    /// The last entry of the erasure, through which the files must be cleaned.
-    pub at: RestorePoint,
-    /// Whether the erasure has left the stored results of writes as they were.
-    pub keeps_results: bool,
-}
 
 /// What a member's cleanup is waiting for. The steps come in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +60,8 @@ pub struct Remnant {
 pub struct CleanupProgress {
     /// The revision through which its files are clean, except for `remains`.
     pub cleaned: u64,
+    /// The revision through which it was clean when it saw that all members were. At most `cleaned`.
+    pub confirmed: u64,
     /// Present while it works on a later revision.
     pub waiting_for: Option<CleanupStep>,
     pub remains: Vec<Remnant>,
@@ -87,10 +82,12 @@ pub struct CleanupReport {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cleanups {
-    /// Oldest first.
-    pub requests: Vec<CleanupRequest>,
-    /// Whether a request that is no longer in the list has left the stored results of writes.
-    pub forgot_kept_results: bool,
+    /// The last entry of each erasure, through which the files must be cleaned. Oldest first.
+    pub requests: Vec<RestorePoint>,
+    /// The revision that all members have confirmed. It never decreases.
+    pub completed: u64,
+    /// The revision of the last report that has lowered a member's `cleaned`.
+    pub withdrawn_at: u64,
     /// By Raft id, which stands for one data directory. Every member at the time of the last change has an entry.
     pub reports: BTreeMap<u64, CleanupReport>,
 }
@@ -98,43 +95,51 @@ pub struct Cleanups {
 impl Cleanups {
     /// The newest revision through which the members must clean their files; 0 if there is none.
     pub fn due_rev(&self) -> u64 {
-        self.requests.last().map_or(0, |request| request.at.rev)
-    }
-
-    /// The revision through which all members are clean, and so is every snapshot or log entry that they send.
-    pub fn cleaned_by_all(&self) -> u64 {
-        self.reports.values().map(|report| report.progress.cleaned).min().unwrap_or(0)
+        self.requests.last().map_or(0, |request| request.rev)
     }
 
     /// The progress of a member. One that has joined since the last change is as clean as the data that it has received.
     pub fn progress_of(&self, raft_id: u64) -> CleanupProgress {
         match self.reports.get(&raft_id) {
             Some(report) => report.progress.clone(),
-            None => CleanupProgress { cleaned: self.cleaned_by_all(), ..CleanupProgress::default() },
+            None => CleanupProgress { cleaned: self.completed, confirmed: self.completed, ..Default::default() },
         }
     }
 
     /// Adds the newest request, and forgets the oldest one beyond the limit.
-    pub fn record(&mut self, request: CleanupRequest) {
-        debug_assert!(self.due_rev() <= request.at.rev);
+    pub fn record(&mut self, request: RestorePoint) {
+        debug_assert!(self.due_rev() <= request.rev);
         self.requests.push(request);
         if self.requests.len() > MAX_REQUESTS {
-            let forgotten = self.requests.remove(0);
-            self.forgot_kept_results |= forgotten.keeps_results;
+            self.requests.remove(0);
         }
     }
 
-    /// The request at `rev`. For a request that is forgotten, a later one stands in, because its cleanup covers the earlier
-    /// one too.
-    pub fn request_at(&self, rev: u64) -> Option<CleanupRequest> {
-        let request = self.requests.iter().find(|request| request.at.rev >= rev)?;
-        Some(CleanupRequest { keeps_results: request.keeps_results || request.at.rev > rev, ..*request })
+    /// Records the progress that a member has found in its state of the revision `seen`.
+    pub fn report(&mut self, raft_id: u64, progress: &CleanupProgress, seen: u64, now: RestorePoint) {
+        // An older report may confirm what was withdrawn since. The member reports again.
+        let Some(report) = self.reports.get_mut(&raft_id).filter(|_| seen >= self.withdrawn_at) else { return };
+        let cleaned = progress.cleaned.max(self.completed);
+        let confirmed = progress.confirmed.clamp(self.completed, cleaned);
+        let before =
+            std::mem::replace(&mut report.progress, CleanupProgress { cleaned, confirmed, ..progress.clone() });
+        if cleaned != before.cleaned {
+            report.cleaned_ms = now.time_ms;
+        }
+
+        // The member may have passed the data on before it noticed.
+        if cleaned < before.cleaned {
+            self.withdrawn_at = now.rev;
+            for other in self.reports.values_mut() {
+                other.progress.confirmed = other.progress.confirmed.min(cleaned);
+            }
+        }
     }
 
-    /// One request that is complete when all are.
-    pub fn combined(&self) -> Option<CleanupRequest> {
-        let keeps_results = self.forgot_kept_results || self.requests.iter().any(|request| request.keeps_results);
-        Some(CleanupRequest { keeps_results, ..*self.requests.last()? })
+    /// The request at `rev`. For one that may be forgotten, the oldest stands in, because its cleanup covers earlier ones.
+    pub fn request_at(&self, rev: u64) -> Option<RestorePoint> {
+        let oldest = self.requests.first().filter(|oldest| self.requests.len() == MAX_REQUESTS && rev < oldest.rev);
+        oldest.or_else(|| self.requests.iter().find(|request| request.rev == rev)).copied()
     }
 }
 
@@ -142,21 +147,38 @@ impl Cleanups {
 mod tests {
     use super::*;
 
-    fn request(rev: u64, keeps_results: bool) -> CleanupRequest {
-        CleanupRequest { at: RestorePoint { rev, time_ms: rev }, keeps_results }
+    fn at(rev: u64) -> RestorePoint {
+        RestorePoint { rev, time_ms: rev }
+    }
+
+    fn progress(cleaned: u64, confirmed: u64) -> CleanupProgress {
+        CleanupProgress { cleaned, confirmed, ..CleanupProgress::default() }
     }
 
     #[test]
-    fn a_later_request_stands_in_for_a_forgotten_one() {
+    fn a_later_request_stands_in_only_for_a_forgotten_one() {
         let mut cleanups = Cleanups::default();
-        assert_eq!((cleanups.due_rev(), cleanups.combined()), (0, None));
+        cleanups.record(at(2));
+        assert_eq!((cleanups.request_at(1), cleanups.request_at(2)), (None, Some(at(2))));
 
-        (1..=100).for_each(|rev| cleanups.record(request(rev, rev == 1)));
-        assert_eq!(cleanups.requests.len(), MAX_REQUESTS);
-        assert_eq!(cleanups.due_rev(), 100);
-        assert_eq!(cleanups.request_at(1), Some(request(37, true)));
-        assert_eq!(cleanups.request_at(37), Some(request(37, false)));
-        assert_eq!(cleanups.request_at(101), None);
-        assert_eq!(cleanups.combined(), Some(request(100, true)));
+        (2..=100).for_each(|n| cleanups.record(at(2 * n)));
+        assert_eq!((cleanups.requests.len(), cleanups.due_rev()), (MAX_REQUESTS, 200));
+        let found = [2, 74, 75, 76, 201].map(|rev| cleanups.request_at(rev));
+        assert_eq!(found, [Some(at(74)), Some(at(74)), None, Some(at(76)), None]);
+    }
+
+    #[test]
+    fn a_withdrawal_voids_all_confirmations_even_if_they_arrive_later() {
+        let mut cleanups = Cleanups { completed: 3, ..Cleanups::default() };
+        for (raft_id, progress) in [(1, progress(7, 3)), (2, progress(7, 7))] {
+            cleanups.reports.insert(raft_id, CleanupReport { node: String::new(), progress, cleaned_ms: 0 });
+        }
+
+        cleanups.report(1, &progress(0, 0), 9, at(10));
+        cleanups.report(2, &progress(7, 7), 9, at(11));
+        assert_eq!([1, 2].map(|raft_id| cleanups.progress_of(raft_id)), [progress(3, 3), progress(7, 3)]);
+
+        cleanups.report(1, &progress(7, 7), 11, at(12));
+        assert_eq!(cleanups.progress_of(1), progress(7, 7));
     }
 }
