@@ -74,7 +74,7 @@ pub struct CleanupReport {
     /// The `NodeID`, which remains known after the member is removed.
     pub node: String,
     pub progress: CleanupProgress,
-    /// The cluster time at which `progress.cleaned` was recorded.
+    /// The cluster time at which `progress.cleaned` was recorded or confirmed.
     pub cleaned_ms: u64,
 }
 
@@ -123,7 +123,7 @@ impl Cleanups {
         let confirmed = progress.confirmed.clamp(self.completed, cleaned);
         let before =
             std::mem::replace(&mut report.progress, CleanupProgress { cleaned, confirmed, ..progress.clone() });
-        if cleaned != before.cleaned {
+        if cleaned != before.cleaned || confirmed != before.confirmed {
             report.cleaned_ms = now.time_ms;
         }
 
