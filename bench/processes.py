@@ -55,13 +55,13 @@ def precise_seconds(pid):
     return time.clock_gettime(~pid << 3 | 2)
 
 
-def switches(pids):
-    """How often each of their threads gave its processor up so far, by itself or because it had to."""
+def switches(pids, kinds=("voluntary", "nonvoluntary")):
+    """The context switches of each of their threads so far. A voluntary one is a sleep."""
     counts = {}
     for pid in pids:
         for tid in threads(pid):
             lines = read(f"/proc/{pid}/task/{tid}/status").splitlines()
-            counts[tid] = sum(int(line.split()[1]) for line in lines if "ctxt_switches" in line)
+            counts[tid] = sum(int(line.split()[1]) for line in lines if line.startswith(kinds))
     return counts
 
 

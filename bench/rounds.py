@@ -17,7 +17,7 @@ WARM_UP_SECONDS = 1
 # The maximum wait for the background work that a previous load left behind.
 SETTLE_SECONDS = 5
 # Workloads that use the documents of another workload.
-SHARED_DATA = {"inc-hot": "inc-spread", "local-get": "get", "find": "get", "range": "get"}
+SHARED_DATA = {"retryable-put": "put", "inc-hot": "inc-spread", "local-get": "get", "find": "get", "range": "get"}
 
 
 @dataclass

@@ -63,6 +63,7 @@ def wire_row(title: str, workload: str, target: float) -> Row:
 GROUPS = {
     "http": [
         Row("put", "Puts", http("put"), etcd("put"), 2),
+        Row("put-retryable", "Retryable puts", http("retryable-put"), etcd("put")),
         Row("put-all-nodes", "Puts at all three nodes", replace(http("put"), all_nodes=True), http("put"), 0.85),
         Row("inc-spread", "`$inc` by `_id`, spread", http("inc-spread"), http("put"), 0.85),
         Row("put-256", "Puts", http("put", 256), etcd("put", 256), 2),
@@ -76,6 +77,7 @@ GROUPS = {
         wire_row("Inserts", "insert", 4),
         wire_row("Puts", "put", 4),
         Row("wire-put-http", "Puts", wire("put"), http("put"), 0.9),
+        Row("wire-put-retryable", "Retryable puts", wire("retryable-put"), etcd("put")),
         wire_row("`$inc` of one document", "inc-hot", 4),
         wire_row("`$inc` by `_id`, spread", "inc-spread", 4),
         wire_row("Job queue", "queue", 1),

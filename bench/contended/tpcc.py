@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import ast
+import statistics
 import subprocess
 import sys
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import processes
@@ -17,7 +18,6 @@ from .running import uri
 COLUMNS = ["New orders, /s", "CPU per new order, ms", "Retries per transaction", "New order p99, ms"]
 SCALE = ["--warehouses", "2", "--scalefactor", "10"]
 CLIENTS = 16
-SECONDS = 20
 TIMEOUT_SECONDS = 900
 
 
@@ -26,6 +26,9 @@ class Tpcc:
     checkout: Path
     # An interpreter with pymongo 3, which py-tpcc needs.
     python: str
+    seconds: int
+    # The CPU time per new order of each run, by system.
+    cpu_ms: dict[str, list[float]] = field(default_factory=dict)
 
     def run(self, system: System, *arguments: str) -> str:
         with tempfile.TemporaryDirectory() as folder:
@@ -54,7 +57,7 @@ class Tpcc:
     def measure(self, system: System) -> list[str]:
         """Returns the cells for COLUMNS."""
         cost = processes.Cost(system.pids())
-        output = self.run(system, "--no-load", "--clients", str(CLIENTS), "--duration", str(SECONDS))
+        output = self.run(system, "--no-load", "--clients", str(CLIENTS), "--duration", str(self.seconds))
         cpu_seconds = cost.so_far()["processorSeconds"]
 
         result = ast.literal_eval(next(line for line in output.splitlines() if "'tpmc'" in line))
@@ -63,9 +66,17 @@ class Tpcc:
                 print(f"{system.name}: {name} by number of retries: {part['retries']['retries_ops']}", file=sys.stderr)
 
         orders = result["NEW_ORDER"]
+        cpu_ms = 1000 * cpu_seconds / orders["total"]
+        self.cpu_ms.setdefault(system.name, []).append(cpu_ms)
         return [
             f"{orders['total'] / result['duration']:.1f}",
-            f"{1000 * cpu_seconds / orders['total']:.1f}",
+            f"{cpu_ms:.1f}",
             f"{result['total_retries'] / result['total']:.3f}",
             f"{orders['latency']['p99']:,.0f}",
         ]
+
+    def print_ratios(self) -> None:
+        """Compares the first system's geometric mean of the CPU time with that of each other system."""
+        (first, ours), *others = ((name, statistics.geometric_mean(runs)) for name, runs in self.cpu_ms.items())
+        for name, theirs in others:
+            print(f"\nCPU per new order, {first} over {name}: {ours / theirs:.2f}.")

@@ -15,6 +15,7 @@ Document = dict[str, Any]
 
 # Part of the name of a kept data directory. Increase it when the documents or the indexes change.
 VERSION = 2
+MIN_ORDERS = 2000
 INDEXES = {
     "orders": [
         "status", "tenant", "number", "tags", "items.sku", "user createdAt", "createdAt _id", "tenant status createdAt",

@@ -44,6 +44,14 @@ def build_search_indexes(server: Server, _: Dataset) -> None:
 STEPS = {"load/documents": insert_documents, "load/indexes": build_indexes, "load/search-indexes": build_search_indexes}
 
 
+def cpu_seconds(step: Callable[[Server, Dataset], None], server: Server, data: Dataset) -> float:
+    """Runs a step, and includes the checkpoints and compactions that follow it."""
+    began = server.cpu_seconds()
+    step(server, data)
+    server.settle()
+    return server.cpu_seconds() - began
+
+
 @dataclass
 class Store:
     """The data directory of one system."""
@@ -64,10 +72,7 @@ class Store:
                 server.measure_idle_rate()
                 for name, step in STEPS.items():
                     print(f"{server.name}: {name}", file=sys.stderr)
-                    began = server.cpu_seconds()
-                    step(server, data)
-                    server.settle()
-                    costs[name] = server.cpu_seconds() - began
+                    costs[name] = cpu_seconds(step, server, data)
             record.write_text(json.dumps({"binary": binary, "costs": costs}))
         loaded = json.loads(record.read_text())
         return loaded["costs"] if loaded["binary"] == binary else {}

@@ -65,7 +65,7 @@ def timed(server: Server, samples: list[tuple[float, float]]) -> Iterator[None]:
 
 
 class Measurement:
-    """In `servers` and every other pair, JettraDB is first and MongoDB second."""
+    """In `servers` and every other pair, JettraDB is first, and MongoDB or the baseline second."""
 
     def __init__(self, name: str, data: Dataset, servers: list[Server], seconds: float) -> None:
         self.name, self.data, self.servers, self.seconds = name, data, servers, seconds
@@ -129,7 +129,8 @@ class Measurement:
         rounds: list[list[tuple[float, float]]] = [[], []]
         for round_ in range(ROUNDS):
             calls = [self.call(COMPARED_CALLS + round_ * max(counts) + n) for n in range(max(counts))]
-            for server, count, samples in zip(self.servers, counts, rounds, strict=True):
+            turns = list(zip(self.servers, counts, rounds, strict=True))
+            for server, count, samples in reversed(turns) if round_ % 2 else turns:
                 requests = [request for call in calls[:count] for request in server.client.prepare(call)]
                 with timed(server, samples):
                     for request in requests:

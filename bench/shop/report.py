@@ -8,11 +8,21 @@ from dataclasses import asdict, dataclass, field
 from .data import Document
 from .large_values import is_large_value
 
-TARGET_RATIO = 3
-HEADER = """CPU time per call. Keys and documents examined are JettraDB's / MongoDB's.
+HEADER = """CPU time per call. Keys and documents examined are JettraDB's / {reference}'s.
 
-| shape | JettraDB, ms | MongoDB, ms | ratio | keys | documents | result |
+| shape | JettraDB, ms | {reference}, ms | ratio | keys | documents | result |
 |---|--:|--:|--:|--:|--:|---|"""
+
+
+@dataclass
+class Reference:
+    name: str
+    # The summary lists the shapes whose ratio is higher.
+    max_ratio: float
+
+
+MONGODB = Reference("MongoDB", 3)
+BASELINE = Reference("Baseline", 1.05)
 
 
 @dataclass
@@ -28,6 +38,7 @@ class Cost:
 class Result:
     name: str
     jettra: Cost
+    # The baseline's cost if that takes the place of MongoDB.
     mongodb: Cost
     # The size of the largest answer that was compared.
     rows: int = 0
@@ -63,19 +74,19 @@ def ratios(results: list[Result]) -> list[tuple[float, str]]:
     return sorted(((result.ratio, result.name) for result in results if result.ratio), reverse=True)
 
 
-def summary(results: list[Result]) -> str:
+def summary(results: list[Result], reference: Reference) -> str:
     failed = [result.name for result in results if result.failure]
     lines = [f"- Failed: {', '.join(failed) or 'none'}."]
     ordinary = [result for result in results if not is_large_value(result.name)]
     if ranked := ratios(ordinary):
         values = [ratio for ratio, _ in ranked]
-        above = [f"{name} ({ratio:.1f})" for ratio, name in ranked if ratio > TARGET_RATIO]
+        above = [f"{name} ({ratio:.2f})" for ratio, name in ranked if ratio > reference.max_ratio]
         lines += [
             f"- Geometric mean of {len(ranked)} of {len(ordinary)} shapes: {statistics.geometric_mean(values):.2f}.",
             f"- Median: {statistics.median(values):.2f}. Worst: {values[0]:.2f}, {ranked[0][1]}.",
-            f"- Above {TARGET_RATIO}: {', '.join(above) or 'none'}.",
+            f"- Above {reference.max_ratio}: {', '.join(above) or 'none'}.",
         ]
-    if large := [f"{name} ({ratio:.1f})" for ratio, name in ratios(results) if is_large_value(name)]:
+    if large := [f"{name} ({ratio:.2f})" for ratio, name in ratios(results) if is_large_value(name)]:
         lines.append(f"- Large values, which are not part of the mean: {', '.join(large)}.")
     return "\n".join(lines)
 

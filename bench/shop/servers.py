@@ -52,11 +52,11 @@ class Server:
 
 
 @contextlib.contextmanager
-def jettra(program: str, folder: Path, settings: Document) -> Iterator[Server]:
+def jettra(program: str, folder: Path, settings: Document, name: str = "JettraDB") -> Iterator[Server]:
     with Node(program, folder, settings) as node, contextlib.closing(Client(node.mongo_port)) as client:
         # A node closes a connection whose first request is late, and preparing a large data set takes long.
         client.command({"ping": 1})
-        yield Server("JettraDB", node, client)
+        yield Server(name, node, client)
 
 
 @contextlib.contextmanager

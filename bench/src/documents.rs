@@ -6,8 +6,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-/// The number of documents in each collection of fixed size.
+/// The number of documents in most collections of fixed size.
 pub const KEYS: u32 = 10_000;
+/// Enough documents to exceed a small block cache.
+pub const SCATTERED_KEYS: u32 = 300_000;
 /// The length of a document's `filling` in bytes.
 pub const FILLING_BYTES: usize = 256;
 /// Fillings are slices of a pool that is much larger than a compressed block.
@@ -22,6 +24,11 @@ pub fn key(number: u32) -> String {
 /// Returns 16 characters that sort after those of earlier calls, including the calls of earlier processes.
 pub fn serial() -> String {
     format!("{:016x}", next_number())
+}
+
+/// Returns a number that no earlier call returned, including the calls of earlier processes.
+pub fn random() -> u64 {
+    scatter(next_number())
 }
 
 /// Returns a new value for every call, because MongoDB skips a write that would not change the document.

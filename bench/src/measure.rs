@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::Result;
 use crate::closed_loop::{self, Client, Mode, Plan};
-use crate::documents::KEYS;
+use crate::documents::{KEYS, random};
 use crate::drivers::Driver;
 use crate::workload::{RANGE, Workload};
 
@@ -77,6 +77,11 @@ impl<D: Driver> Worker<D> {
     }
 
     async fn execute(&mut self, number: u32) -> Result<()> {
+        if self.workload == Workload::ScatteredGet {
+            // The closed loop counts upwards, and neighbouring documents share a block.
+            let number = random() % u64::from(self.workload.documents());
+            return self.driver.execute(self.workload, number as u32).await;
+        }
         if self.workload != Workload::Queue {
             return self.driver.execute(self.workload, number).await;
         }

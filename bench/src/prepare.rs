@@ -1,7 +1,7 @@
 //! Loads the data that a workload needs.
 
 use crate::Result;
-use crate::documents::{self, KEYS};
+use crate::documents;
 use crate::drivers::Driver;
 use crate::workload::Workload;
 
@@ -18,8 +18,9 @@ pub async fn run(mut driver: impl Driver, workload: Workload, jobs: u64) -> Resu
             (driver.count_new_jobs().await?..jobs).map(|_| documents::new_job()).collect()
         }
         _ => {
-            driver.create_collection(collection, if workload.is_read() { &["n"] } else { &[] }).await?;
-            (0..KEYS).map(documents::numbered).collect()
+            let has_index = collection == Workload::Find.collection();
+            driver.create_collection(collection, if has_index { &["n"] } else { &[] }).await?;
+            (0..workload.documents()).map(documents::numbered).collect()
         }
     };
     for batch in documents.chunks(BATCH) {

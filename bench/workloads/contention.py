@@ -14,7 +14,7 @@ import clusters
 from clusters import in_turn
 from contended import running, tpcc
 from contended.workloads import WORKLOADS
-from harness import program
+from harness import positive, program
 from report import print_header, print_row
 from system import System
 
@@ -29,6 +29,7 @@ def parse_options() -> argparse.Namespace:
     add("--tpcc", metavar="DIR", type=Path, help="a checkout of mongodb-labs/py-tpcc")
     add("--tpcc-python", type=program, default=sys.executable, help="an interpreter with pymongo 3")
     add("--tpcc-rounds", type=int, default=3, help="runs per system (default: 3)")
+    add("--tpcc-seconds", type=positive, default=20, help="length of a run (default: 20)")
     options = parser.parse_args()
 
     available = [*WORKLOADS, "tpcc"] if options.tpcc else list(WORKLOADS)
@@ -52,13 +53,14 @@ def compare(systems: list[System], options: argparse.Namespace) -> None:
                 print_row([name, system.name, *cells])
 
     if "tpcc" in options.names:
-        benchmark = tpcc.Tpcc(options.tpcc.resolve(), options.tpcc_python)
+        benchmark = tpcc.Tpcc(options.tpcc.resolve(), options.tpcc_python, options.tpcc_seconds)
         for system in in_turn(systems):
             benchmark.load(system)
 
         print_header(["Workload", "System"], tpcc.COLUMNS)
         for system in in_turn(systems * options.tpcc_rounds):
             print_row(["tpcc", system.name, *benchmark.measure(system)])
+        benchmark.print_ratios()
 
 
 def main() -> None:

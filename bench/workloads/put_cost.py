@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import json
 import os
 import tempfile
 from collections.abc import Iterator
@@ -17,21 +16,11 @@ import counters
 import harness
 from jettra import Jettra
 from launcher import Launch
-from raw_http import Client, connect, request, send_all
+from puts import put
+from raw_http import Client, connect
 from system import System
 
 WARM_UP_PUTS = 100
-KEYS = 10_000
-VALUE_BYTES = 256
-
-
-def put_request(number: int) -> bytes:
-    body = json.dumps({"_id": f"k{number % KEYS:05}", "filling": os.urandom(VALUE_BYTES // 2).hex()})
-    return request("POST", "/api/doc?db=bench&col=puts", body.encode(), "content-type: application/json\r\n")
-
-
-def put(clients: list[Client], count: int) -> None:
-    send_all(clients, map(put_request, range(count)))
 
 
 @contextlib.contextmanager

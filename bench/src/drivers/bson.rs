@@ -14,6 +14,7 @@ const NULL: u8 = 0x0a;
 const INT32: u8 = 0x10;
 const TIMESTAMP: u8 = 0x11;
 const INT64: u8 = 0x12;
+const UUID_SUBTYPE: u8 = 0x04;
 
 /// Appends fields to a document. The fields of an array are named "0", "1" and so on.
 pub struct Writer<'a>(&'a mut Vec<u8>);
@@ -49,6 +50,14 @@ impl Writer<'_> {
 
     pub fn int(self, name: &str, value: i32) -> Self {
         self.field(INT32, name, &[&value.to_le_bytes()])
+    }
+
+    pub fn long(self, name: &str, value: i64) -> Self {
+        self.field(INT64, name, &[&value.to_le_bytes()])
+    }
+
+    pub fn uuid(self, name: &str, value: &[u8; 16]) -> Self {
+        self.field(BINARY, name, &[&16_u32.to_le_bytes(), &[UUID_SUBTYPE], value])
     }
 
     pub fn boolean(self, name: &str, value: bool) -> Self {

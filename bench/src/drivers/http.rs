@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use memchr::memmem;
 use serde_json::{Value, json};
 
+use super::session::Session;
 use super::socket::Socket;
 use super::{Driver, unexpected, unsupported};
 use crate::Result;
@@ -16,16 +17,21 @@ const DATABASE: &str = "bench";
 pub struct Http {
     socket: Socket,
     host: String,
+    session: Session,
 }
 
 impl Http {
-    /// Sends a request and returns the body of a successful response.
     async fn request(&mut self, method: &str, path: &str, body: &str) -> Result<&[u8]> {
+        self.request_with(method, path, "", body).await
+    }
+
+    /// Sends a request and returns the body of a successful response. `headers` consists of complete lines.
+    async fn request_with(&mut self, method: &str, path: &str, headers: &str, body: &str) -> Result<&[u8]> {
         let (host, length) = (&self.host, body.len());
         let request = match length {
-            0 => format!("{method} {path} HTTP/1.1\r\nhost: {host}\r\n\r\n"),
+            0 => format!("{method} {path} HTTP/1.1\r\nhost: {host}\r\n{headers}\r\n"),
             _ => format!(
-                "{method} {path} HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\n\
+                "{method} {path} HTTP/1.1\r\nhost: {host}\r\n{headers}content-type: application/json\r\n\
                  content-length: {length}\r\n\r\n{body}"
             ),
         };
@@ -47,9 +53,10 @@ impl Http {
         self.request("POST", &format!("/api/command?db={DATABASE}"), &format!(r#"{{"command":"{text}"}}"#)).await
     }
 
-    async fn save(&mut self, collection: &str, id: &str) -> Result<()> {
+    async fn save(&mut self, collection: &str, id: &str, headers: &str) -> Result<()> {
         let document = format!(r#"{{"_id":"{id}","filling":"{}"}}"#, filling());
-        let reply = self.request("POST", &format!("/api/doc?db={DATABASE}&col={collection}"), &document).await?;
+        let path = format!("/api/doc?db={DATABASE}&col={collection}");
+        let reply = self.request_with("POST", &path, headers, &document).await?;
         expect_text(reply, id)
     }
 
@@ -65,7 +72,8 @@ impl Http {
 
 impl Driver for Http {
     async fn connect(address: SocketAddr) -> Result<Http> {
-        let mut http = Http { socket: Socket::connect(address).await?, host: address.to_string() };
+        let socket = Socket::connect(address).await?;
+        let mut http = Http { socket, host: address.to_string(), session: Session::new() };
         // In protected mode, the first request of a connection looks up the user who owns it.
         http.request("GET", "/api/dbs?consistency=local", "").await?;
         Ok(http)
@@ -93,13 +101,17 @@ impl Driver for Http {
         let query =
             |condition: String| format!("/api/query?db={DATABASE}&col={collection}&filter=%7B%22n%22:{condition}%7D");
         match workload {
-            Workload::Put => self.save(collection, &key(number)).await,
-            Workload::Insert => self.save(collection, &serial()).await,
+            Workload::Put => self.save(collection, &key(number), "").await,
+            Workload::RetryablePut => {
+                let header = self.session.next_header();
+                self.save(collection, &key(number), &header).await
+            }
+            Workload::Insert => self.save(collection, &serial(), "").await,
             Workload::IncHot | Workload::IncSpread => {
                 let text = format!("db.{collection}.updateOne({{_id: '{}'}}, {{$inc: {{n: 1}}}})", key(number));
                 expect_text(self.command(&text).await?, r#""modified":1"#)
             }
-            Workload::Get => self.read(&get("linearizable"), number, 1).await,
+            Workload::Get | Workload::ScatteredGet => self.read(&get("linearizable"), number, 1).await,
             Workload::LocalGet => self.read(&get("local"), number, 1).await,
             Workload::Find => self.read(&query(number.to_string()), number, 1).await,
             Workload::Range => {

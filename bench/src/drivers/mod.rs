@@ -5,6 +5,7 @@ mod etcd;
 mod http;
 mod mongo;
 mod postgres;
+mod session;
 mod socket;
 
 use std::net::SocketAddr;

@@ -1,13 +1,14 @@
 //! MongoDB's wire protocol. Nothing here depends on the server, so MongoDB and JettraDB receive the same messages.
 //!
-//! Writes ask for `w: "majority", j: true`, and reads use the default read concern. There are no sessions, so writes
-//! are not retryable.
+//! Writes ask for `w: "majority", j: true`, and reads use the default read concern. Only the retryable put has a
+//! session.
 
 use std::net::SocketAddr;
 
 use serde_json::{Map, Value, json};
 
 use super::bson::{self, Raw, Writer};
+use super::session::Session;
 use super::socket::Socket;
 use super::{Driver, unexpected, unsupported};
 use crate::Result;
@@ -24,6 +25,7 @@ pub struct Mongo {
     socket: Socket,
     request: Vec<u8>,
     request_id: u32,
+    session: Session,
 }
 
 impl Mongo {
@@ -72,14 +74,19 @@ impl Mongo {
     /// Updates document `number` and expects it to change.
     async fn update(
         &mut self,
-        collection: &str,
+        workload: Workload,
         number: u32,
         change: impl FnOnce(Writer<'_>) -> Writer<'_>,
     ) -> Result<()> {
+        let session_id = self.session.id;
+        let write_number = (workload == Workload::RetryablePut).then(|| self.session.next_number());
+
         let reply = self.write(|body| {
-            body.string("update", collection).array_of_one("updates", |statement| {
+            let body = body.string("update", workload.collection()).array_of_one("updates", |statement| {
                 change(statement.document("q", |filter| filter.string("_id", &key(number))))
-            })
+            });
+            let Some(write_number) = write_number else { return body };
+            body.document("lsid", |lsid| lsid.uuid("id", &session_id.to_be_bytes())).long("txnNumber", write_number)
         });
         let reply = reply.await?;
         check(reply, reply.number("n") == Some(1.0) && reply.number("nModified") == Some(1.0))
@@ -106,7 +113,8 @@ impl Mongo {
 
 impl Driver for Mongo {
     async fn connect(address: SocketAddr) -> Result<Mongo> {
-        let mut mongo = Mongo { socket: Socket::connect(address).await?, request: Vec::new(), request_id: 0 };
+        let socket = Socket::connect(address).await?;
+        let mut mongo = Mongo { socket, request: Vec::new(), request_id: 0, session: Session::new() };
         mongo.run("admin", |body| body.int("hello", 1)).await?;
         Ok(mongo)
     }
@@ -130,19 +138,19 @@ impl Driver for Mongo {
         let (collection, n) = (workload.collection(), number as i32);
         match workload {
             Workload::Insert => self.insert(collection).await,
-            Workload::Put => {
-                self.update(collection, number, |statement| {
+            Workload::Put | Workload::RetryablePut => {
+                self.update(workload, number, |statement| {
                     statement.document("u", |new| new.string("filling", &filling())).boolean("upsert", true)
                 })
                 .await
             }
             Workload::IncHot | Workload::IncSpread => {
-                self.update(collection, number, |statement| {
+                self.update(workload, number, |statement| {
                     statement.document("u", |update| update.document("$inc", |fields| fields.int("n", 1)))
                 })
                 .await
             }
-            Workload::Get => {
+            Workload::Get | Workload::ScatteredGet => {
                 self.find(collection, number, 1, |query| {
                     query.document("filter", |filter| filter.string("_id", &key(number)))
                 })
