@@ -37,6 +37,8 @@ const MAX_INLINE_BYTES: usize = 64 << 10;
 const MAX_INLINE_STEPS: u64 = UNMETERED_STEPS - 1;
 /// After this time, the entries applied so far become visible and get their responses before the batch continues.
 const MAX_RUN_TIME: Duration = Duration::from_millis(4);
+/// Fewer waits for the disk during one batch do not justify a prefetch of the next. They may be those of concurrent gets.
+const MIN_COLD_WAITS: u64 = 4;
 
 /// The content of a snapshot.
 pub enum SnapshotData {
@@ -74,7 +76,7 @@ pub struct Machine {
     log: Option<LogStore>,
     applied: watch::Sender<u64>,
     start: Arc<Mutex<Start>>,
-    /// Whether reads waited for the disk during the previous batch.
+    /// Whether many reads waited for the disk during the previous batch.
     was_cold: bool,
     /// The next `apply` panics.
     #[cfg(test)]
@@ -168,7 +170,7 @@ impl Machine {
             next = applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
         }
 
-        self.was_cold = cold_reads.count() > cold_before;
+        self.was_cold = cold_reads.count() - cold_before >= MIN_COLD_WAITS;
         metrics::histogram!("jettra_apply_seconds").record(started.elapsed().as_secs_f64());
         self.store.request_checkpoint_if_full(&state);
         Ok(())

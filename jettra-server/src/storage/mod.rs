@@ -11,7 +11,7 @@
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - [`Remains`]: the readable records of a corrupt store
 //! - [`Throttle`]: slows writes while compaction is behind
-//! - `direct`: reads that bypass the page cache; `cold`: detects reads that wait for the disk
+//! - `direct`: reads that bypass the page cache; `cold`: reads that wait for the disk
 //! - `probe`: where unit tests inject faults and bugs
 //! - `open`, `format`: open a store with the engine that created it
 //!
@@ -58,11 +58,13 @@ mod uncached_tests;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::sys::fatal::Kind;
 pub use batch::Batch;
+use cold::ColdReads;
 pub use format::{EngineKind, detect_engine, record_engine};
 pub use open::Options;
 pub use parallel::{CorePermit, Cores, ParallelScan, Screen, Screened};
@@ -238,6 +240,12 @@ pub trait Engine: Send + Sync + 'static {
         limit: ChunkLimit,
     ) -> Result<Vec<Pair>> {
         self.chunk(from, to, order, limit)
+    }
+
+    /// The record of its waits for the disk, if the engine itself keeps them off the async workers. Otherwise the store
+    /// times each short read.
+    fn cold_reads(&self) -> Option<Arc<ColdReads>> {
+        None
     }
 
     /// The limit of the cache, if scans of far more data should bypass it.

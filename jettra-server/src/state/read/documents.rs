@@ -49,7 +49,7 @@ impl State {
         self.store().is_busy()
     }
 
-    /// Whether recent reads have waited for the disk.
+    /// Whether work with several reads is likely to wait for the disk.
     pub(crate) fn is_cold(&self) -> bool {
         self.store().cold_reads().are_likely()
     }

@@ -134,6 +134,11 @@ impl Block {
         BlockHandle::new(BlockOffset(decoder.integer()), decoder.integer() as u32)
     }
 
+    /// The first child of an index block whose last key is not less than `key`, or else the last child.
+    pub fn child_for(&self, key: &[u8]) -> BlockHandle {
+        self.child(self.search(|last| last < key))
+    }
+
     /// The child or group in which the keys that satisfy `precedes` end: all keys before it do, and none after it.
     pub fn search(&self, precedes: impl Fn(&[u8]) -> bool) -> usize {
         let mut low = 0;
@@ -187,9 +192,9 @@ impl Block {
         Some((block, value))
     }
 
-    /// The newest value of `key` in a data block, unless it is deleted.
-    pub fn into_value(mut self, key: &[u8]) -> Option<Bytes> {
-        let value = self.find(key)?.value?;
+    /// The value of an entry of this block, unless it is a tombstone.
+    pub fn into_value(mut self, entry: Entry) -> Option<Bytes> {
+        let value = entry.value?;
         self.data.truncate(value.end);
         self.data.advance(value.start);
         Some(self.data)

@@ -5,7 +5,6 @@
 
 use std::ops::{Bound, Range};
 
-use lsm_tree::SeqNo;
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
 
 use super::block::{Block, CACHE_LINE_BYTES, Entry};
@@ -87,7 +86,9 @@ fn table_of<'a>(tables: &'a Tables, runs: &[&'a Run], key: &[u8]) -> lsm_tree::R
     let runs = tables.runs_for(Bound::Included(key), Bound::Included(key));
     let mut candidates = runs.filter_map(|run| covering(run, key)).peekable();
     while let Some(table) = candidates.next() {
-        if candidates.peek().is_none() || table.get(key, SeqNo::MAX, Bloom::get_hash(key))?.is_some() {
+        if candidates.peek().is_none()
+            || table.block_of(key, Bloom::get_hash(key))?.is_some_and(|block| block.find(key).is_some())
+        {
             return Ok(Some(table));
         }
     }

@@ -8,7 +8,7 @@
 //! - `table`, `run`, `tables`: one table, a run, and reads over all runs; `extents`: the runs that a read can skip
 //! - `pinning`: filters and indexes that are too large for the cache; `key_index`: the index for point lookups
 //! - `gather`: several point lookups together; `outlines`: blocks without their large values
-//! - `verify`: checks the files
+//! - `reader`: reads a block without stalling an async worker; `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
 //! - `policy`: which level is due; `merge`: one step on a level; `compaction`: runs the steps
@@ -42,6 +42,9 @@ mod outlines;
 mod pace;
 mod pinning;
 mod policy;
+mod reader;
+#[cfg(test)]
+mod reader_tests;
 mod rewrite;
 mod run;
 pub(super) mod salvage;
@@ -77,6 +80,7 @@ use self::policy::TableSizes;
 use self::table::{Caching, Table};
 use self::tombstones::DeletedRanges;
 use self::tree::Tree;
+use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::probe::Point;
 use super::{
     Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Pair, Result,
@@ -208,7 +212,8 @@ impl Engine for FjallEngine {
     }
 
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        self.read_chunk(from, to, order, limit, Caching::Cached)
+        let caching = if limit.pairs <= MAX_OBSERVED_PAIRS { Caching::Cached } else { Caching::CachedScan };
+        self.read_chunk(from, to, order, limit, caching)
     }
 
     fn chunk_uncached(
@@ -219,6 +224,10 @@ impl Engine for FjallEngine {
         limit: ChunkLimit,
     ) -> Result<Vec<Pair>> {
         self.read_chunk(from, to, order, limit, Caching::Uncached)
+    }
+
+    fn cold_reads(&self) -> Option<Arc<ColdReads>> {
+        Some(self.tree.folder.reader.cold_reads.clone())
     }
 
     fn max_cache_bytes(&self) -> Option<u64> {

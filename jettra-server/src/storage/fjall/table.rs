@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use lsm_tree::table::BlockHandle;
 use lsm_tree::table::block::BlockType;
+use lsm_tree::table::filter::block::FilterBlock;
 use lsm_tree::{Cache, Checksum, CompressionType, DescriptorTable};
 use parking_lot::Mutex;
 
@@ -17,6 +18,7 @@ use super::key_index::KeyIndex;
 use super::manifest::{self, TableEntry};
 use super::outlines::Outlines;
 use super::pinning::{PinBudget, PinnedBlocks};
+use super::reader::BlockReader;
 use crate::storage::probe::{Point, Probe};
 use crate::sys::fd_limit;
 
@@ -26,9 +28,11 @@ pub(super) const BLOCK_BYTES: u32 = 8 << 10;
 const TREE_ID: u64 = 0;
 
 /// Whether a read uses and fills the block cache.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Caching {
     Cached,
+    /// For a large chunk, whose waits for the disk do not make the store [cold](crate::storage::cold).
+    CachedScan,
     Uncached,
 }
 
@@ -40,6 +44,7 @@ pub(super) struct TableFolder {
     /// The cache of the tables that are opened from now on.
     pub cache: Mutex<Arc<Cache>>,
     descriptors: Arc<DescriptorTable>,
+    pub reader: BlockReader,
     pub probe: Probe,
 }
 
@@ -50,6 +55,7 @@ impl TableFolder {
             pins: PinBudget::new(),
             cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(cache_bytes))),
             descriptors: Arc::new(DescriptorTable::new(fd_limit::table_files(fd_limit::limit()))),
+            reader: BlockReader::default(),
             probe: Probe::default(),
         })
     }
@@ -145,6 +151,8 @@ struct Shared {
     handle: lsm_tree::Table,
     /// The top level of a partitioned index, which is small, or a pinned index.
     root: OnceLock<Block>,
+    /// The index of a partitioned filter, which is small. The library's copy is private.
+    filter_index: OnceLock<Block>,
     /// Built by the first point lookup that finds an unpartitioned index in memory.
     key_index: OnceLock<(KeyIndex, PinnedBlocks)>,
     pinned: Option<PinnedBlocks>,
@@ -161,7 +169,14 @@ impl Table {
         if pinned.is_some() {
             handle = file.open(entry, cache, pinned.as_ref())?;
         }
-        Ok(Table(Arc::new(Shared { handle, root: OnceLock::new(), key_index: OnceLock::new(), pinned, file })))
+        Ok(Table(Arc::new(Shared {
+            handle,
+            root: OnceLock::new(),
+            filter_index: OnceLock::new(),
+            key_index: OnceLock::new(),
+            pinned,
+            file,
+        })))
     }
 
     /// The number of index blocks above a data block.
@@ -175,14 +190,26 @@ impl Table {
 
     /// The index block at depth 0.
     pub fn root(&self, caching: Caching) -> lsm_tree::Result<Cow<'_, Block>> {
-        match self.0.root.get() {
-            Some(root) => Ok(Cow::Borrowed(root)),
-            None if !self.keeps_root() => self.block(self.regions.tli, 0, caching).map(Cow::Owned),
-            None => {
-                let root = self.block(self.regions.tli, 0, Caching::Uncached)?;
-                Ok(Cow::Borrowed(self.0.root.get_or_init(|| root)))
-            }
+        if self.keeps_root() {
+            self.kept_index(&self.0.root, self.regions.tli, caching).map(Cow::Borrowed)
+        } else {
+            self.block(self.regions.tli, 0, caching).map(Cow::Owned)
         }
+    }
+
+    /// An index block that stays in `slot`, and so takes no room in the cache.
+    fn kept_index<'a>(
+        &self,
+        slot: &'a OnceLock<Block>,
+        handle: BlockHandle,
+        caching: Caching,
+    ) -> lsm_tree::Result<&'a Block> {
+        if let Some(block) = slot.get() {
+            return Ok(block);
+        }
+        self.file().folder.probe.reach(Point::ReadBlock)?;
+        let block = self.read(handle, BlockType::Index, caching)?;
+        Ok(slot.get_or_init(|| block.into()))
     }
 
     pub fn outlines(&self) -> &Outlines {
@@ -200,36 +227,78 @@ impl Table {
 
     /// Reads and verifies a block at this depth. An uncached read still takes an index block from the cache.
     pub fn block(&self, handle: BlockHandle, depth: usize, caching: Caching) -> lsm_tree::Result<Block> {
+        let kind = if depth < self.index_levels() { BlockType::Index } else { BlockType::Data };
+        self.load(handle, kind, caching).map(Block::from)
+    }
+
+    fn load(&self, handle: BlockHandle, kind: BlockType, caching: Caching) -> lsm_tree::Result<lsm_tree::table::Block> {
         self.file().folder.probe.reach(Point::ReadBlock)?;
-        let is_cached = matches!(caching, Caching::Cached);
-        let is_index = depth < self.index_levels();
-        if (is_cached || is_index)
-            && let Some(block) = self.cached_block(handle)
+        let is_cached = caching != Caching::Uncached;
+        if (is_cached || kind == BlockType::Index)
+            && let Some(block) = self.cached_raw_block(handle)
         {
             return Ok(block);
         }
 
+        let block = self.read(handle, kind, caching)?;
+        if is_cached {
+            self.cache.insert_block((TREE_ID, self.id()).into(), handle.offset(), block.clone());
+        }
+        Ok(block)
+    }
+
+    fn read(&self, handle: BlockHandle, kind: BlockType, caching: Caching) -> lsm_tree::Result<lsm_tree::table::Block> {
         let id = (TREE_ID, self.id()).into();
-        let descriptors = &self.file().folder.descriptors;
+        let TableFolder { descriptors, reader, .. } = &*self.file().folder;
         let file = match descriptors.access_for_table(&id) {
             Some(file) => file,
             None => {
-                let file = Arc::new(File::open(&*self.path)?);
+                let file = Arc::new(reader.open(&self.path, caching)?);
                 descriptors.insert_for_table(id, file.clone());
                 file
             }
         };
 
-        let compression =
-            if is_index { self.metadata.index_block_compression } else { self.metadata.data_block_compression };
-        let block = lsm_tree::table::Block::from_file(&file, handle, compression)?;
-        if block.header.block_type != if is_index { BlockType::Index } else { BlockType::Data } {
+        let compression = match kind {
+            BlockType::Index => self.metadata.index_block_compression,
+            BlockType::Data => self.metadata.data_block_compression,
+            _ => CompressionType::None,
+        };
+        let block = reader.read(&file, handle, compression, caching)?;
+        if block.header.block_type != kind {
             return Err(lsm_tree::Error::InvalidTag(("BlockType", block.header.block_type.into())));
         }
-        if is_cached {
-            self.cache.insert_block(id, handle.offset(), block.clone());
+        Ok(block)
+    }
+
+    /// The data block in which `key` would be, unless the filter excludes the key with this `hash`. The key must be
+    /// within the range of the table.
+    pub fn block_of(&self, key: &[u8], hash: u64) -> lsm_tree::Result<Option<Block>> {
+        debug_assert!(self.first_key() <= key && key <= self.last_key());
+        if !self.may_contain(key, hash)? {
+            return Ok(None);
         }
-        Ok(block.into())
+
+        let levels = self.index_levels();
+        let handle = match self.locate(key)? {
+            Some(handle) => handle,
+            None if levels == 1 => self.root(Caching::Cached)?.child_for(key),
+            None => self.block(self.root(Caching::Cached)?.child_for(key), 1, Caching::Cached)?.child_for(key),
+        };
+        self.block(handle, levels, Caching::Cached).map(Some)
+    }
+
+    fn may_contain(&self, key: &[u8], hash: u64) -> lsm_tree::Result<bool> {
+        if let Some(filter) = &self.pinned_filter_block {
+            return filter.maybe_contains_hash(hash);
+        }
+
+        let handle = match (self.regions.filter_tli, self.regions.filter) {
+            (Some(index), _) => self.kept_index(&self.0.filter_index, index, Caching::Cached)?.child_for(key),
+            (None, Some(whole)) => whole,
+            (None, None) => return Ok(true),
+        };
+        FilterBlock::new(self.load(handle, BlockType::Filter, Caching::Cached)?).maybe_contains_hash(hash)
     }
 
     /// The data block in which `key` would be, if the cache has it. The key must be within the range of the table.
@@ -243,7 +312,7 @@ impl Table {
             return Ok(Some(index.child_for(key)));
         }
 
-        let child = |index: &Block| index.child(index.search(|last| last < key));
+        let child = |index: &Block| index.child_for(key);
         let index = match self.index_levels() {
             1 if self.keeps_root() => Some(self.root(Caching::Cached)?.into_owned()),
             1 => self.cached_block(self.regions.tli),

@@ -95,7 +95,7 @@ pub(super) fn covering<'a>(run: &'a [Table], key: &[u8]) -> Option<&'a Table> {
     run.get(run.partition_point(|table| table.last_key() < key)).filter(|table| table.first_key() <= key)
 }
 
-/// The newest version of `key` in `runs`, which may be a tombstone.
+/// The newest version of `key` in `runs`, which may be a tombstone. The library reads it, so this blocks its thread.
 pub(super) fn find<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> lsm_tree::Result<Option<InternalValue>> {
     let hash = Bloom::get_hash(key);
     for table in runs.into_iter().filter_map(|run| covering(run, key)) {
@@ -114,10 +114,12 @@ pub(super) fn value<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> 
         if tables.peek().is_none()
             && let Some(block) = table.cached_block_of(key)?
         {
-            return Ok(block.into_value(key));
+            return Ok(block.find(key).and_then(|entry| block.into_value(entry)));
         }
-        if let Some(item) = table.get(key, SeqNo::MAX, *hash.get_or_insert_with(|| Bloom::get_hash(key)))? {
-            return Ok((!item.is_tombstone()).then(|| item.value.into()));
+        if let Some(block) = table.block_of(key, *hash.get_or_insert_with(|| Bloom::get_hash(key)))?
+            && let Some(entry) = block.find(key)
+        {
+            return Ok(block.into_value(entry));
         }
     }
     Ok(None)

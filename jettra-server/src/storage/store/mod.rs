@@ -63,7 +63,9 @@ pub struct Store {
     pub tunables: SharedTunables,
     pub(super) probe: Probe,
     engine: Box<dyn Engine>,
-    cold_reads: ColdReads,
+    cold_reads: Arc<ColdReads>,
+    /// See [`Engine::cold_reads`].
+    engine_guards_reads: bool,
     buffer: RwLock<Buffer>,
     /// The memory limit of the fresh map, in bytes. A write that finds the map full runs a checkpoint first.
     most: usize,
@@ -98,13 +100,15 @@ impl Store {
     /// checkpoint in progress.
     pub fn new(engine: Box<dyn Engine>, buffer_bytes: usize) -> Self {
         let churn = WORTH_RELEASING_IF_QUIET + engine.backlog().stored_bytes;
+        let cold_reads = engine.cold_reads();
         Store {
             cores: Cores::default(),
             vector_cache_bytes: 0,
             tunables: SharedTunables::default(),
             probe: Probe::default(),
             engine,
-            cold_reads: ColdReads::default(),
+            engine_guards_reads: cold_reads.is_some(),
+            cold_reads: cold_reads.unwrap_or_default(),
             buffer: RwLock::default(),
             most: buffer_bytes / 2,
             throttle: Throttle::default(),
@@ -136,7 +140,17 @@ impl Store {
                 return Ok(write.value().cloned());
             }
         }
-        self.record_failure(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
+        self.record_failure(self.short_read(|| self.engine.get(key)))
+    }
+
+    /// Runs a read of the engine that an async worker may have called.
+    fn short_read<T>(&self, read: impl FnOnce() -> T) -> T {
+        if self.engine_guards_reads {
+            self.cold_reads.note_read();
+            read()
+        } else {
+            self.cold_reads.run(self.engine.is_busy(), read)
+        }
     }
 
     /// See [`Engine::gather`].
@@ -156,8 +170,7 @@ impl Store {
         drop(buffer);
 
         let stored_keys: Vec<_> = stored.iter().map(|n| keys[*n]).collect();
-        let Gathered { values, blocks } =
-            self.record_failure(self.cold_reads.run(false, || self.engine.gather(&stored_keys)))?;
+        let Gathered { values, blocks } = self.record_failure(self.short_read(|| self.engine.gather(&stored_keys)))?;
         stored.into_iter().zip(values).for_each(|(n, value)| all.values[n] = value);
         Ok(Gathered { blocks, ..all })
     }

@@ -22,7 +22,7 @@ impl Store {
         let is_short = limit.pairs <= MAX_OBSERVED_PAIRS;
         let read: ReadChunk<'_> = &|from, to, limit| {
             let read = || self.engine.chunk(from, to, order, limit);
-            if is_short { self.cold_reads.run(self.engine.is_busy(), read) } else { read() }
+            if is_short { self.short_read(read) } else { read() }
         };
         self.chunk_with(read, from, to, order, limit)
     }

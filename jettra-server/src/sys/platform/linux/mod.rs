@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use nix::sys::resource::{UsageWho, getrusage};
+use rustix::io::{ReadWriteFlags, preadv2};
 
 /// The hard limit is the only one.
 pub const MAX_OPEN_FILES: u64 = u64::MAX;
@@ -67,6 +68,12 @@ pub fn set_thread_niceness(niceness: i32) {
 /// How often the calling thread has slept, for example to wait for the disk.
 pub fn thread_sleeps() -> std::ffi::c_long {
     getrusage(UsageWho::RUSAGE_THREAD).map_or(0, |usage| usage.voluntary_context_switches())
+}
+
+/// Reads as much as the page cache has. Fails with `WouldBlock` if it lacks the first byte, and with another error if the
+/// file system cannot tell.
+pub fn read_without_waiting(file: &File, out: &mut [u8], offset: u64) -> io::Result<usize> {
+    Ok(preadv2(file, &mut [io::IoSliceMut::new(out)], offset, ReadWriteFlags::NOWAIT)?)
 }
 
 /// Opens a file for reads that bypass the page cache. Some file systems reject this.

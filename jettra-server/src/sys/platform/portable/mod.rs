@@ -61,6 +61,11 @@ pub fn thread_sleeps() -> std::ffi::c_long {
     getrusage(UsageWho::RUSAGE_SELF).map_or(0, |usage| usage.voluntary_context_switches())
 }
 
+/// Only Linux tells whether the page cache has some bytes.
+pub fn read_without_waiting(_file: &File, _out: &mut [u8], _offset: u64) -> io::Result<usize> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// The reads use the page cache.
 pub fn open_direct(path: &Path) -> io::Result<File> {
     File::open(path)
