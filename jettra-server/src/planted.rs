@@ -12,6 +12,12 @@ pub enum Bug {
     ReadWithoutIndex,
     /// A read uses the result of a confirmation round that started before the read arrived.
     ShareAnEarlierRound,
+    /// A read on a distant leader uses a confirmation that was sent before the read arrived.
+    UseAnEarlierConfirmation,
+    /// An update on a distant leader reports that nothing matches, although no majority has confirmed its read.
+    SkipBarrierWithoutMatch,
+    /// An update that a leader has computed from an unconfirmed read is proposed in a later term too.
+    ProposeInAnyTerm,
     /// A vote is not written to disk.
     ForgetAVote,
     /// A checkpoint is skipped, but the log is purged as if it had been written.
@@ -78,10 +84,13 @@ pub enum Bug {
 
 impl Bug {
     /// The bugs that random runs and the power-loss tests look for.
-    pub const ALL: [Bug; 16] = [
+    pub const ALL: [Bug; 19] = [
         Bug::AcknowledgeBeforeFlush,
         Bug::ReadWithoutIndex,
         Bug::ShareAnEarlierRound,
+        Bug::UseAnEarlierConfirmation,
+        Bug::SkipBarrierWithoutMatch,
+        Bug::ProposeInAnyTerm,
         Bug::ForgetAVote,
         Bug::PurgePastDurable,
         Bug::ApplyTwice,
@@ -130,6 +139,9 @@ impl Bug {
             Bug::AcknowledgeBeforeFlush => "acknowledge-before-flush",
             Bug::ReadWithoutIndex => "read-without-index",
             Bug::ShareAnEarlierRound => "share-an-earlier-round",
+            Bug::UseAnEarlierConfirmation => "use-an-earlier-confirmation",
+            Bug::SkipBarrierWithoutMatch => "skip-barrier-without-match",
+            Bug::ProposeInAnyTerm => "propose-in-any-term",
             Bug::ForgetAVote => "forget-a-vote",
             Bug::PurgePastDurable => "purge-past-durable",
             Bug::ApplyTwice => "apply-twice",

@@ -74,6 +74,10 @@ probes! {
     RecordEvicted,
     /// A read is served ahead of `apply`.
     EntriesSkipped,
+    /// Confirmations complete a read before openraft's heartbeats do.
+    LeaderConfirmed,
+    /// An update reads again, because the term of its unconfirmed read has ended.
+    UpdateRestarted,
 
     // Transactions
     /// The node of a transaction proposes its commit again.

@@ -15,8 +15,15 @@ const RUN: Duration = Duration::from_secs(60);
 /// The maximum number of runs per bug. Each uses the next seed.
 const RUNS: u64 = 10;
 
-/// Bugs that fault runs cannot show. The power tests find the first, and a test below finds the second.
-const FOUND_ELSEWHERE: [Bug; 2] = [Bug::UnsyncedEntry, Bug::VoteTooEarly];
+/// Bugs that fault runs cannot show. The power tests find the first, a test below the second, and the simulator the others,
+/// which need long links.
+const FOUND_ELSEWHERE: [Bug; 5] = [
+    Bug::UnsyncedEntry,
+    Bug::VoteTooEarly,
+    Bug::UseAnEarlierConfirmation,
+    Bug::SkipBarrierWithoutMatch,
+    Bug::ProposeInAnyTerm,
+];
 
 /// Returns the options of a run that should detect `bug`.
 fn options(bug: Bug, seed: u64) -> Options {

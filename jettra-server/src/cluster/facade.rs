@@ -144,6 +144,21 @@ impl Cluster {
         self.routing.reads.ready_to_read_within(call, consistency, min_index, reach).await
     }
 
+    /// Prepares a read that the commit of its command will confirm. Returns the value for [`Call::term`], or `None` if the
+    /// caller needs [`Self::ready_to_read`].
+    pub(crate) async fn catch_up_unconfirmed(&self, call: &Call, min_index: Option<u64>) -> Result<Option<u64>> {
+        let term = self.routing.reads.catch_up_unconfirmed(call, min_index).await?;
+        if term.is_some() {
+            self.local.scheduler.note_read();
+        }
+        Ok(term)
+    }
+
+    /// Confirms such a read without a command. Fails with the cause `NeedsRestart` if the read may have been stale.
+    pub(crate) async fn confirm_term(&self, call: &Call, term: u64) -> Result<()> {
+        self.routing.reads.confirm_term(call, term).await
+    }
+
     /// Rejects credentials whose user or token this node knows to have changed. They are not renewed.
     ///
     /// # Errors

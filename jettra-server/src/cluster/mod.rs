@@ -40,7 +40,7 @@ pub use self::routing::admission::{count_rejection, missed_deadline, queue_full}
 pub use self::routing::assumed_models::AssumedModels;
 pub use self::routing::call::Call;
 pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};
-pub use self::routing::consistency::{Consistency, Reach};
+pub use self::routing::consistency::{Consistency, Reach, may_depend_on_data};
 pub use self::routing::entry_memory::MemoryRequest;
 pub use self::routing::forward::Transport;
 pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;

@@ -38,7 +38,8 @@ pub enum Cause {
     TransferFailed,
     /// An inline run of a query has ended early. The query starts again, and no client sees this error.
     NeedsThread,
-    /// An update has dropped its documents to wait for memory. It starts again, and no client sees this error.
+    /// An update has dropped its documents to wait for memory, or has read them as a deposed leader. It starts again,
+    /// and no client sees this error.
     NeedsRestart,
     /// A command has exceeded the memory that its entry allows, and `apply` recorded nothing.
     NeedsMemory,

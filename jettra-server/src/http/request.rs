@@ -378,6 +378,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         audit: None,
         transaction_tag: None,
         lease: None,
+        term: None,
         bypasses_validation: false,
         models: AssumedModels::with_default(ValueModel::Json),
     })

@@ -357,6 +357,7 @@ fn context(
         audit: None,
         transaction_tag: None,
         lease: None,
+        term: None,
         bypasses_validation: fields.is_set("bypassDocumentValidation") == Ok(true)
             && may_bypass_validation(&principal, command, fields),
         models: AssumedModels::with_default(ValueModel::Bson),

@@ -1,4 +1,4 @@
-//! The leader's end of a replication stream: one connection to one follower, for entries or for heartbeats.
+//! The leader's end of a replication stream: one connection to one follower, for entries, heartbeats or confirmations.
 //!
 //! Responses arrive in the order of the requests, so several can be in flight: see `pipeline`. A request times out when it
 //! makes no progress, not after a total time.

@@ -86,7 +86,7 @@ mod voting;
 mod wire;
 
 pub use backend::{Backend, SystemBackend};
-pub use consensus::{Committed, Consensus, NotLeader, RaftStatus, Replication, Settings};
+pub use consensus::{Committed, Consensus, LeaderView, NotLeader, RaftStatus, Replication, Settings};
 pub use contact::Cause;
 pub use history::History;
 pub use log::{ClosedChunk, LogStore, Member, Position, Survey, mark_is_whole, mark_path};

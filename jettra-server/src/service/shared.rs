@@ -16,7 +16,7 @@ use super::budgets::query_slots::{QuerySlots, Slot};
 use super::budgets::write_queue::WriteQueue;
 use super::contention::registry::Attempts;
 use super::contention::shapes;
-use super::context::Context;
+use super::context::{Context, ReadLevel};
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
 use super::query::snapshots::Snapshots;
@@ -216,6 +216,17 @@ impl Service {
             self.cluster.ready_to_read_within(&context.call, options.consistency(), options.min_index, reach).await?;
         self.check_models(context)?;
         Ok(index)
+    }
+
+    /// Replaces [`Self::wait_until_readable`] for a read whose command follows, if the result is not `None`. The caller must
+    /// put the result into [`Call::term`](crate::cluster::Call::term), and confirm every outcome that is not committed.
+    pub(super) async fn catch_up_unconfirmed(&self, context: &Context) -> Result<Option<u64>> {
+        let options = context.read_options.clone()?;
+        if options.level != ReadLevel::Linearizable {
+            return Ok(None);
+        }
+        let term = self.cluster.catch_up_unconfirmed(&context.call, options.min_index).await?;
+        Ok(term.filter(|_| self.check_models(context).is_ok()))
     }
 
     /// The limits on the documents that a request writes.

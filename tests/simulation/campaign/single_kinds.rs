@@ -74,6 +74,11 @@ fn a_leader_that_seems_to_have_exited_serves_no_stale_read() {
 }
 
 #[test]
+fn late_confirmations_serve_no_stale_read() {
+    survives("late-confirmations", 1, 6);
+}
+
+#[test]
 fn late_messages_and_resets_repeat_no_write() {
     survives("late-leader,held-messages,repeated-resets", 1, 6);
 }

@@ -3,11 +3,12 @@
 use std::slice::from_ref;
 use std::time::Duration;
 
+use tokio::task::spawn_local;
 use tokio::time::timeout;
 
 use super::injection::{Injection, Resource, names};
 use super::links::{LinkGuard, impair};
-use crate::network::LinkFault;
+use crate::network::{HttpRequest, LinkFault};
 use crate::world::Machine;
 
 /// How long a fault waits for the next leader. Other faults may prevent the election.
@@ -70,13 +71,37 @@ pub async fn late_leader(cx: &Injection) -> Option<()> {
     Some(())
 }
 
+/// The followers confirm the leader for a read, but their responses are held. They arrive after the next term has begun,
+/// when further reads wait, and before any message of the successor.
+pub async fn late_confirmations(cx: &Injection) -> Option<()> {
+    let leader = replaceable_leader(cx)?;
+    let others = members_except(cx, &leader);
+    let commit_ms = cx.world.settings().commit_ms();
+
+    // The first read opens the streams of confirmations.
+    read(cx, &leader).send().await.ok()?;
+    cx.pause(cx.rng.millis(2 * commit_ms..=3 * commit_ms)).await;
+    let responses = impair(cx, &others, from_ref(&leader), LinkFault::Held);
+    spawn_local(read(cx, &leader).send());
+
+    cx.pause(cx.rng.millis(commit_ms..=2 * commit_ms)).await;
+    let _requests = impair(cx, from_ref(&leader), &others, LinkFault::Held);
+    cx.announce(leader.name());
+
+    let successor = wait_for(cx, "term-begun").await?;
+    let _successor = impair(cx, from_ref(&successor), from_ref(&leader), LinkFault::Held);
+    cx.pause(cx.rng.millis(commit_ms..=4 * commit_ms)).await;
+    drop(responses);
+    cx.pause(cx.rng.millis(commit_ms..=2 * commit_ms)).await;
+    Some(())
+}
+
 /// The leader renews its lease, and then a firewall makes it look as if it had exited. The followers elect a successor
 /// as early as their promises allow. Sometimes the leader reaches the voters again before the candidate does.
 pub async fn false_exit(cx: &Injection) -> Option<()> {
     let leader = replaceable_leader(cx)?;
     let others = members_except(cx, &leader);
-    let url = format!("{}/api/query?db=_system&col=_clusternodes&limit=1", leader.url());
-    cx.world.http().request("GET", url).timeout(READ_TIMEOUT).send().await.ok()?;
+    read(cx, &leader).send().await.ok()?;
 
     let _inbound = impair(cx, &others, from_ref(&leader), LinkFault::RejectOpened);
     let mut outbound = impair(cx, from_ref(&leader), &others, LinkFault::RejectOpened);
@@ -116,6 +141,12 @@ pub async fn stalled_leader(cx: &Injection) -> Option<()> {
     leader.disk().set_hung(false);
     leader.disk().set_apply_delay(None);
     Some(())
+}
+
+/// A linearizable read.
+fn read(cx: &Injection, machine: &Machine) -> HttpRequest {
+    let url = format!("{}/api/query?db=_system&col=_clusternodes&limit=1", machine.url());
+    cx.world.http().request("GET", url).timeout(READ_TIMEOUT)
 }
 
 /// The latest leader, if it runs and the other members can be a majority.

@@ -242,6 +242,7 @@ async fn inject(injection: Injection) {
         Effect::InterruptedSwap => processes::interrupted_swap(cx).await,
         Effect::DivergentTail => failovers::divergent_tail(cx).await,
         Effect::LateLeader => failovers::late_leader(cx).await,
+        Effect::LateConfirmations => failovers::late_confirmations(cx).await,
         Effect::StalledLeader => failovers::stalled_leader(cx).await,
         Effect::FalseExit => failovers::false_exit(cx).await,
         Effect::Operator(action) => operate(cx, action).await,

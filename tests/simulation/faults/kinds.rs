@@ -17,6 +17,7 @@ pub enum Effect {
     InterruptedSwap,
     DivergentTail,
     LateLeader,
+    LateConfirmations,
     FalseExit,
     StalledLeader,
     Freeze,
@@ -73,6 +74,7 @@ impl Effect {
             Effect::ClockJump
                 | Effect::LeaderAhead
                 | Effect::StalledLeader
+                | Effect::LateConfirmations
                 | Effect::UnreachableOwner
                 | Effect::Emptied
                 | Effect::CorruptState
@@ -150,6 +152,7 @@ const FAULTS: &[Kind] = &[
     transient("interrupted-swap", Effect::InterruptedSwap, 8),
     transient("divergent-tail", Effect::DivergentTail, 12),
     transient("late-leader", Effect::LateLeader, 8),
+    transient("late-confirmations", Effect::LateConfirmations, 8),
     transient("false-exit", Effect::FalseExit, 6),
     transient("stalled-leader", Effect::StalledLeader, 6),
     transient("freeze", Effect::Freeze, 5),

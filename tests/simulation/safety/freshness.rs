@@ -2,7 +2,8 @@
 //!
 //! A client notices a stale read only if the missing entries have changed its document. This check instead compares the index
 //! of a response with the committed log, and aims its reads at the nodes and the moments that are most likely to be behind.
-//! It also raises a counter, which shows whether the document of a response is as fresh as its index.
+//! It also raises a counter, which shows whether the document of a response is as fresh as its index, and whether an
+//! update on a former leader finds the counter by its latest value.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use serde_json::json;
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 
-use crate::network::HttpResponse;
+use crate::network::{HttpRequest, HttpResponse};
 use crate::world::{Machine, Rng, World};
 
 /// The age of the commit index against which `max_lag` may be measured.
@@ -49,7 +50,7 @@ pub async fn forbid_stale_reads(world: World) {
         last_value: Cell::default(),
         values: RefCell::default(),
     });
-    tokio::join!(observer.patrol(), join_all(MOMENTS.map(|moment| observer.follow(moment))));
+    tokio::join!(observer.patrol(), observer.follow_terms(), join_all(MOMENTS.map(|moment| observer.follow(moment))));
 }
 
 impl Observer {
@@ -98,16 +99,61 @@ impl Observer {
             self.start_read(reader, level);
         }
 
+        self.raise_counter(&leader).await?;
+        self.start_read(reader, level);
+        Some(())
+    }
+
+    async fn follow_terms(self: &Rc<Self>) {
+        loop {
+            self.world.trace().next("term-begun").await;
+            spawn_local(self.clone().write_and_update());
+        }
+    }
+
+    /// Writes on a new leader, and updates on its predecessor as soon as that is acknowledged.
+    async fn write_and_update(self: Rc<Self>) -> Option<()> {
+        let [leader, former, ..] = self.world.trace().leaders()[..] else { return None };
+        let value = self.raise_counter(&self.world.machine(leader)).await?;
+
+        let former = self.world.machine(former);
+        if !former.is_retired() {
+            tokio::join!(self.update(&former, value, false), self.update(&former, value, true));
+        }
+        Some(())
+    }
+
+    /// The update changes nothing. Only with a key does it go through the log.
+    async fn update(&self, machine: &Machine, min_value: u64, has_key: bool) -> Option<()> {
+        let command = format!("db.fresh.updateMany({{value: {{$gte: {min_value}}}}}, {{$max: {{value: 0}}}})");
+        let mut request = self.command(machine, &command);
+        if has_key {
+            request = request.header("idempotency-key", format!("freshness-{min_value}"));
+        }
+        let response = request.send().await.ok().filter(|response| response.status == 200)?;
+
+        if response.json()["count"] != 1 {
+            let message = format!("an update on {} missed the value {min_value}: {}", machine.name(), response.text());
+            self.world.fail("an update finds every acknowledged write", message);
+        }
+        self.world.trace().count("update-checked");
+        Some(())
+    }
+
+    /// Returns the new value once it is acknowledged.
+    async fn raise_counter(&self, machine: &Machine) -> Option<u64> {
         self.last_value.update(|value| value + 1);
         let value = self.last_value.get();
         let command = format!("db.fresh.updateOne({{_id: 'counter'}}, {{$max: {{value: {value}}}}}, {{upsert: true}})");
-        let url = format!("{}/api/command?db=probe&timeout={}s", leader.url(), TIMEOUT.as_secs());
-        let request = world.http().request("POST", url).json(&json!({ "command": command }));
-        let response = request.timeout(TIMEOUT).send().await.ok().filter(|response| response.status == 200)?;
+        let response = self.command(machine, &command).send().await.ok().filter(|response| response.status == 200)?;
 
         self.values.borrow_mut().insert(index_of(&response), value);
-        self.start_read(reader, level);
-        Some(())
+        Some(value)
+    }
+
+    fn command(&self, machine: &Machine, command: &str) -> HttpRequest {
+        let url = format!("{}/api/command?db=probe&timeout={}s", machine.url(), TIMEOUT.as_secs());
+        self.world.http().request("POST", url).json(&json!({ "command": command })).timeout(TIMEOUT)
     }
 
     fn running_members(&self) -> Vec<Machine> {

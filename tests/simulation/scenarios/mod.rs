@@ -22,6 +22,7 @@ mod membership;
 mod minority;
 mod partial_failures;
 mod quarantine;
+mod read_barriers;
 mod reservations;
 mod skipping_reads;
 mod slow_setup;

@@ -37,6 +37,8 @@ pub struct Call {
     pub transaction_tag: Option<Arc<str>>,
     /// The lease under which its command is proposed.
     pub lease: Option<LeaseId>,
+    /// The only term in which this node may append its command, which was computed from a read that is not confirmed yet.
+    pub term: Option<u64>,
     /// Whether the validators of collections do not apply to its writes.
     pub bypasses_validation: bool,
     /// Whether the caller sends fewer documents if its command fails with `too_large`.
@@ -61,6 +63,7 @@ impl Call {
             audit: None,
             transaction_tag: None,
             lease: None,
+            term: None,
             bypasses_validation: false,
             models: AssumedModels::with_default(ValueModel::Json),
         }

@@ -103,6 +103,9 @@ impl Forwarder {
                     consensus.changed(Duration::from_millis(20)).await;
                     continue;
                 }
+                Err(e) if doubt && e.has_cause(Cause::NeedsRestart) => {
+                    return Err(Error::in_doubt(e.message()).because(Cause::NeedsRestart, true));
+                }
                 Err(e) if doubt => return Err(Error::in_doubt(e.message())),
                 Err(e) => return Err(e),
             };

@@ -24,6 +24,8 @@ pub struct Proposal<'a> {
     pub op: &'a Op,
     pub unstamped: &'a Bytes,
     pub lease: Option<LeaseId>,
+    /// See [`Call::term`](super::call::Call::term).
+    pub term: Option<u64>,
     pub transport: Transport,
     pub deadline: Instant,
     /// Whether it is a step of a job that cleans up when it is canceled. The step must not follow that cleanup.
@@ -111,7 +113,8 @@ impl Proposer {
                 ticket.complete(apply_time);
             }
         };
-        let done = consensus.propose(stamped, proposal.time_left(), || permit.end_lease(), on_applied).await?;
+        let done =
+            consensus.propose(stamped, proposal.term, proposal.time_left(), || permit.end_lease(), on_applied).await?;
 
         let is_lease_expired = permit.is_lease_expired;
         Ok(done.map(|committed| Forwarded::Committed(Committed { waited, is_lease_expired, ..committed })))
@@ -123,6 +126,7 @@ impl Proposer {
         consensus: &Consensus,
         mut ticket: Ticket,
         unstamped: &Bytes,
+        term: Option<u64>,
         deadline: Instant,
     ) -> Attempt<Forwarded> {
         if let Err(not_leader) = ticket.wait(consensus).await? {
@@ -130,8 +134,15 @@ impl Proposer {
         }
 
         let (command, _) = Command::decode(unstamped).map_err(|e| Error::internal(e.to_string()))?;
-        let proposal =
-            Proposal { op: &command.op, unstamped, lease: None, transport: Transport::Alone, deadline, is_step: false };
+        let proposal = Proposal {
+            op: &command.op,
+            unstamped,
+            lease: None,
+            term,
+            transport: Transport::Alone,
+            deadline,
+            is_step: false,
+        };
         self.propose_admitted(consensus, &proposal, Some(ticket)).await
     }
 }
@@ -160,11 +171,12 @@ impl Drop for QueuedWrite<'_> {
         let proposer = self.proposer.clone();
         let consensus = self.consensus.clone();
         let unstamped = self.proposal.unstamped.clone();
+        let term = self.proposal.term;
         let deadline = self.proposal.deadline;
 
         task::spawn(async move {
             let _memory = ticket.charge_abandoned();
-            if let Err(error) = proposer.resume(&consensus, ticket, &unstamped, deadline).await {
+            if let Err(error) = proposer.resume(&consensus, ticket, &unstamped, term, deadline).await {
                 tracing::debug!(%error, "a write failed after its client had disconnected");
             }
         });

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
-use super::consistency::{Consistency, ReadBarrier};
+use super::consistency::{Consistency, ReadBarrier, may_depend_on_data, term_ended};
 use super::entry_memory::EntryMemory;
 use super::forward::{Attempt, Forwarder, Reached, Transport};
 use super::leases::LeaseId;
@@ -93,6 +93,12 @@ impl Writer {
                 }
                 _ => self.commit(call, command).await,
             };
+            // No commit has confirmed the read from which a rejected command was computed.
+            if let Some(term) = call.term
+                && done.as_ref().is_err_and(may_depend_on_data)
+            {
+                self.reads.confirm_term(call, term).boxed().await?;
+            }
             if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.has_success()) {
                 call.models.make_final();
             }
@@ -233,6 +239,8 @@ impl Writer {
         // An idempotent command takes effect at most once, so it may be sent again if its response is lost.
         let repeatable = command.is_idempotent();
         let raw = &unstamped;
+        let term = call.term;
+        inject!(ProposeInAnyTerm, term = None);
         let here = move |consensus: Arc<Consensus>, limit: Duration| async move {
             if !own {
                 self.disk.check_leader_space(&consensus, &command.op)?;
@@ -242,15 +250,21 @@ impl Writer {
                 op: &command.op,
                 unstamped: raw,
                 lease: call.lease,
+                term,
                 transport: Transport::Alone,
                 deadline: call.deadline,
                 is_step: call.is_step,
             };
-            self.proposer.propose(&consensus, &call.principal, &proposal).await
+            match self.proposer.propose(&consensus, &call.principal, &proposal).await {
+                // The command must not be forwarded.
+                Ok(Err(_)) if term.is_some() => Err(term_ended()),
+                attempt => attempt,
+            }
         };
 
         let attempts = AtomicU64::new(0);
         let work = || {
+            debug_assert!(term.is_none(), "no other leader appends the result of an unconfirmed read");
             let attempt = attempts.fetch_add(1, Ordering::Relaxed);
             inject!(ForwardAnew => if attempt > 0 {
                 return Ok(Work::Command(EncodedCommand(encode_with_new_key(command, attempt))));
@@ -372,7 +386,8 @@ impl Writer {
         }
 
         self.throttle(unstamped.len(), limit).await;
-        let proposal = Proposal { op: &command.op, unstamped: &unstamped, lease, transport, deadline, is_step: false };
+        let proposal =
+            Proposal { op: &command.op, unstamped: &unstamped, lease, term: None, transport, deadline, is_step: false };
         self.proposer.propose(consensus, &who.principal, &proposal).await
     }
 }

@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use openraft::alias::WriteResponderOf;
 use openraft::errors::Fatal;
+use openraft::raft::WriteOption;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{Consensus, Raft};
-use crate::raft::log::Proposal;
+use crate::raft::log::{Proposal, Term};
 use crate::raft::types::TypeConfig;
 use crate::sys::task;
 
@@ -24,8 +25,19 @@ const MAX_YIELDS: u64 = 12;
 /// A batch of this age yields no more, because the other tasks may be slow.
 const MAX_AGE: Duration = Duration::from_millis(8);
 
-type Responder = WriteResponderOf<TypeConfig>;
-type Batch = Vec<(Proposal, Option<Responder>)>;
+/// A proposal on its way to Raft.
+pub(super) struct Submission {
+    pub proposal: Proposal,
+    pub responder: WriteResponderOf<TypeConfig>,
+    /// The only term in which it may be appended.
+    pub term: Option<u64>,
+}
+
+type Batch = Vec<Submission>;
+
+fn write_option(term: Option<u64>) -> WriteOption<TypeConfig> {
+    term.map_or_else(WriteOption::default, |term| WriteOption::expect_leader(Term::new(term)))
+}
 
 /// The proposals that Raft has not received yet. They count against the limit of bytes in flight.
 #[derive(Default)]
@@ -38,7 +50,7 @@ pub(super) struct Batcher {
 
 impl Consensus {
     /// Submits a proposal. Once this returns, no later proposal can precede it.
-    pub(super) async fn submit(&self, proposal: Proposal, responder: Responder) -> Result<(), Fatal<TypeConfig>> {
+    pub(super) async fn submit(&self, submission: Submission) -> Result<(), Fatal<TypeConfig>> {
         {
             let mut waiting = self.batcher.waiting.lock();
             if waiting.is_none() && self.is_busy_leader() {
@@ -46,13 +58,14 @@ impl Consensus {
                 task::spawn(self.batcher.clone().flush(self.raft.clone()));
             }
             if let Some(batch) = &mut *waiting {
-                batch.push((proposal, Some(responder)));
+                batch.push(submission);
                 return Ok(());
             }
         }
 
         // Boxed, because openraft's large message would otherwise be a part of every waiting write.
-        Box::pin(self.raft.client_write_ff(proposal, Some(responder))).await
+        let Submission { proposal, responder, term } = submission;
+        Box::pin(self.raft.write(proposal).responder(responder).with_option(write_option(term)).into_future()).await
     }
 
     fn is_busy_leader(&self) -> bool {
@@ -68,8 +81,7 @@ impl Batcher {
         loop {
             let batch = self.gather().await;
             self.was_shared.store(batch.len() > 1, Ordering::Relaxed);
-            // If Raft has stopped, the proposers learn it from their dropped responders.
-            raft.write_many(batch).await.ok();
+            send(&raft, batch).await;
 
             // Only now may proposals bypass the batcher again, or they could overtake this batch.
             if self.waiting.lock().take_if(|next| next.is_empty()).is_some() {
@@ -90,5 +102,19 @@ impl Batcher {
             }
         }
         self.waiting.lock().replace(Batch::new()).unwrap_or_default()
+    }
+}
+
+/// Sends a batch in order. Only proposals with the same condition can share a message.
+async fn send(raft: &Raft, batch: Batch) {
+    let mut batch = batch.into_iter().peekable();
+    while let Some(term) = batch.peek().map(|first| first.term) {
+        let mut run = Vec::with_capacity(batch.len());
+        while let Some(next) = batch.next_if(|next| next.term == term) {
+            run.push((next.proposal, Some(next.responder)));
+        }
+
+        // If Raft has stopped, the proposers learn it from their dropped responders.
+        raft.write_many(run).with_option(write_option(term)).await.ok();
     }
 }

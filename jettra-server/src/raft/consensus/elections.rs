@@ -113,6 +113,8 @@ pub(super) async fn follow_role(consensus: Weak<Consensus>, changes: watch::Send
             consensus.configure_elections();
             if current.state.is_leader() {
                 consensus.cold_start.end();
+            } else {
+                consensus.confirmations.close();
             }
             if let Some(removal) = Removal::of(&current) {
                 task::spawn(removal.step_down(Arc::downgrade(&consensus), consensus.election_min));

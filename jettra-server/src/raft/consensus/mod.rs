@@ -2,7 +2,8 @@
 //!
 //! openraft's errors are converted to API errors here.
 //!
-//! - `propose`: proposals and read indexes; `batcher`: proposals that share an append
+//! - `propose`: proposals; `batcher`: proposals that share an append
+//! - `reads`: read indexes
 //! - `membership`: membership changes
 //! - `elections`: pausing and leadership transfer; `step_down`: a leader that was removed
 //! - `raft_status`: Raft's status, and whether the known leader is still in contact
@@ -14,6 +15,7 @@ mod elections;
 mod membership;
 mod propose;
 mod raft_status;
+mod reads;
 mod step_down;
 mod upkeep;
 
@@ -29,6 +31,7 @@ use tokio::time::Instant;
 use self::batcher::Batcher;
 pub use self::propose::{Committed, NotLeader};
 pub use self::raft_status::{RaftStatus, Replication};
+pub use self::reads::LeaderView;
 use self::upkeep::LogKeeper;
 use super::candidates::Candidates;
 use super::cold_start::ColdStart;
@@ -39,7 +42,7 @@ use super::lease::lease;
 use super::log::{LogStore, Member};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, Start};
-use super::network::{Network, QuorumLoss};
+use super::network::{Confirmations, Network, QuorumLoss};
 use super::retention::LogGrowth;
 use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
@@ -95,6 +98,7 @@ pub struct Consensus {
     election_max: Duration,
     /// See [`lease`].
     lease: Duration,
+    confirmations: Opaque<Confirmations>,
     contact: Contact,
     pub(super) peers: Opaque<Arc<Peers>>,
     followers: Arc<Followers>,
@@ -156,6 +160,7 @@ impl Consensus {
             candidates: candidates.clone(),
             snapshots: SnapshotSender { store: store.clone(), transfers: transfers.clone() },
         };
+        let confirmations = Opaque::new(Confirmations::new(network.clone()));
         let (applied_sender, applied) = watch::channel(0);
         let (committed_sender, committed) = watch::channel(0);
         let unapplied = Unapplied::new(log.clone(), peers.environment().blocking.clone(), committed, applied.clone());
@@ -193,6 +198,7 @@ impl Consensus {
             election_min: settings.election_min,
             election_max: settings.election_max,
             lease: lease(settings.heartbeat, settings.election_min),
+            confirmations,
             contact: Contact::default(),
             promised_until: Instant::now() + promised,
         });
@@ -299,6 +305,7 @@ impl Consensus {
         if let Err(e) = self.raft.try_shutdown().await {
             tracing::warn!(error = %e, "Raft did not stop cleanly");
         }
+        self.confirmations.close();
         if let Err(e) = self.log.drain().await {
             tracing::debug!(error = %e, "the log has failed before the shutdown");
         }

@@ -1,17 +1,17 @@
-//! Proposals and read indexes.
+//! Proposals.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardToLeader, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
-use openraft::{LinearizerOption, ReadPolicy};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::batcher::Submission;
 use super::{Consensus, KIB};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -19,7 +19,6 @@ use crate::probes::probe;
 use crate::raft::log::{Member, Proposal};
 use crate::raft::types::TypeConfig;
 use crate::state::Outcome;
-use crate::sys::fatal::FatalError;
 use crate::sys::task;
 
 const MAX_SMALL_BYTES: usize = 64 << 10;
@@ -57,7 +56,8 @@ impl From<ForwardToLeader<TypeConfig>> for NotLeader {
 
 impl Consensus {
     /// Proposes a stamped command here, on the leader. Calls `on_ordered` once no later proposal can precede it, and
-    /// `on_applied` with the time that `apply` took, even if the caller has stopped waiting.
+    /// `on_applied` with the time that `apply` took, even if the caller has stopped waiting. With a `term`, this node
+    /// counts as the leader only in that term.
     ///
     /// # Errors
     /// The outer error is `busy`, `too_large`, or `timeout` if the outcome is unknown. The inner error means that this node
@@ -65,6 +65,7 @@ impl Consensus {
     pub async fn propose(
         &self,
         command: Bytes,
+        term: Option<u64>,
         limit: Duration,
         on_ordered: impl FnOnce(),
         on_applied: impl FnOnce(Duration) + Send + Unpin + 'static,
@@ -94,7 +95,7 @@ impl Consensus {
         })));
 
         let began = Instant::now();
-        if let Err(e) = self.submit(Proposal(command), responder).await {
+        if let Err(e) = self.submit(Submission { proposal: Proposal(command), responder, term }).await {
             return self.not_leader(RaftError::Fatal(e)).map(Err);
         }
         on_ordered();
@@ -139,27 +140,6 @@ impl Consensus {
 
         let member = |id| Some((id, metrics.membership_config.get_node(&id)?.clone()));
         Err(NotLeader { leader: metrics.current_leader.and_then(member) })
-    }
-
-    /// Returns the index that a linearizable read must wait for. A majority confirms that this node still leads, unless
-    /// `lease` is set and the leader's lease is valid.
-    ///
-    /// # Errors
-    /// The outer error means that no majority responded. The inner error means that this node is not the leader.
-    pub async fn read_index(&self, lease: bool) -> Result<std::result::Result<u64, NotLeader>> {
-        // If the lease has expired, this falls back to a round of heartbeats.
-        let how = if lease { LinearizerOption::new(Some(self.lease), true) } else { ReadPolicy::ReadIndex.into() };
-        let asked = tokio::time::timeout(limits::LEADER_ROUND, self.raft.get_read_linearizer(how)).await;
-        match asked.map_err(|_| Error::no_leader("no majority confirmed the leader in time"))? {
-            Ok(linearizer) => Ok(Ok(linearizer.read_log_id().index())),
-            Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(f))) => Ok(Err(f.into())),
-            Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(e))) => Err(Error::no_leader(format!(
-                "no majority confirmed the leader, only {} of {} voters: see GET /api/cluster, and try again",
-                e.got.len(),
-                self.raft_status().voters().len()
-            ))),
-            Err(RaftError::Fatal(e)) => Err(halted(&self.fault(&e))),
-        }
     }
 
     /// The leader that is sending a snapshot. Until it is installed, this node's membership may lack that leader or have an
@@ -218,8 +198,4 @@ impl<R: Future + Send + Unpin + 'static> Drop for PendingWrite<R> {
             });
         }
     }
-}
-
-fn halted(why: &FatalError) -> Error {
-    Error::unavailable(format!("this node has stopped ({why}): see its log, and use another node"))
 }

@@ -41,7 +41,7 @@ pub(super) use self::codec::content_bytes;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(super) use self::codec::{StoredLogId, StoredPayload, StoredVote};
 pub use self::entry::{Entry, LogId, Member, Vote};
-pub(super) use self::entry::{LEADERSHIP_PREFIX, LeaderId, Proposal, is_leadership};
+pub(super) use self::entry::{LEADERSHIP_PREFIX, LeaderId, Proposal, Term, is_leadership};
 pub(super) use self::files::FileWalBackend;
 pub use self::fsyncs::FsyncTimes;
 use self::fsyncs::Fsyncs;

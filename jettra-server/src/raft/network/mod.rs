@@ -1,6 +1,7 @@
 //! Implements openraft's outgoing calls on [`crate::peers`].
 
 mod commit_notices;
+mod confirmations;
 mod pipeline;
 mod quorum_loss;
 
@@ -24,6 +25,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+pub(super) use self::confirmations::Confirmations;
 pub(super) use self::quorum_loss::QuorumLoss;
 use super::append_stream::{AppendStream, ENTRIES_TIMEOUT, HEARTBEAT_TIMEOUT};
 use super::batch_limit::BatchLimit;
@@ -42,6 +44,9 @@ use crate::peers::{Peer, PeerError, Peers, Target};
 use crate::probes::probe;
 
 type RpcError = RPCError<TypeConfig>;
+
+/// From this round trip on, several requests share a link. Below it, larger batches save more than a pipeline does.
+pub(super) const LONG_LINK: Duration = Duration::from_millis(8);
 
 /// The pause after a snapshot that failed midway doubles from this value, because every attempt is expensive.
 const MIN_SNAPSHOT_PAUSE: Duration = Duration::from_millis(250);

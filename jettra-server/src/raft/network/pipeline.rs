@@ -14,12 +14,10 @@ use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::time::Instant;
 
 use super::commit_notices::CommitNotices;
-use super::{Connection, LogId, RpcError, Sent, TypeConfig};
+use super::{Connection, LONG_LINK, LogId, RpcError, Sent, TypeConfig};
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// Below this round trip, larger batches save more than a pipeline does.
-const LONG_LINK: Duration = Duration::from_millis(8);
 /// The requests with entries that are sent within one round trip.
 const REQUESTS_PER_ROUND_TRIP: u32 = 8;
 /// A slow disk makes responses late, and then batches should grow instead.

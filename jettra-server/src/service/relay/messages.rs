@@ -84,6 +84,7 @@ impl Caller {
             audit: None,
             transaction_tag: None,
             lease: None,
+            term: None,
             bypasses_validation: false,
             models: models.into(),
         };

@@ -2,13 +2,14 @@
 //!
 //! The matching documents are read and their new versions are computed outside the state machine. One command then writes
 //! all of them, on the condition that the same documents still match. After a conflict the update waits for a lease and
-//! starts again.
+//! starts again. On a distant leader, the commit of that command also confirms the read (`Call::term`).
 //! Most updates of a single document need none of this, because `apply` evaluates them (`update_one`).
 
 use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use jettra_client::wire::ErrorCode;
 use tokio::time::Instant;
 
 use super::transactional_update::Statement;
@@ -26,14 +27,16 @@ use crate::service::shared::Service;
 use crate::service::{access, transactions};
 
 use super::update_one;
+use crate::cluster::may_depend_on_data;
 use crate::document::update::UpdateTime;
 use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
+use crate::planted::inject;
 use crate::query::logical::FindProjection;
 use crate::service::budgets::work::{COMMAND_COPIES, MAX_INLINE_DOCUMENT_BYTES, SMALL_WORK_BYTES};
 use crate::state::Image;
-use crate::state::{Command, Op};
+use crate::state::{Command, Op, RULES};
 use crate::sys::memory::Class;
 use crate::transaction::Session;
 
@@ -138,8 +141,27 @@ async fn read_and_propose(
     let context = &mut context.clone();
     let mut retries = Retries::new(service, &db, &col);
     let mut memory_bytes = service.document_memory(&db, &col, UPDATE_COPIES);
+
+    // New rules get their indexes before the command is proposed.
+    if col.as_str() != RULES {
+        operation.set_queued();
+        let term = operation.switch.unless_killed(pin!(service.catch_up_unconfirmed(context))).await?;
+        context.call.term = term;
+    }
+
     loop {
-        match attempt(service, context, (&db, &col), &spec, operation, &mut retries, &mut memory_bytes).await {
+        let done = attempt(service, context, (&db, &col), &spec, operation, &mut retries, &mut memory_bytes).await;
+        context.call.term = None;
+
+        match done {
+            Err(error) if error.has_cause(Cause::NeedsRestart) && error.code() == ErrorCode::Timeout => {
+                // The command may have been committed. After the barrier, its key has the outcome if it was.
+                service.wait_until_readable(context).await.map_err(Error::after_write)?;
+                match earlier_result(service, context).await? {
+                    Some(result) => return Ok(result),
+                    None => continue,
+                }
+            }
             Err(error) if error.has_cause(Cause::NeedsRestart) => continue,
             Err(error) if error.has_cause(Cause::RevisionMismatch) => operation.set_queued(),
             done => return done,
@@ -203,8 +225,8 @@ async fn attempt(
     memory_bytes: &mut usize,
 ) -> Result<UpdateResult> {
     operation.set_queued();
-    // The barrier of the first attempt makes every later read of this request linearizable.
-    let is_current = retries.has_lease();
+    // An attempt conflicts only after its read was confirmed, which makes every later read of this request linearizable.
+    let is_current = retries.has_lease() || context.call.term.is_some();
     let admission = async {
         if !is_current {
             service.wait_until_readable(context).await?;
@@ -261,6 +283,10 @@ async fn attempt(
         context.discount_search(service, started.elapsed());
     }
 
+    if gathered.as_ref().is_err_and(may_depend_on_data) {
+        confirm_read(service, context, operation).await?;
+    }
+
     let has_match = match &gathered {
         Ok((gathered, _)) => gathered.matched == 1,
         Err(error) => error.has_cause(Cause::RevisionMismatch),
@@ -279,11 +305,14 @@ async fn attempt(
     };
     // An idempotent request goes through the log even without writes, because an earlier attempt may have had matches.
     if writes.is_empty() && key.is_none() {
+        inject!(SkipBarrierWithoutMatch => context.call.term.take_if(|_| matched == 0));
+        confirm_read(service, context, operation).await?;
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
         return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
     operation.set_committing();
     if spec.may_slice && (has_more || spec.after.is_some()) && search.is_none() && !retries.has_lease() {
+        confirm_read(service, context, operation).await?;
         // The statement is not atomic, so the unchanged documents need no checks.
         writes.truncate(positions.len());
         rules::prepare_new(service, &context.call, &writes).await?;
@@ -316,6 +345,13 @@ async fn attempt(
     let is_retry = done.outcome.replayed;
     let result = UpdateResult::of_outcome(done.outcome, done.index)?;
     Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, ..result } })
+}
+
+/// Confirms the read of an attempt that proposes no command, unless a barrier has preceded it.
+async fn confirm_read(service: &Service, context: &mut Context, operation: &Tracked) -> Result<()> {
+    let Some(term) = context.call.term.take() else { return Ok(()) };
+    let confirmed = service.cluster.confirm_term(&context.call, term).boxed();
+    operation.switch.unless_killed(pin!(confirmed)).await
 }
 
 fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> Budget {

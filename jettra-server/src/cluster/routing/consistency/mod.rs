@@ -2,8 +2,9 @@
 //!
 //! For a linearizable read, a node asks the leader for the commit index, waits until it has applied that index, and responds from
 //! its own state. Concurrent reads share one request: see `rounds`. A read of known documents waits only for the entries that
-//! can change them: see `skipping`.
+//! can change them: see `skipping`. On long links, the commit of an update confirms its read: see `deferred`.
 
+mod deferred;
 mod lag;
 mod progress;
 mod rounds;
@@ -16,7 +17,9 @@ use std::time::Duration;
 use jettra_client::wire::ErrorCode;
 use tokio::time::Instant;
 
-use self::rounds::ReadRounds;
+pub use self::deferred::may_depend_on_data;
+pub(super) use self::deferred::term_ended;
+use self::rounds::{ReadRounds, Round};
 pub use self::skipping::Reach;
 use self::skipping::wait_until_reflected;
 use super::call::Call;
@@ -225,9 +228,7 @@ impl ReadBarrier {
         }
 
         let applied = consensus.applied_index();
-        let message = format!(
-            "this node has applied index {applied} of {index} and did not catch up in time: try again, or use another node"
-        );
+        let message = not_applied(applied, index);
         // Clients avoid a node that reports no leader, which is right for a follower that lags for this long.
         let is_lagging = consensus.standing().0 != ServerState::Leader
             && confirmed.elapsed() >= self.local.options().raft.election_min;
@@ -242,12 +243,14 @@ impl ReadBarrier {
         // forwarding, which applies to requests and not to the confirmation of the leader.
         let round = move || {
             let node = node.clone();
-            async move {
+            let latency = node.local.lifecycle.running().and_then(|consensus| consensus.long_read_latency());
+            let index = async move {
                 let requested = Instant::now();
                 let index = node.ask_read_index(&Call::internal(limits::READ_INDEX_TIMEOUT), lease).await?;
                 node.confirmation.record(index, requested);
                 Ok(index)
-            }
+            };
+            Round { index, latency }
         };
         let rounds = if lease { &self.leased } else { &self.confirmed };
         rounds.join(round).await
@@ -272,6 +275,12 @@ fn check_populated(consensus: &Consensus) -> Result<()> {
         return Ok(());
     }
     Err(Error::unavailable("this node has not received the cluster's data yet: try again, or use another node"))
+}
+
+fn not_applied(applied: u64, index: u64) -> String {
+    format!(
+        "this node has applied index {applied} of {index} and did not catch up in time: try again, or use another node"
+    )
 }
 
 fn unconfirmed() -> Error {
