@@ -4,8 +4,10 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 
 use axum::http::HeaderMap;
+use axum::http::header::{IF_MATCH, IF_NONE_MATCH};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
@@ -20,6 +22,9 @@ const READ_PARAMETERS: [&str; 3] = ["consistency", "min_index", "max_lag"];
 
 /// A cache buster. It has no effect, but the hashes of releases before 0.6.0 cover it.
 const CACHE_BUSTER: &str = "_";
+
+/// Room for the usual request line.
+const HEAD_BYTES: usize = 128;
 
 /// The parts of a request that identify it.
 #[derive(Clone)]
@@ -47,7 +52,7 @@ impl Fingerprint<'_> {
     /// The hash for an `Idempotency-Key`.
     pub fn for_key(self) -> String {
         let mut hasher = Sha256::new();
-        self.write_head(|bytes| hasher.update(bytes));
+        hasher.update(self.head());
         hasher.update(self.body);
         to_hex(&hasher.finalize()[..16])
     }
@@ -57,26 +62,40 @@ impl Fingerprint<'_> {
         self.parameters.retain(|(name, _)| !READ_PARAMETERS.contains(name));
 
         let mut hasher = blake3::Hasher::new();
-        self.write_head(|bytes| {
-            hasher.update(bytes);
-        });
+        hasher.update(&self.head());
         hasher.update(&self.body_without_password());
         to_hex(&hasher.finalize().as_bytes()[..8])
     }
 
-    fn write_head(&self, mut write: impl FnMut(&[u8])) {
-        debug_assert!(self.parameters.is_sorted());
-        let parameters: Vec<_> =
-            self.parameters.iter().filter(|(name, _)| !ATTEMPT_PARAMETERS.contains(name)).collect();
+    /// The input of a hash before the body.
+    fn head(&self) -> Vec<u8> {
+        let mut head = Vec::with_capacity(HEAD_BYTES);
+        for part in [self.method, self.path, &self.parameter_list()] {
+            head.extend_from_slice(&(part.len() as u64).to_be_bytes());
+            head.extend_from_slice(part.as_bytes());
+        }
+        for name in [IF_MATCH, IF_NONE_MATCH] {
+            head.extend_from_slice(self.headers.get(&name).map_or(b"-".as_slice(), |value| value.as_bytes()));
+            head.push(0);
+        }
+        head
+    }
 
-        for part in [self.method, self.path, &format!("{parameters:?}")] {
-            write(&(part.len() as u64).to_be_bytes());
-            write(part.as_bytes());
+    /// The parameters as `Debug` formats a list of pairs.
+    fn parameter_list(&self) -> String {
+        debug_assert!(self.parameters.is_sorted());
+        let mut list = String::with_capacity(HEAD_BYTES);
+
+        list.push('[');
+        for (name, value) in self.parameters.iter().filter(|(name, _)| !ATTEMPT_PARAMETERS.contains(name)) {
+            list.push_str(if list.len() > 1 { ", (" } else { "(" });
+            push_quoted(&mut list, name);
+            list.push_str(", ");
+            push_quoted(&mut list, value);
+            list.push(')');
         }
-        for name in ["if-match", "if-none-match"] {
-            write(self.headers.get(name).map_or(b"-".as_slice(), |value| value.as_bytes()));
-            write(&[0]);
-        }
+        list.push(']');
+        list
     }
 
     /// A fast hash of a password in the log would be much easier to guess from than the user's password hash.
@@ -94,6 +113,17 @@ impl Fingerprint<'_> {
             }
             _ => Cow::Borrowed(self.body),
         }
+    }
+}
+
+/// Appends text as `Debug` formats it. The formatter is slow, so it is used only if an escape may be needed.
+fn push_quoted(out: &mut String, text: &str) {
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\') {
+        out.push('"');
+        out.push_str(text);
+        out.push('"');
+    } else {
+        write!(out, "{text:?}").ok();
     }
 }
 
@@ -119,6 +149,22 @@ mod tests {
     fn the_stored_hash_of_a_numbered_request_does_not_change() {
         let input = b"\0\0\0\0\0\0\0\x04POST\0\0\0\0\0\0\0\x08/api/doc\0\0\0\0\0\0\0\x0d[(\"db\", \"d\")]-\0-\0{}";
         assert_eq!(hash("/api/doc", "{}"), blake3::hash(input).to_string()[..16]);
+    }
+
+    #[test]
+    fn parameters_are_hashed_in_their_debug_form() {
+        let headers = &HeaderMap::new();
+        for character in (0..=0x301).filter_map(char::from_u32) {
+            let value = format!("a{character}");
+            for count in 0..3 {
+                let parameters = vec![("id", value.as_str()); count];
+                let expected = format!("{parameters:?}");
+                assert_eq!(
+                    Fingerprint { method: "", path: "", parameters, headers, body: b"" }.parameter_list(),
+                    expected
+                );
+            }
+        }
     }
 
     #[test]

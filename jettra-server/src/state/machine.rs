@@ -17,7 +17,7 @@ use super::model::{
 };
 use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
-use super::stage::{DigestCache, ExpirySchedule, Gaps, ScanCache, Stage};
+use super::stage::{DigestCache, ExpirySchedule, Gaps, QueueFront, ScanCache, Stage};
 use super::timeline::Timeline;
 use super::vectors::VectorCache;
 use super::view::View;
@@ -65,7 +65,7 @@ struct Inner {
     /// The progress of the scrub.
     scrub: Mutex<ScrubTrackers>,
     /// See [`Stage::queue_fronts`].
-    queue_fronts: Mutex<BTreeMap<CollectionId, String>>,
+    queue_fronts: Mutex<BTreeMap<CollectionId, QueueFront>>,
     /// See [`Stage::expiry_cursors`]. A run holds it until the store and the view have its writes.
     expiry_cursors: Mutex<ExpirySchedule>,
     /// See [`Stage::gaps`]; taken after `writer`.

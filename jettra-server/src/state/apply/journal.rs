@@ -92,7 +92,7 @@ pub(super) fn trim(stage: &mut Stage<'_>, collection: CollectionId, bounds: &Bou
 fn oldest(stage: &mut Stage<'_>, collection: CollectionId) -> Result<Option<(String, u64)>, Halt> {
     let end = keys::current_end(collection);
     loop {
-        let from = keys::current(collection, stage.queue_fronts.get(&collection).map_or("", String::as_str));
+        let from = stage.before_front(collection);
         let Some((key, value)) = stage.first(&from, &end, Order::Ascending)? else { return Ok(None) };
         let id = keys::current_id(&key).ok_or_else(|| Halt::damage("the key of an event"))?.to_owned();
         let envelope = Envelope::decode(&value)?;

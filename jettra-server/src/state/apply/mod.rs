@@ -35,6 +35,7 @@ mod rules;
 pub(super) mod salvage;
 mod schema_events;
 mod sequence;
+mod session_record;
 mod size_limits;
 mod users;
 mod window_lock;

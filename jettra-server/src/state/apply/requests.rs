@@ -10,12 +10,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::run_for;
+use super::session_record::{SessionRecord, StoredRequest};
+use crate::document::json;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, KeyRejection};
 use crate::feature;
 use crate::probes::probe;
 use crate::state::command::{Head, Op, RequestKey};
-use crate::state::model::{Envelope, Halt, Outcome, Settings, User, system};
+use crate::state::model::{Envelope, Halt, Outcome, Settings, Stats, User, system};
 use crate::state::stage::{Queue, Stage};
 use crate::storage::keys::CollectionId;
 
@@ -33,26 +35,40 @@ struct RequestDoc {
     outcome: Box<RawValue>,
 }
 
-/// A document of `_sessions`.
-#[derive(Serialize, Deserialize)]
-struct SessionDoc {
-    #[serde(rename = "_id")]
+/// A record as it was before the command of its request ran.
+struct Loaded {
+    collection: CollectionId,
     id: String,
-    acked: u64,
-    /// The outcomes of the requests above `acked`, in sequence order.
-    outcomes: Vec<Numbered>,
-    /// Whether the session is not in the eviction queue yet.
-    #[serde(skip)]
-    is_new: bool,
+    /// The newest version, which may be a tombstone or have expired.
+    newest: Option<Envelope>,
+    /// The statistics of the collection, which any write to it changes.
+    stats: Stats,
 }
 
-#[derive(Serialize, Deserialize)]
-struct Numbered {
-    sequence: u64,
-    /// The hash of the request, from [`feature::SESSION_HASHES`] on.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    hash: String,
-    outcome: Box<RawValue>,
+impl Loaded {
+    fn read(stage: &Stage<'_>, collection: CollectionId, id: String) -> Result<Loaded, Halt> {
+        Ok(Loaded { collection, newest: stage.envelope(collection, &id)?, stats: stage.stats(collection), id })
+    }
+
+    fn live(&self) -> Option<&Envelope> {
+        self.newest.as_ref().filter(|record| record.body().is_some())
+    }
+
+    /// Saves its next version, and evicts other records that are due.
+    fn save(&self, stage: &mut Stage<'_>, queue: &Queue, body: Bytes) -> Result<(), Halt> {
+        debug_assert_eq!(queue.records, self.collection);
+
+        // Of all commands, only an erasure writes such records.
+        if stage.stats(self.collection) == self.stats {
+            stage.replace(self.collection, &self.id, self.newest.as_ref(), body)?;
+        } else {
+            stage.save(self.collection, &self.id, body)?;
+        }
+        if self.live().is_none() {
+            stage.enqueue(queue, &self.id)?;
+        }
+        stage.sweep(queue, |record, now_ms| has_expired(record, queue.at_least_ms, now_ms))
+    }
 }
 
 /// The hash of a request whose outcome has its own record.
@@ -129,11 +145,12 @@ pub(in crate::state) fn outcome_of(
         }
     };
     if let Some((rev, body)) = read(system::SESSIONS, principal, session, settings.session_ms)? {
-        let doc: SessionDoc = system::parse(&body, "a session's record")?;
-        if let Err(rejection) = doc.check(sequence, 0).and_then(|()| doc.check_reuse(sequence, hash)) {
+        let record = SessionRecord::parse(&body)?;
+        let known = record.get(sequence)?;
+        if let Err(rejection) = check_number(&record, sequence, 0).and_then(|()| check_reuse(known.as_ref(), hash)) {
             return Ok(Some(Outcome::of(rev, Err(rejection))));
         }
-        if let Some(known) = doc.outcomes.iter().find(|known| step.is_none() && known.sequence == sequence) {
+        if let Some(known) = known.filter(|_| step.is_none()) {
             return replay(&known.outcome).map(Some);
         }
     }
@@ -150,8 +167,8 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
         max_count: settings.max_requests.min(stage.tunables().max_requests),
         max_bytes: settings.max_request_bytes,
     };
-    let known = stage.live(queue.records, &id)?;
-    let is_new = known.is_none();
+    let loaded = Loaded::read(stage, queue.records, id)?;
+    let known = loaded.live();
     #[cfg(feature = "planted-bugs")]
     let known = known.filter(|record| record.rev >= stage.meta.forgotten_before);
     if let Some(record) = known.filter(|record| !has_expired(record, ttl_ms, stage.present_ms())) {
@@ -168,12 +185,8 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
         return Ok(outcome);
     }
     let (RequestHash::OfKey(hash) | RequestHash::OfStep(hash)) = hash;
-    let doc = RequestDoc { id, hash: hash.to_owned(), outcome: raw(&outcome)? };
-    stage.save(queue.records, &doc.id, body(&doc)?)?;
-    if is_new {
-        stage.enqueue(&queue, &doc.id)?;
-    }
-    stage.sweep(&queue, |record, now_ms| has_expired(record, ttl_ms, now_ms))?;
+    let doc = RequestDoc { id: loaded.id.clone(), hash: hash.to_owned(), outcome: raw(&outcome)? };
+    loaded.save(stage, &queue, body(&doc)?)?;
     Ok(outcome)
 }
 
@@ -185,27 +198,28 @@ fn by_session(
     head: &Head,
     op: &Op,
 ) -> Result<Outcome, Halt> {
-    let mut doc = match SessionDoc::load(stage, id)? {
-        Ok(doc) => doc,
+    let loaded = Loaded::read(stage, system::SESSIONS, id)?;
+    let mut record = match session_of(stage, &loaded)? {
+        Ok(record) => record,
         Err(deferred) => return Ok(Outcome::of(stage.rev, Err(deferred))),
     };
-    if let Err(reused) = doc.check_reuse(sequence, hash) {
+    let known = record.get(sequence)?;
+    if let Err(reused) = check_reuse(known.as_ref(), hash) {
         return Ok(Outcome::of(stage.rev, Err(reused)));
     }
-    if let Ok(at) = doc.outcomes.binary_search_by_key(&sequence, |known| known.sequence) {
+    if let Some(known) = known {
         probe!(SessionReplayed);
-        return replay(&doc.outcomes[at].outcome);
+        return replay(&known.outcome);
     }
-    if let Err(superseded) = doc.check(sequence, acked) {
+    if let Err(superseded) = check_number(&record, sequence, acked) {
         return Ok(Outcome::of(stage.rev, Err(superseded)));
     }
-    doc.acknowledge(acked);
+    record.acknowledge(acked);
     let max_outcomes = stage.core.settings.max_session_outcomes as usize;
-    if doc.outcomes.len() >= max_outcomes {
+    if record.count() >= max_outcomes {
         return Ok(Outcome::of(stage.rev, Err(KeyRejection::session_full(max_outcomes))));
     }
-    let bytes: usize = doc.outcomes.iter().map(|known| known.outcome.get().len()).sum();
-    if bytes > MAX_OUTCOME_BYTES && stage.core.feature_level >= feature::REQUESTS {
+    if stage.core.feature_level >= feature::REQUESTS && record.exceeds(MAX_OUTCOME_BYTES)? {
         let message = format!(
             "the session has answers of more than {} MiB that were not acknowledged: try again with a higher acknowledged number",
             MAX_OUTCOME_BYTES >> 20
@@ -217,9 +231,8 @@ fn by_session(
     if !is_decided {
         return Ok(outcome);
     }
-    let at = doc.outcomes.partition_point(|known| known.sequence < sequence);
-    doc.outcomes.insert(at, Numbered { sequence, hash: hash.to_owned(), outcome: raw(&outcome)? });
-    doc.save(stage)?;
+    record.insert(sequence, hash, &outcome)?;
+    save_session(stage, &loaded, &record)?;
     Ok(outcome)
 }
 
@@ -231,77 +244,65 @@ fn by_step(
     head: &Head,
     op: &Op,
 ) -> Result<Outcome, Halt> {
-    let mut doc = match SessionDoc::load(stage, session)?.and_then(|doc| doc.check(sequence, acked).map(|()| doc)) {
-        Ok(doc) => doc,
+    let loaded = Loaded::read(stage, system::SESSIONS, session)?;
+    let checked =
+        session_of(stage, &loaded)?.and_then(|record| check_number(&record, sequence, acked).map(|()| record));
+    let mut record = match checked {
+        Ok(record) => record,
         Err(error) => return Ok(Outcome::of(stage.rev, Err(error))),
     };
-    if let Err(reused) = doc.check_reuse(sequence, hash) {
+    if let Err(reused) = check_reuse(record.get(sequence)?.as_ref(), hash) {
         return Ok(Outcome::of(stage.rev, Err(reused)));
     }
 
     let outcome = by_key(stage, id, RequestHash::OfStep(hash), head, op)?;
     probe!(StepReplayed if outcome.replayed);
     // The first operation of the request may have failed before it reached the log.
-    if acked > doc.acked {
-        doc.acknowledge(acked);
-        doc.save(stage)?;
+    if acked > record.acked() {
+        record.acknowledge(acked);
+        save_session(stage, &loaded, &record)?;
     }
     Ok(outcome)
 }
 
-impl SessionDoc {
-    /// Reads the record of a session, or starts an empty one. The inner error is that of the step budget.
-    fn load(stage: &Stage<'_>, id: String) -> Result<Result<SessionDoc, Error>, Halt> {
-        let known = stage.live(system::SESSIONS, &id)?;
-        let is_new = known.is_none();
-        // The record is parsed and written again.
-        let steps = known.as_ref().and_then(Envelope::body).map_or(0, |body| 4 * body.len() as u64);
-        if let Err(deferred) = stage.budget.charge(steps) {
-            return Ok(Err(deferred));
-        }
-        Ok(Ok(match known.filter(|record| !has_expired(record, stage.core.settings.session_ms, stage.present_ms())) {
-            Some(record) => system::parse(record.body().map_or(&[], |body| body), "a session's record")?,
-            None => SessionDoc { id, acked: 0, outcomes: Vec::new(), is_new },
-        }))
+/// Parses the record of a session, or starts an empty one. The inner error is that of the step budget.
+fn session_of<'a>(stage: &Stage<'_>, loaded: &'a Loaded) -> Result<Result<SessionRecord<'a>, Error>, Halt> {
+    // The record is parsed and written again.
+    let steps = loaded.live().and_then(Envelope::body).map_or(0, |body| 4 * body.len() as u64);
+    if let Err(deferred) = stage.budget.charge(steps) {
+        return Ok(Err(deferred));
     }
 
-    /// Rejects a number that the session, or the request itself, has acknowledged.
-    fn check(&self, sequence: u64, acked: u64) -> Result<(), Error> {
-        let acked = self.acked.max(acked);
-        if sequence <= acked { Err(KeyRejection::superseded(sequence, acked)) } else { Ok(()) }
+    let known = loaded.live().filter(|record| !has_expired(record, stage.core.settings.session_ms, stage.present_ms()));
+    match known.and_then(Envelope::body) {
+        Some(body) => SessionRecord::parse(body).map(Ok),
+        None => Ok(Ok(SessionRecord::default())),
     }
+}
 
-    /// Rejects a number that has the outcome of another request.
-    fn check_reuse(&self, sequence: u64, hash: &str) -> Result<(), Error> {
-        match self.outcomes.iter().find(|known| known.sequence == sequence) {
-            Some(first) if RequestKey::is_other_request(&first.hash, hash) => Err(KeyRejection::reused_number()),
-            _ => Ok(()),
-        }
+/// Rejects a number that the session, or the request itself, has acknowledged.
+fn check_number(record: &SessionRecord<'_>, sequence: u64, acked: u64) -> Result<(), Error> {
+    let acked = record.acked().max(acked);
+    if sequence <= acked { Err(KeyRejection::superseded(sequence, acked)) } else { Ok(()) }
+}
+
+/// Rejects a request whose number has the outcome of another request.
+fn check_reuse(known: Option<&StoredRequest>, hash: &str) -> Result<(), Error> {
+    match known.and_then(|first| first.hash.as_deref()) {
+        Some(first) if RequestKey::is_other_request(first, hash) => Err(KeyRejection::reused_number()),
+        _ => Ok(()),
     }
+}
 
-    fn acknowledge(&mut self, acked: u64) {
-        self.acked = self.acked.max(acked);
-        self.outcomes.retain(|known| known.sequence > self.acked);
-    }
-
-    fn save(&self, stage: &mut Stage<'_>) -> Result<(), Halt> {
-        debug_assert!(self.outcomes.iter().all(|known| known.sequence > self.acked));
-
-        let ttl_ms = stage.core.settings.session_ms;
-        let queue = Queue {
-            records: system::SESSIONS,
-            order: system::SESSION_ORDER,
-            at_least_ms: ttl_ms,
-            max_count: stage.core.settings.max_sessions,
-            max_bytes: u64::MAX,
-        };
-        stage.save(queue.records, &self.id, body(self)?)?;
-        if self.is_new {
-            stage.enqueue(&queue, &self.id)?;
-        }
-        stage.sweep(&queue, |record, now_ms| has_expired(record, ttl_ms, now_ms))?;
-        Ok(())
-    }
+fn save_session(stage: &mut Stage<'_>, loaded: &Loaded, record: &SessionRecord<'_>) -> Result<(), Halt> {
+    let queue = Queue {
+        records: system::SESSIONS,
+        order: system::SESSION_ORDER,
+        at_least_ms: stage.core.settings.session_ms,
+        max_count: stage.core.settings.max_sessions,
+        max_bytes: u64::MAX,
+    };
+    loaded.save(stage, &queue, record.encode(&loaded.id)?)
 }
 
 /// Edits the outcomes in a record of `_requests` or `_sessions`. `edit` returns whether it has changed one.
@@ -343,12 +344,12 @@ pub(in crate::state) fn redacted(
         let mut doc: RequestDoc = system::parse(record, "a request's record")?;
         return redact(&mut doc.outcome)?.then(|| body(&doc)).transpose();
     }
-    let mut doc: SessionDoc = system::parse(record, "a session's record")?;
-    let mut is_changed = false;
-    for known in &mut doc.outcomes {
-        is_changed |= redact(&mut known.outcome)?;
+    let mut session = SessionRecord::parse(record)?;
+    if !session.change_outcomes(redact)? {
+        return Ok(None);
     }
-    is_changed.then(|| body(&doc)).transpose()
+    let id = json::member(record, "_id").and_then(json::unquote);
+    session.encode(&id.ok_or_else(|| Halt::damage("a session's record has no id"))?).map(Some)
 }
 
 fn has_expired(record: &Envelope, ttl_ms: u64, now_ms: u64) -> bool {

@@ -41,7 +41,7 @@ pub use expiry::{ExpirySchedule, expiry_key};
 pub use gaps::Gaps;
 pub use index::NewEntry;
 pub use memory::{EntryMemory, WRITE_BYTES};
-pub use queue::Queue;
+pub use queue::{Queue, QueueFront};
 pub use scan_cache::ScanCache;
 
 /// The byte limit of the change log, per revision of `maxChangeRevisions`.
@@ -122,8 +122,8 @@ pub struct Stage<'a> {
     /// The scrub's progress, which writes to already scrubbed documents must update.
     pub scrub: ScrubTrackers,
     scrub_before: ScrubTrackers,
-    /// The last entry that was removed from each queue. A search starts there to skip the engine's tombstones.
-    pub queue_fronts: BTreeMap<CollectionId, String>,
+    /// The known front of each queue, by the collection with its order.
+    pub queue_fronts: BTreeMap<CollectionId, QueueFront>,
     /// The first entry of each expiry index that may be live. A search starts there to skip dead entries.
     pub expiry_cursors: ExpirySchedule,
     /// Stretches of indexes that are known to have no live entry.
@@ -140,7 +140,7 @@ pub struct Stage<'a> {
     /// The keys that the current command has added to `highest_ids`.
     created_collections: Vec<CollectionId>,
     /// `queue_fronts` at the savepoint, if it has changed since.
-    queue_fronts_before: Option<BTreeMap<CollectionId, String>>,
+    queue_fronts_before: Option<BTreeMap<CollectionId, QueueFront>>,
 }
 
 /// Update descriptions that are larger than their documents, below [`crate::feature::SIZE_LIMITS`].
@@ -359,12 +359,6 @@ impl<'a> Stage<'a> {
             self.highest_ids.insert(collection, String::new());
             self.created_collections.push(collection);
         }
-    }
-
-    /// Records that the queue `order` is empty up to and including `entry`.
-    pub fn advance_front(&mut self, order: CollectionId, entry: String) {
-        self.queue_fronts_before.get_or_insert_with(|| self.queue_fronts.clone());
-        self.queue_fronts.insert(order, entry);
     }
 
     /// Cluster time.

@@ -25,6 +25,15 @@ pub struct Queue {
     pub max_bytes: u64,
 }
 
+/// The start of a queue. It is local to the node and affects only speed.
+#[derive(Debug, Clone, Default)]
+pub struct QueueFront {
+    /// The last entry that was removed. A search starts there to skip the engine's tombstones.
+    removed: String,
+    /// The time of the first entry, once a sweep has found it. Until that entry is due, a sweep needs no search.
+    since_ms: Option<u64>,
+}
+
 /// The entries that one sweep examines.
 const MAX_SWEEP_STEPS: u32 = 16;
 /// The entries that one sweep examines while the queue exceeds a limit.
@@ -57,8 +66,15 @@ impl Stage<'_> {
             if step > most && (!too_many || is_bounded) {
                 break;
             }
+
+            let now_ms = self.now_ms();
+            let must_wait = |since_ms: u64| !too_many && since_ms.saturating_add(queue.at_least_ms) > now_ms;
+            if self.queue_fronts.get(&queue.order).and_then(|front| front.since_ms).is_some_and(must_wait) {
+                break;
+            }
             let Some((entry, since_ms, record)) = self.front(queue.order)? else { break };
-            if !too_many && since_ms.saturating_add(queue.at_least_ms) > self.now_ms() {
+            if must_wait(since_ms) {
+                self.front_mut(queue.order).since_ms = Some(since_ms);
                 break;
             }
             self.remove(queue.order, &entry)?;
@@ -84,11 +100,27 @@ impl Stage<'_> {
         Ok(())
     }
 
+    /// Records that the queue `order` is empty up to and including `entry`. Every removal must be followed by this.
+    pub fn advance_front(&mut self, order: CollectionId, entry: String) {
+        *self.front_mut(order) = QueueFront { removed: entry, since_ms: None };
+    }
+
+    /// A key that precedes every entry of the queue `order`.
+    pub fn before_front(&self, order: CollectionId) -> Vec<u8> {
+        keys::current(order, self.queue_fronts.get(&order).map_or("", |front| &front.removed))
+    }
+
+    /// Changes to the result are undone if the command is discarded.
+    fn front_mut(&mut self, order: CollectionId) -> &mut QueueFront {
+        self.queue_fronts_before.get_or_insert_with(|| self.queue_fronts.clone());
+        self.queue_fronts.entry(order).or_default()
+    }
+
     /// The id, enqueue time and record id of the first entry.
     fn front(&mut self, order: CollectionId) -> Result<Option<(String, u64, String)>, Halt> {
         let end = keys::current_end(order);
         loop {
-            let from = keys::current(order, self.queue_fronts.get(&order).map_or("", String::as_str));
+            let from = self.before_front(order);
             let Some((key, value)) = self.first(&from, &end, Order::Ascending)? else { return Ok(None) };
             let id =
                 keys::current_id(&key).ok_or_else(|| Halt::damage("the key of a queue entry is invalid"))?.to_owned();

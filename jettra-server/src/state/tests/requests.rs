@@ -133,6 +133,43 @@ fn a_session_costs_one_record() {
 }
 
 #[test]
+fn a_replica_that_keeps_restarting_evicts_the_same_records() {
+    let mut running = Replica::at_level(feature::LEVEL);
+    let mut restarted = Replica::at_level(feature::LEVEL);
+    let sessions = |replica: &Replica| replica.state.view().stats.get(system::SESSIONS).count;
+    let mut counts = Vec::new();
+
+    for sequence in 1..200_u64 {
+        // One session stays in use, and the others expire. The limits change while the front of each queue is known.
+        let session = if sequence % 3 == 0 { "busy".to_owned() } else { sequence.to_string() };
+        let numbered =
+            RequestKey::Session { principal: "ann".into(), session, sequence, acked: sequence - 1, hash: "h".into() };
+        let save = Op::Write(write("db", "c", save("x", "{}")));
+        let limits = |session_ms, max_sessions| {
+            let settings = Settings { session_ms, request_ms: session_ms, max_sessions, ..Settings::default() };
+            Command::new(Op::SetSettings(settings.to_map()))
+        };
+        let command = match sequence {
+            1 => limits(3_600_000, 1_000),
+            80 => limits(600_000, 1_000),
+            140 => limits(3_600_000, 5),
+            _ if sequence % 5 == 0 => Command { request: key(&sequence.to_string(), "h"), op: save },
+            _ => Command { request: Some(numbered), op: save },
+        };
+
+        running.now_ms += 60_000;
+        restarted = Replica { now_ms: running.now_ms, ..Replica::on(restarted.state.store().clone()) };
+        for replica in [&mut running, &mut restarted] {
+            replica.apply(&command).result.unwrap();
+        }
+        assert_eq!(running.state.view().stats.total(), restarted.state.view().stats.total(), "{sequence}");
+        counts.push(sessions(&running));
+    }
+    assert!((30..36).contains(&counts[78]) && counts[138] < 10 && counts[198] == 5, "{counts:?}");
+    running.state.verify().unwrap();
+}
+
+#[test]
 fn outcomes_travel_as_json() {
     let mut replica = Replica::new();
     let saved = replica.apply(&Command::new(Op::Write(write("db", "c", save("x", "{}")))));
