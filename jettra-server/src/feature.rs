@@ -333,6 +333,8 @@ pub const RETAINED_PASSWORDS: u64 = 13;
 pub const FILE_CLEANUP: u64 = 13;
 /// From this level on, single documents can be erased with their versions, changes and stored results.
 pub const ERASURE: u64 = 13;
+/// From this level on, an update is charged for the values that it reads, and may take more steps on a large document.
+pub const UPDATE_WORK: u64 = 13;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

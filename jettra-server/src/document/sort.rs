@@ -330,6 +330,24 @@ impl ElementOrder {
         }
     }
 
+    /// The number of values in the key of an element.
+    pub fn key_count(&self) -> usize {
+        match self {
+            ElementOrder::Whole { .. } => 1,
+            ElementOrder::By(sort) | ElementOrder::ByValues(sort) => sort.parts.len(),
+        }
+    }
+
+    /// Like [`Self::sort`], but reads each element only once, however often a long one is compared.
+    pub fn sort_by_keys(&self, elements: &mut [Value<'_>], collation: &Collation) {
+        let ElementOrder::Whole { is_descending } = self else { return self.sort(elements, collation) };
+        elements.sort_by_cached_key(|element| {
+            let mut key = Vec::with_capacity(element.len() + 8);
+            collation.push_key(&mut key, Some(element.bytes()), *is_descending, element.model());
+            key
+        });
+    }
+
     /// Sorts elements. Equal ones keep their order.
     pub fn sort(&self, elements: &mut [Value<'_>], collation: &Collation) {
         match self {

@@ -56,6 +56,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Ids in one erasure", Count(size(crate::service::admin::erasure::MAX_ERASED_IDS))),
         ("Stored documents that one write reads or replaces", Bytes(Constant(crate::state::MAX_TOUCHED_BYTES))),
         ("Steps in the [work budget](../guarantees.md#work-limit) of a write", Count(Constant(crate::document::budget::steps::MAX_STEPS))),
+        ("Steps of an [update of one document](../guide/queries.md#updates-of-large-documents) that the log carries as written", Count(Private("state/apply/modify/mod.rs", "MAX_STEPS"))),
         ("Rules in one document of `_rules`", Count(Private("document/validation/rule", "MAX_RULES"))),
         ("Violations that a check of rules reports", Count(Private("service/catalog/violations.rs", "MAX_VIOLATIONS"))),
         ("[Estimated memory](../guarantees.md#size-limits) of the rules of one database", Bytes(Private("state/apply/size_limits.rs", "MAX_DATABASE_RULE_BYTES"))),

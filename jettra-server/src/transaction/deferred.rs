@@ -9,12 +9,14 @@ use crate::document::budget::steps::{MAX_STEPS, StepBudget};
 use crate::document::path::set::PathSet;
 use crate::error::Result;
 use crate::feature;
-use crate::state::{Action, DeferredUpdate, RULES, Write};
+use crate::state::{Action, DeferredUpdate, Edit, RULES, Write};
 
 /// The part of a commit's budget for deferred updates. Further updates are committed as bodies, which cost less.
-const MAX_DEFERRED_STEPS: u64 = MAX_STEPS / 16;
+const MAX_DEFERRED_STEPS: u64 = MAX_STEPS / 8;
 /// Steps for each byte of a document with a deferred update. They limit the stored versions that a transaction retains.
-const RETAINED_BYTE_STEPS: u64 = 8;
+const RETAINED_BYTE_STEPS: u64 = 16;
+/// An update that depends on its whole document is committed as operators only to keep this many bytes out of the log.
+pub(super) const MIN_SPARED_BYTES: usize = 16 << 10;
 
 impl Session {
     /// Whether updates of this collection may be committed as operators.
@@ -76,7 +78,14 @@ impl Session {
             budget.charge(RETAINED_BYTE_STEPS * old.len() as u64).is_ok()
                 && update.apply(old, self.state.feature_level(), &budget).is_ok_and(|result| result == new)
         };
-        let Some(update) = update.filter(is_reproducible) else { return self.document(place, id).map(|_| None) };
+        // A pipeline depends on the whole document.
+        let is_useful = |update: &DeferredUpdate| {
+            !matches!(update, DeferredUpdate::Operators(Edit::Pipeline(_), _))
+                || new.len() >= update.bytes() + MIN_SPARED_BYTES
+        };
+        let Some(update) = update.filter(is_useful).filter(is_reproducible) else {
+            return self.document(place, id).map(|_| None);
+        };
 
         let paths = match &update {
             DeferredUpdate::Patch(patch) => PathSet::of_patch(old.model().value(patch.json())),

@@ -1,6 +1,6 @@
 //! The state of one transaction: its read set, its buffered writes and its commit command.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -220,7 +220,13 @@ impl TransactionState {
     }
 
     fn op(&mut self, since: u64, level: u64) -> Op {
-        let writes = self.writes.to_commit(level, |place, id| self.reads.allows_merge(place, id));
+        // Without a merge the read set has the whole document, so its updates yield exactly the buffered version.
+        let may_repeat = level >= feature::UPDATE_WORK && !self.has_bypassed_validation;
+        let repeated = if may_repeat { self.writes.shorter_as_updates() } else { HashSet::new() };
+        let is_deferred =
+            |place: &Namespace, id: &str| self.reads.allows_merge(place, id) || repeated.contains(&(place, id));
+
+        let writes = self.writes.to_commit(level, is_deferred);
         Op::Commit { since, reads: std::mem::take(&mut self.reads).into_command(), writes }
     }
 }

@@ -3,11 +3,12 @@
 //! Derived data is updated from the write log when a query needs it, so a statement costs time in proportion to what it
 //! reads and to the writes since the last statement, not to the size of the transaction.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
+use super::deferred::MIN_SPARED_BYTES;
 use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
 use super::own_document::OwnDocument;
@@ -233,9 +234,26 @@ impl Writes {
         self.log.iter().map(|write| (&write.place, write.id.as_str(), write.kind.deferred.is_some()))
     }
 
+    /// The documents that have only deferred updates, and whose last version is much longer than those.
+    pub fn shorter_as_updates(&self) -> HashSet<(&Namespace, &str)> {
+        if self.log.iter().all(|write| write.bytes() < MIN_SPARED_BYTES) {
+            return HashSet::new();
+        }
+
+        // The length of the updates, unless a write has none, and that of the last version.
+        let mut lengths: HashMap<_, (Option<usize>, usize)> = HashMap::new();
+        for write in &self.log {
+            let (updates, body) = lengths.entry((&write.place, write.id.as_str())).or_insert((Some(0), 0));
+            *updates = updates.zip(write.kind.deferred.as_ref()).map(|(sum, update)| sum + update.bytes());
+            *body = write.bytes();
+        }
+        lengths.retain(|_, (updates, body)| updates.is_some_and(|updates| *body >= updates + MIN_SPARED_BYTES));
+        lengths.into_keys().collect()
+    }
+
     /// The writes to commit, in order. Those of one document are combined, unless the change feed reports each.
-    /// `allows_merge` selects the documents that are committed as deferred updates.
-    pub fn to_commit(&self, feature_level: u64, allows_merge: impl Fn(&Namespace, &str) -> bool) -> Vec<Write> {
+    /// `is_deferred` selects the documents that are committed as deferred updates.
+    pub fn to_commit(&self, feature_level: u64, is_deferred: impl Fn(&Namespace, &str) -> bool) -> Vec<Write> {
         let mut groups: HashMap<_, Vec<usize>> = HashMap::new();
         for (n, write) in self.log.iter().enumerate() {
             let is_reported = !write.kind.model.is_json() && feature_level >= feature::BSON_EVENTS;
@@ -255,7 +273,7 @@ impl Writes {
                     slot = deletion + 1;
                 }
             }
-            writes.insert(numbers[slot], combined(&parts, allows_merge(place, id)));
+            writes.insert(numbers[slot], combined(&parts, is_deferred(place, id)));
         }
         writes.into_values().flatten().collect()
     }

@@ -49,6 +49,7 @@ mod idle_streams;
 mod insertion_order;
 mod job_claims;
 mod kill_sessions;
+mod large_documents;
 mod large_jobs;
 mod late_copies;
 mod leases;

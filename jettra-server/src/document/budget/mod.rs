@@ -2,8 +2,10 @@
 //!
 //! - [`steps`]: the step budget; `rule_budget`: the budget of validation rules
 //! - `regex_cost`, `metered_pattern`: the cost of regular expressions
+//! - `narrow`: the part of a large document that a computation reads
 
 pub(super) mod metered_pattern;
+pub(crate) mod narrow;
 pub(super) mod regex_cost;
 pub(super) mod rule_budget;
 pub mod steps;

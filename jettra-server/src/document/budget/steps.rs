@@ -19,12 +19,14 @@ pub const MAX_STEPS: u64 = 1 << 32;
 
 /// Steps to encode, sort and compare one value of an index key or a rule.
 pub(in crate::document) const VALUE_STEPS: u64 = 100;
+/// Steps to pass one member of an object, and to look up its name among the wanted ones.
+pub(in crate::document) const MEMBER_STEPS: u64 = 64;
 
 /// The steps that a command has taken. Clones share the count.
 #[derive(Debug, Clone)]
 pub struct StepBudget {
     used: Rc<Cell<u64>>,
-    limit: u64,
+    limit: Cell<u64>,
     /// Beyond this many steps the command is abandoned without a trace, to be applied again on a thread that may block.
     allowance: u64,
 }
@@ -32,7 +34,23 @@ pub struct StepBudget {
 impl StepBudget {
     /// A budget with this limit.
     pub fn new(limit: u64) -> StepBudget {
-        StepBudget { used: Rc::default(), limit, allowance: u64::MAX }
+        StepBudget { used: Rc::default(), limit: Cell::new(limit), allowance: u64::MAX }
+    }
+
+    /// A budget for a part of this command, with its own count. It also ends where this budget would.
+    #[must_use]
+    pub fn part(&self, limit: u64) -> StepBudget {
+        StepBudget { allowance: self.available(), ..StepBudget::new(limit) }
+    }
+
+    /// The steps beyond which a charge fails on every node.
+    pub fn limit(&self) -> u64 {
+        self.limit.get()
+    }
+
+    /// Raises the limit to at least `limit`. A budget that was exceeded stays so, and clones keep their limit.
+    pub fn raise_limit(&self, limit: u64) {
+        self.limit.set(self.limit().max(limit));
     }
 
     /// The budget of a command at a feature level. Below [`feature::APPLY_BUDGET`] steps are counted but not limited.
@@ -48,7 +66,7 @@ impl StepBudget {
     pub fn restart(&mut self, level: u64, allowance: u64) {
         debug_assert_eq!(Rc::strong_count(&self.used), 1, "no clone outlives its command");
         self.used.set(0);
-        self.limit = StepBudget::limit_at(level);
+        self.limit.set(StepBudget::limit_at(level));
         self.allowance = allowance;
     }
 
@@ -58,7 +76,7 @@ impl StepBudget {
     /// `too_large` if they exceed the limit or the allowance.
     pub fn charge(&self, steps: u64) -> Result<()> {
         self.used.set(self.used().saturating_add(steps));
-        if self.used() <= self.limit.min(self.allowance) { Ok(()) } else { Err(self.exhaust()) }
+        if self.used() <= self.limit().min(self.allowance) { Ok(()) } else { Err(self.exhaust()) }
     }
 
     /// Precedes slow work that is not counted because only this node has to do it.
@@ -76,7 +94,7 @@ impl StepBudget {
             "checking rules and updating indexes for this request exceeds the work limit of one write: write fewer or smaller \
              documents at once, or simplify or drop the rules and indexes of the collection",
         )
-        .with("limit", self.limit)
+        .with("limit", self.limit())
     }
 
     /// The steps charged so far.
@@ -86,7 +104,7 @@ impl StepBudget {
 
     /// The steps that can still be charged.
     pub fn available(&self) -> u64 {
-        match self.limit.min(self.allowance) {
+        match self.limit().min(self.allowance) {
             u64::MAX => u64::MAX,
             cap => cap.saturating_sub(self.used()),
         }

@@ -10,6 +10,13 @@ impl Expression {
     pub fn add_inputs(&self, fields: &mut FieldSet) {
         self.node.add_inputs(fields);
     }
+
+    /// The top-level fields that it reads.
+    pub(crate) fn inputs(&self) -> FieldSet {
+        let mut fields = FieldSet::EMPTY;
+        self.add_inputs(&mut fields);
+        fields
+    }
 }
 
 impl Node {

@@ -52,6 +52,11 @@ impl<'a> Positions<'a> {
         })
     }
 
+    /// The steps of [`Positions::find`]. Parallel arrays are searched only once, at no more than the filter's own cost.
+    pub fn steps(&self, path: &str, array: Value<'_>) -> u64 {
+        self.filter.position_steps(path, array)
+    }
+
     /// `None` if the filter has no condition on the elements.
     fn in_array(&self, path: &str, array: Value<'_>) -> Result<Option<usize>> {
         let choices = self.choices(path)?;

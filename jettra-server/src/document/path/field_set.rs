@@ -1,4 +1,6 @@
 //! The top-level fields that a computation reads, and their extraction in one pass.
+//!
+//! The steps that `apply` charges on a large document depend on these sets (`budget/narrow.rs`).
 
 use super::Path;
 use crate::document::json::{Fields, is_same_key, plain_field};

@@ -275,21 +275,23 @@ impl Shape {
 
     /// Like [`Shape::apply`] for a shape from [`Shape::setting`]. An empty value is missing.
     pub fn apply_all(&self, document: &[u8], given: &[&[u8]], at: &str) -> Result<Bytes> {
-        self.write_document(Source { document, given, at, budget: None })
+        self.write_document(document, Source { document, given, at, budget: None })
     }
 
-    /// Like [`Shape::apply`] for a stage of an update, which has a budget inside `apply`.
+    /// Like [`Shape::apply`] for a stage of an update inside `apply`. Its expressions read `operands` instead of
+    /// `document`; see [`Shape::expression_inputs`].
     pub(in crate::document) fn apply_within(
         &self,
         document: &[u8],
+        operands: &[u8],
         at: &str,
-        budget: Option<&StepBudget>,
+        budget: &StepBudget,
     ) -> Result<Bytes> {
-        self.write_document(Source { document, given: &[], at, budget })
+        self.write_document(document, Source { document: operands, given: &[], at, budget: Some(budget) })
     }
 
-    fn write_document(&self, source: Source<'_>) -> Result<Bytes> {
-        let Source { document, given, at, .. } = source;
+    fn write_document(&self, document: &[u8], source: Source<'_>) -> Result<Bytes> {
+        let Source { given, at, .. } = source;
         let mut out = Vec::with_capacity(document.len() + given.iter().map(|value| value.len()).sum::<usize>() + 64);
         self.write_object(document, source, &mut out)?;
         if self.sets {
@@ -415,6 +417,16 @@ impl Shape {
         self.parts.iter().filter(|(_, part)| !matches!(part, Part::Goes)).for_each(|(name, _)| fields.add(name));
         self.add_expression_inputs(&mut fields);
         fields
+    }
+
+    /// The top-level fields that each of its expressions reads.
+    pub(in crate::document) fn expression_inputs(&self) -> Vec<FieldSet> {
+        let inputs = self.parts.iter().flat_map(|(_, part)| match part {
+            Part::Gets(expression) => vec![expression.inputs()],
+            Part::Inside(shape) => shape.expression_inputs(),
+            Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven(_) => Vec::new(),
+        });
+        inputs.collect()
     }
 
     /// Adds the top-level fields that its expressions read.

@@ -1,15 +1,17 @@
 //! Applies a parsed update to a document, member by member.
 
 use std::borrow::Cow;
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
 use super::BitOperation;
 use super::changes::FEW_CHANGES;
+use super::cost::{BYTE_STEPS, CHANGE_STEPS, ELEMENT_STEPS, MERGE_BYTE_STEPS, Meter, SELECTION_STEPS};
 use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays, buffer_for};
 use crate::document::ValueModel;
+use crate::document::budget::steps::{MEMBER_STEPS, Shape};
 use crate::document::date::Moment;
 use crate::document::filter::position::Positions;
 use crate::document::filter::quoted;
@@ -53,6 +55,7 @@ pub(super) struct Context<'a> {
     pub work: &'a Cell<usize>,
     /// The bytes that `$[…]` has added so far.
     pub growth: &'a Cell<usize>,
+    pub meter: Meter<'a>,
 }
 
 impl Context<'_> {
@@ -62,23 +65,33 @@ impl Context<'_> {
     }
 
     /// Charges for testing and changing one array element: its length, once for every 64 bytes of the update.
+    /// From [`feature::UPDATE_WORK`] on, operands that are only copied do not count, because [`Self::grow`] limits them.
     fn charge(self, element: &[u8]) -> Result<()> {
-        self.work.set(self.work.get().saturating_add((element.len() + 16).saturating_mul(1 + self.update.bytes / 64)));
+        let update = self.update;
+        let bytes = if update.semantics.has(feature::UPDATE_WORK) { update.evaluated_bytes() } else { update.bytes };
+        self.work.set(self.work.get().saturating_add((element.len() + 16).saturating_mul(1 + bytes / 64)));
         if self.work.get() <= MAX_WORK {
             return Ok(());
         }
         Err(Error::too_large("the update exceeds the work limit for one document: use fewer paths or array filters"))
+    }
+
+    /// Charges for copying a container, and for visiting each of its changes once.
+    fn charge_container(self, old: Value<'_>, changes: &Changes) -> Result<()> {
+        self.meter.charge(|| BYTE_STEPS * old.len() as u64 + CHANGE_STEPS * changes.list.len() as u64)
     }
 }
 
 impl Changes {
     /// Applies the changes to an object. Returns `None` if it is unchanged.
     pub(super) fn of_object<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
+        context.charge_container(old, self)?;
         let mut out = buffer_for(&old);
         let mut object = ObjectWriter::new(&mut out);
         let mut is_changed = false;
         let mut are_there = SmallVec::<[bool; FEW_CHANGES]>::from_elem(false, self.list.len());
         for field in Fields::of_object(old.bytes()).into_iter().flatten().map_while(Result::ok) {
+            context.meter.charge(|| MEMBER_STEPS)?;
             let place = self.position(&field.key());
             let change = place.and_then(|place| Some((self.list.get(place)?, are_there.get_mut(place)?)));
             let outcome = match change {
@@ -89,6 +102,7 @@ impl Changes {
                     if let Change::Here { action: Action::Push(push), .. } = change
                         && push.extends(field.value)
                     {
+                        context.meter.charge(|| push.operand_steps())?;
                         push.append(object.raw_key(field.raw_key()), field.value);
                         is_changed = true;
                         continue;
@@ -127,6 +141,7 @@ impl Changes {
     /// Applies the changes to an array, where names are indexes. A removed element becomes null, and so does the gap before
     /// an element that is set beyond the end.
     fn of_array<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
+        context.charge_container(old, self)?;
         if self.list.first().is_some_and(|(name, _)| name.starts_with("$[")) {
             return self.of_selected(old, context);
         }
@@ -134,6 +149,7 @@ impl Changes {
         for (name, change) in &self.list {
             let index = match &self.array {
                 Some(path) if &**name == "$" => {
+                    context.meter.charge(|| context.positions.steps(path, old))?;
                     Some(context.positions.find(path, old).map_err(|error| change.error(error.message()))?)
                 }
                 _ => place(name),
@@ -142,13 +158,14 @@ impl Changes {
                 change.reject_creation(context, || format!("{name} is not an array index: use a number, $ or $[]"))?;
                 continue;
             };
-            let merged = change.merged_with(changes.remove(&index))?;
+            let merged = change.merged_with(changes.remove(&index), context)?;
             changes.insert(index, merged);
         }
         let mut out = buffer_for(&old);
         let mut array = ArrayWriter::new(&mut out);
         let (mut is_changed, mut length) = (false, 0);
         for element in old.elements() {
+            context.meter.charge(|| ELEMENT_STEPS)?;
             is_changed |= push_changed(&mut array, element, changes.remove(&length).as_deref(), context)?;
             length += 1;
         }
@@ -168,15 +185,24 @@ impl Changes {
 
     /// The same for an array whose elements are selected by `$[…]`.
     fn of_selected(&self, old: Value<'_>, context: Context<'_>) -> Result<Option<Vec<u8>>> {
+        let shape = OnceCell::new();
+        for (name, _) in &self.list {
+            context
+                .meter
+                .charge(|| context.update.array_filters.steps(name, || *shape.get_or_init(|| Shape::of(&old))))?;
+        }
+        let filters = self.list.iter().filter(|(name, _)| &**name != "$[]").count() as u64;
+
         let mut out = buffer_for(&old);
         let mut is_changed = false;
         let mut array = ArrayWriter::new(&mut out);
         for element in old.elements() {
             context.charge(&element)?;
+            context.meter.charge(|| ELEMENT_STEPS + SELECTION_STEPS * filters)?;
             let mut selected = None;
             for (name, change) in &self.list {
                 if context.update.array_filters.selects(name, &element)? {
-                    selected = Some(change.merged_with(selected)?);
+                    selected = Some(change.merged_with(selected, context)?);
                 }
             }
             let before = array.bytes();
@@ -207,8 +233,10 @@ fn push_changed(
 
 impl Change {
     /// This change together with an earlier one of the same array element.
-    fn merged_with<'a>(&'a self, earlier: Option<Cow<'a, Change>>) -> Result<Cow<'a, Change>> {
+    fn merged_with<'a>(&'a self, earlier: Option<Cow<'a, Change>>, context: Context<'_>) -> Result<Cow<'a, Change>> {
         let Some(mut merged) = earlier else { return Ok(Cow::Borrowed(self)) };
+        let update = context.update;
+        context.meter.charge(|| MERGE_BYTE_STEPS * update.evaluated_bytes() as u64 + update.copied_bytes as u64)?;
         if merged.to_mut().merge(self.clone()) {
             return Ok(merged);
         }
@@ -217,8 +245,17 @@ impl Change {
 
     /// Computes the effect on one value. The recursion is limited by the number of names in a path.
     fn outcome<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
+        let outcome = self.compute(old, context)?;
+        // The container copies a new value.
+        let copied = if let Outcome::Set(value) = &outcome { value.len() } else { 0 };
+        context.meter.charge(|| CHANGE_STEPS + copied as u64)?;
+        Ok(outcome)
+    }
+
+    fn compute<'a>(&'a self, old: Option<Value<'a>>, context: Context<'a>) -> Result<Outcome<'a>> {
         let changes = match self {
             Change::Here { action, .. } => {
+                context.meter.charge(|| action.steps(old, context))?;
                 return action.outcome(old, context).map_err(|error| match error.fault_id() {
                     Some(cause) => self.error(error.message()).with_fault_id(cause),
                     None => self.error(error.message()),
@@ -316,7 +353,9 @@ impl Action {
             (Action::Now { in_ms }, _) => {
                 now(context.time, *in_ms, context.update.model).map(Cow::Owned).map(Outcome::Set)
             }
-            (Action::Push(push), old) => push.outcome(array(old, context.update.model)?, collation),
+            (Action::Push(push), old) => {
+                push.outcome(array(old, context.update.model)?, collation, context.update.semantics)
+            }
             (Action::AddToSet(addition), old) => Ok(addition.outcome(array(old, context.update.model)?, collation)),
             (Action::Pull(removal), Some(old)) => removal.outcome(array(Some(old), context.update.model)?, collation),
             (Action::Pop { first }, Some(old)) => Ok(arrays::popped(

@@ -2,16 +2,24 @@
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 
+use super::cost::{BYTE_STEPS, ELEMENT_STEPS, key_steps, section_steps};
 use super::{MAX_OPERANDS, Outcome, buffer_for};
+use crate::document::budget::steps::Shape;
 use crate::document::date::literal;
 use crate::document::extended::is_dbref_field;
-use crate::document::filter::{ElementTest, ParseContext, quoted};
+use crate::document::filter::{ElementTest, Operand, ParseContext, quoted};
+use crate::document::parsing::semantics::Semantics;
 use crate::document::sort::ElementOrder;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
+use crate::feature;
+
+/// Steps to sort one element, in addition to those for its key. They also limit the memory of a sort.
+const SORT_STEPS: u64 = 1_000;
 
 /// The operand of `$push`: the values to add, and the modifiers.
 #[derive(Debug, Clone)]
@@ -58,7 +66,7 @@ impl Push {
         self.order.is_some()
     }
 
-    fn only_appends(&self) -> bool {
+    pub fn only_appends(&self) -> bool {
         self.position.is_none() && self.order.is_none() && self.slice.is_none()
     }
 
@@ -71,27 +79,91 @@ impl Push {
         write_appended(out, old, self.values.iter().map(|value| &**value));
     }
 
-    pub fn outcome<'a>(&'a self, old: Value<'a>, collation: &Collation) -> Result<Outcome<'a>> {
+    /// The steps to copy its values.
+    pub fn operand_steps(&self) -> u64 {
+        self.values.iter().map(|value| ELEMENT_STEPS + value.len() as u64).sum()
+    }
+
+    /// The steps of [`Self::outcome`].
+    pub fn steps(&self, old: Value<'_>, collation: &Collation) -> u64 {
+        let array_steps = match &self.order {
+            None if self.only_appends() => BYTE_STEPS * old.len() as u64,
+            None => section_steps(old),
+            Some(order) => {
+                let added: u64 = self.values.iter().map(|value| key_steps(value, false, collation)).sum();
+                let keys = (key_steps(&old, false, collation) + added).saturating_mul(order.key_count() as u64);
+                keys.saturating_add(SORT_STEPS * (old.elements().count() + self.values.len()) as u64)
+            }
+        };
+        array_steps.saturating_add(self.operand_steps())
+    }
+
+    pub fn outcome<'a>(&'a self, old: Value<'a>, collation: &Collation, semantics: Semantics) -> Result<Outcome<'a>> {
         if self.only_appends() {
             return Ok(appended(&old, self.values.iter().map(|value| &**value)));
         }
-        let mut all: Vec<Value<'_>> = old.elements().collect();
-        let position = self.position.map_or(all.len(), |position| place(position, all.len()));
-        all.splice(position..position, self.values.iter().map(|value| old.model().value(value)));
-        if let Some(order) = &self.order {
-            order.sort(&mut all, collation);
-        }
-        let kept = match self.slice {
-            None => 0..all.len(),
-            Some(slice) if slice < 0 => place(slice, all.len())..all.len(),
-            Some(slice) => 0..place(slice, all.len()),
-        };
         let mut out = buffer_for(&old);
         let mut array = ArrayWriter::new(&mut out);
-        all.get(kept).unwrap_or_default().iter().for_each(|element| array.push(element));
+
+        if let Some(order) = &self.order {
+            let mut all: Vec<Value<'_>> = old.elements().collect();
+            let position = self.index_in(all.len());
+            all.splice(position..position, self.values.iter().map(|value| old.model().value(value)));
+            if semantics.has(feature::UPDATE_WORK) {
+                order.sort_by_keys(&mut all, collation);
+            } else {
+                order.sort(&mut all, collation);
+            }
+            all[self.kept(all.len())].iter().for_each(|element| array.push(element));
+        } else {
+            self.write_unsorted(&mut array, old);
+        }
         array.end();
         Ok(Outcome::Set(Cow::Owned(out)))
     }
+
+    /// Writes the elements before the position, the new ones and the remaining ones, as far as `$slice` keeps them.
+    fn write_unsorted(&self, array: &mut ArrayWriter<'_>, old: Value<'_>) {
+        let length = old.elements().count();
+        let added = self.values.len();
+        let position = self.index_in(length);
+        let Range { start, end } = self.kept(length + added);
+
+        let among_new = |index: usize| index.saturating_sub(position).min(added);
+        let among_remaining = |index: usize| index.saturating_sub(added).max(position);
+        copy_section(array, old, start.min(position)..end.min(position), length);
+        self.values[among_new(start)..among_new(end)].iter().for_each(|value| array.push(value));
+        copy_section(array, old, among_remaining(start)..among_remaining(end), length);
+    }
+
+    /// The index at which it inserts into an array of this length.
+    fn index_in(&self, length: usize) -> usize {
+        self.position.map_or(length, |position| place(position, length))
+    }
+
+    /// The indexes that `$slice` keeps of an array of this length.
+    fn kept(&self, length: usize) -> Range<usize> {
+        match self.slice {
+            None => 0..length,
+            Some(slice) if slice < 0 => place(slice, length)..length,
+            Some(slice) => 0..place(slice, length),
+        }
+    }
+}
+
+/// Copies consecutive elements of `old`, which has `length` of them, in one piece.
+fn copy_section(array: &mut ArrayWriter<'_>, old: Value<'_>, indexes: Range<usize>, length: usize) {
+    debug_assert!(indexes.end <= length);
+    if indexes.is_empty() {
+        return;
+    }
+
+    // A comma or the closing bracket precedes each of these offsets.
+    let offset = |index: usize| {
+        let element = if index < length { old.elements().nth(index) } else { None };
+        element.map_or(old.len(), |element| element.as_ptr().addr() - old.as_ptr().addr())
+    };
+    array.push(&old[offset(indexes.start)..offset(indexes.end) - 1]);
 }
 
 /// Resolves an index that counts from the end if it is negative, and clamps it to `0..=length`.
@@ -182,6 +254,11 @@ impl Addition {
         });
     }
 
+    /// The steps of [`Self::outcome`].
+    pub fn steps(&self, old: Value<'_>, collation: &Collation) -> u64 {
+        key_steps(&old, self.has_date, collation) + ELEMENT_STEPS * self.values.len() as u64
+    }
+
     pub fn outcome<'a>(&'a self, old: Value<'a>, collation: &Collation) -> Outcome<'a> {
         let mut are_there = vec![false; self.values.len()];
         for element in old.elements() {
@@ -244,6 +321,18 @@ impl Removal {
         }
     }
 
+    /// The steps of [`Self::outcome`].
+    pub fn steps(&self, old: Value<'_>, collation: &Collation) -> u64 {
+        match self {
+            Removal::Equal(value) => {
+                let comparisons = Operand::new(old.model().value(value)).steps(Shape::of(&old));
+                collation.scale(comparisons).saturating_add(key_steps(&old, false, collation))
+            }
+            Removal::Among { has_date, .. } => key_steps(&old, *has_date, collation),
+            Removal::Passing(test) => test.steps(Shape::of(&old)),
+        }
+    }
+
     pub fn outcome<'a>(&self, old: Value<'_>, collation: &Collation) -> Result<Outcome<'a>> {
         let (mut out, mut is_changed) = (Vec::with_capacity(old.len()), false);
         let mut array = ArrayWriter::new(&mut out);
@@ -271,7 +360,7 @@ pub(super) fn popped<'a>(old: Value<'_>, first: bool) -> Outcome<'a> {
     }
     let mut out = Vec::with_capacity(old.len());
     let mut array = ArrayWriter::new(&mut out);
-    old.elements().skip(usize::from(first)).take(length - 1).for_each(|element| array.push(&element));
+    copy_section(&mut array, old, if first { 1..length } else { 0..length - 1 }, length);
     array.end();
     Outcome::Set(Cow::Owned(out))
 }

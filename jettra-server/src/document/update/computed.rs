@@ -7,8 +7,11 @@ use std::borrow::Cow;
 
 use serde_json::{Value as Json, json};
 
+use super::cost::Meter;
 use super::{Action, Changes, Form, Update};
 use crate::document::ValueModel;
+use crate::document::budget::narrow::narrowed;
+use crate::document::budget::steps::Shape;
 use crate::document::expression::Expression;
 use crate::document::extended::Typed;
 use crate::document::path::Path;
@@ -61,6 +64,16 @@ impl Update {
             assignments.ok_or_else(|| Error::bad_request("the computed assignments are malformed"))?,
             model,
         )
+    }
+
+    /// A document with the fields that the assignments read. Charges for evaluating them on it.
+    pub(super) fn assignment_inputs<'a>(&self, document: &'a [u8], meter: Meter<'_>) -> Result<Cow<'a, [u8]>> {
+        let Some(budget) = meter.0.filter(|_| !self.assignments.is_empty()) else { return Ok(Cow::Borrowed(document)) };
+
+        let fields = || self.assignments.iter().map(|(_, value)| value.inputs()).collect();
+        let inputs = narrowed(document, fields, self.semantics, budget)?;
+        budget.charge(self.collation.scale(self.assignment_steps(Shape::of(&inputs))))?;
+        Ok(inputs)
     }
 
     /// The values of the assignments, in their order.

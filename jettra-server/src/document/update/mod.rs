@@ -6,7 +6,7 @@
 //! - `parse`: converts JSON to a tree of changes
 //! - `apply`: computes the new document
 //! - `computed`: assignments whose values are expressions; `collate`: collations
-//! - `pipeline`: stages that compute the new document; `metered`: evaluation against a step budget
+//! - `pipeline`: stages that compute the new document; `metered`: evaluation against a step budget; `cost`: its prices
 //! - `footprint`: the fields on which an update in a transaction depends
 //! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
@@ -17,6 +17,7 @@ mod arrays;
 mod changes;
 mod collate;
 mod computed;
+mod cost;
 pub mod difference;
 mod footprint;
 mod metered;
@@ -40,6 +41,7 @@ pub(crate) use parse::reference;
 
 use apply::Context;
 use arrays::{Addition, Push, Removal};
+use cost::Meter;
 pub use pipeline::UpdatePipeline;
 use positional::ArrayFilters;
 pub use time::UpdateTime;
@@ -71,7 +73,9 @@ pub struct Update {
     collation: Collation,
     /// The length of the update and its array filters, as a measure of the work for one array element.
     bytes: usize,
-    /// An upper bound of the nesting in its operands, if all of them are literals.
+    /// The part of `bytes` in operands that are only copied.
+    copied_bytes: usize,
+    /// An upper bound of the nesting in its operands, if it stores only literals and numbers.
     operand_depth: Option<u64>,
     /// Whether all of its operators are among those that `apply` evaluates.
     has_replicated_operators: bool,
@@ -210,14 +214,25 @@ impl Update {
         self.has_replicated_operators && self.array_filters.is_replicable()
     }
 
-    /// An upper estimate of the steps that applying it to a document of this shape takes.
+    /// An upper estimate of the steps that applying it to a document of this shape takes. From
+    /// [`crate::feature::UPDATE_WORK`] on, operators are charged as they run instead.
     pub fn steps(&self, document: Shape) -> u64 {
         let per_pass = document.scan() * (1 + document.depth) + 64 * document.values;
         let changes = per_pass.saturating_mul(1 + self.bytes as u64 / 64).saturating_add(16 * self.bytes as u64);
+        changes.saturating_add(self.assignment_steps(document))
+    }
+
+    /// An upper estimate of the steps to compute the assigned values from a document of this shape.
+    fn assignment_steps(&self, document: Shape) -> u64 {
         // A value is copied once for each name of its path.
         let assignment =
             |(path, value): &(Path, Expression)| value.steps(document).saturating_mul(path.names().len() as u64);
-        self.assignments.iter().map(assignment).fold(changes, u64::saturating_add)
+        self.assignments.iter().map(assignment).fold(0, u64::saturating_add)
+    }
+
+    /// The length of its paths and of the operands that it does more with than copying.
+    fn evaluated_bytes(&self) -> usize {
+        self.bytes.saturating_sub(self.copied_bytes)
     }
 
     /// The update that replaces a document by this checked, compact object and keeps its `_id`.
@@ -236,6 +251,14 @@ impl Update {
         matches!(self.form, Form::Pipeline(_))
     }
 
+    /// The value of `$$NOW` in its pipeline, if that uses it.
+    pub fn now_ms(&self) -> Option<u64> {
+        match &self.form {
+            Form::Pipeline(pipeline) => pipeline.now_ms,
+            Form::Replacement(_) | Form::Changes(_) => None,
+        }
+    }
+
     fn of(form: Form, model: ValueModel) -> Update {
         Update {
             form,
@@ -243,6 +266,7 @@ impl Update {
             array_filters: ArrayFilters::default(),
             collation: Collation::default(),
             bytes: 0,
+            copied_bytes: 0,
             operand_depth: None,
             has_replicated_operators: true,
             semantics: Semantics::Latest,
@@ -282,7 +306,7 @@ impl Update {
     }
 
     fn applied(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
-        let after = self.changed(document, filter, time, is_insert)?;
+        let after = self.changed(document, filter, time, is_insert, Meter::OFF)?;
         compose::check_depth(&after)?;
 
         if self.model.is_bson()
@@ -295,7 +319,14 @@ impl Update {
     }
 
     /// The new document, whose depth has not been checked.
-    fn changed(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
+    fn changed(
+        &self,
+        document: &[u8],
+        filter: &Filter,
+        time: UpdateTime,
+        is_insert: bool,
+        meter: Meter<'_>,
+    ) -> Result<Vec<u8>> {
         let document = self.model.value(document);
         let id = document.member("_id");
         let after = match &self.form {
@@ -306,7 +337,8 @@ impl Update {
             Form::Pipeline(pipeline) => return self.replaced(&document, &pipeline.run(&document, None)?),
             Form::Changes(changes) => {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
-                let computed = &self.computed_values(document.bytes())?;
+                let inputs = self.assignment_inputs(document.bytes(), meter)?;
+                let computed = &self.computed_values(&inputs)?;
                 let positions = &Positions::new(filter, document, self.semantics);
                 let context = Context {
                     update: self,
@@ -319,6 +351,7 @@ impl Update {
                     padding,
                     work,
                     growth,
+                    meter,
                 };
                 let after = changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec());
                 if !is_insert && changes.list.iter().any(|(name, _)| is_insert_only(name)) {

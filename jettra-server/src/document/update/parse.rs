@@ -115,6 +115,8 @@ impl Update {
             return Ok(Update::replacement(json));
         }
         let (mut changes, mut has_replicated_operators) = (Changes::default(), true);
+        let mut copied_bytes = 0;
+        let mut moves_values = false;
         for (name, operand) in json.members() {
             let here = top.below(&name);
             if !name.starts_with('$') {
@@ -149,7 +151,11 @@ impl Update {
                 if let Action::Pull(Removal::Passing(test)) = &action {
                     has_replicated_operators &= test.is_replicable();
                 }
+                if matches!(&action, Action::Set(_)) || matches!(&action, Action::Push(push) if push.only_appends()) {
+                    copied_bytes += operand.len();
+                }
                 if let Action::MovedAway = action {
+                    moves_values = true;
                     let (from, to) = renamed(&path, operand).map_err(|error| here.error(error.message()))?;
                     changes.insert(to.text(), &here.text, Action::MovedFrom(from), model)?;
                 }
@@ -158,10 +164,11 @@ impl Update {
         }
         has_replicated_operators &= !changes.list.iter().any(|(name, _)| is_insert_only(name));
         array_filters.check_used(&used, &top.below("arrayFilters"))?;
-        let operand_depth = Some(Shape::bound(&json).depth);
+        let operand_depth = (!moves_values).then(|| Shape::of(&json).depth);
         Ok(Update {
             array_filters,
             bytes,
+            copied_bytes,
             operand_depth,
             has_replicated_operators,
             ..Update::of(Form::Changes(changes), model)

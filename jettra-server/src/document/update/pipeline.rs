@@ -7,10 +7,12 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use crate::document::budget::narrow::narrowed;
 use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
 use crate::document::parsing::context::ParseContext;
 use crate::document::parsing::limits::OPERATOR_PARTS;
+use crate::document::parsing::semantics::Semantics;
 use crate::document::path::field_positions::{self, PositionStage};
 use crate::document::projection::reshape::{self, Shape};
 use crate::document::value::{Kind, Value};
@@ -27,6 +29,9 @@ pub struct UpdatePipeline {
     stages: Vec<(String, Stage)>,
     /// Whether the result depends on the configuration of this node, so that `apply` must not run it.
     pub(super) has_strict_conversion: bool,
+    /// The value of `$$NOW`, if it has one.
+    pub(super) now_ms: Option<u64>,
+    semantics: Semantics,
 }
 
 #[derive(Debug, Clone)]
@@ -72,7 +77,8 @@ impl UpdatePipeline {
 
         let stages = places.into_iter().zip(stages).collect();
         let has_strict_conversion = at.together.has_strict_conversion.load(Ordering::Relaxed);
-        Ok(UpdatePipeline { stages, has_strict_conversion })
+        let now_ms = at.together.now_ms.get().copied();
+        Ok(UpdatePipeline { stages, has_strict_conversion, now_ms, semantics: at.semantics })
     }
 
     /// The document after all stages.
@@ -89,7 +95,13 @@ impl UpdatePipeline {
         for (at, stage) in &self.stages {
             let input = output.as_deref().unwrap_or(document);
             output = Some(match stage {
-                Stage::Shape(shape) => shape.apply_within(input, at, budget)?,
+                Stage::Shape(shape) => match budget {
+                    Some(budget) => {
+                        let operands = narrowed(input, || shape.expression_inputs(), self.semantics, budget)?;
+                        shape.apply_within(input, &operands, at, budget)?
+                    }
+                    None => shape.apply(input, None, at)?,
+                },
                 Stage::Replace(root) => reshape::replace_root(root, input, at, budget)?,
             });
         }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::is_insert_only;
+use crate::document::budget::steps::Shape;
 use crate::document::expression::is_variable;
 use crate::document::filter::{Filter, Test};
 use crate::document::names::quote_for_model;
@@ -94,6 +95,11 @@ impl ArrayFilters {
             Some(name) => Err(at.error(format!("the array filter for {name} is not used: no path contains $[{name}]"))),
             None => Ok(()),
         }
+    }
+
+    /// The steps of [`Self::selects`] for all elements of an array of this shape.
+    pub fn steps(&self, name: &str, array: impl FnOnce() -> Shape) -> u64 {
+        identifier(name).and_then(|name| self.0.get(name)).map_or(0, |filter| filter.selection_steps(array()))
     }
 
     /// Whether `name`, which is `$[]` or `$[identifier]`, selects an element.

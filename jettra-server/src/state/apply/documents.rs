@@ -35,7 +35,7 @@ pub const MAX_TOUCHED_BYTES: u64 = 128 << 20;
 const RESTORED_BYTE_STEPS: u64 = 4;
 
 /// Steps for one byte of the two versions that are compared for the change feed.
-const DIFFERENCE_BYTE_STEPS: u64 = 16;
+pub(super) const DIFFERENCE_BYTE_STEPS: u64 = 16;
 /// The documents that one command evicts from capped collections. After a limit was lowered, later inserts continue.
 const MAX_EVICTIONS: usize = 20_000;
 

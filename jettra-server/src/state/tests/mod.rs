@@ -39,6 +39,7 @@ mod scrub;
 mod scrub_indexes;
 mod size_limits;
 mod unchanged_indexes;
+mod update_work;
 mod upkeep;
 mod validator_levels;
 mod value_models;

@@ -17,6 +17,7 @@ use crate::document::update::{Update, UpdateTime};
 use crate::document::value::size::DocumentLimit;
 use crate::document::{Collation, Environment};
 use crate::error::Result;
+use crate::feature;
 use crate::query::Budget;
 use crate::service::budgets::parsing::ParseCost;
 use crate::service::context::Namespace;
@@ -69,8 +70,8 @@ impl Statement<'_> {
             Ok(gathered)
         };
 
-        let update = spec.editor().ok().flatten().filter(|update| !update.is_replacement() && !update.is_pipeline());
-        let edit = if update.is_some() && session.defers_updates(namespace) { spec.edit(&self.limit) } else { None };
+        let update = spec.editor().ok().flatten().filter(|update| !update.is_replacement());
+        let edit = update.as_ref().and_then(|update| self.edit(&spec, update));
         let (Some(update), Some(edit)) = (update, edit) else {
             let gathered = gather(&|id| Ok(session.document(namespace, id)?.map_or(0, |(rev, _)| rev)))?;
             return session.write(&gathered.writes).map(|written| Applied::new(gathered, written));
@@ -94,11 +95,24 @@ impl Statement<'_> {
         result
     }
 
+    /// The change as a commit carries it; `None` if the commit must carry the new versions.
+    fn edit(&self, spec: &UpdateSpec, update: &Update) -> Option<Edit> {
+        if !self.session.defers_updates(self.namespace) {
+            return None;
+        }
+        let Some(Change::Pipeline(stages)) = &spec.modification.change else { return spec.edit(&self.limit) };
+
+        // It is parsed again only for a large document, by the trial that precedes every deferred update.
+        let is_replicable = self.limit.feature_level >= feature::UPDATE_WORK && update.is_replicable();
+        is_replicable.then(|| Edit::Pipeline(Bytes::copy_from_slice(stages)))
+    }
+
     fn context(&self, spec: &UpdateSpec, update: &Update, collation: &Collation) -> StatementContext {
         let filter = spec.modification.condition.filter();
+        let collation = if update.compares_values() { collation } else { Collation::SIMPLE };
         StatementContext {
             time: self.time,
-            environment: Environment::of(if update.compares_values() { collation } else { Collation::SIMPLE }),
+            environment: Environment { now_ms: update.now_ms(), ..Environment::of(collation) },
             filter: update.needs_filter().then(|| filter.logged(self.limit.feature_level).0),
             max_bson_bytes: self.limit.max_bson_bytes,
         }

@@ -1,7 +1,7 @@
 //! `modify`: finds one document and changes it, so that concurrent updates never conflict.
 //!
 //! `program` parses and evaluates the command, and `search` finds its document. A command that needs more work than
-//! [`MAX_STEPS`] is declined, and its proposer then reads the documents itself.
+//! its limit is declined, and its proposer then reads the documents itself.
 
 mod program;
 mod search;
@@ -26,8 +26,18 @@ use search::{Match, Search};
 
 type Result<T> = std::result::Result<T, ApplyError>;
 
-/// The steps that searching and updating may take.
-const MAX_STEPS: u64 = 1 << 25;
+/// The steps that searching and updating may take, whatever the size of the documents.
+const BASE_STEPS: u64 = 1 << 25;
+/// Further steps for each byte of the largest document that is read, from [`crate::feature::UPDATE_WORK`] on. They cover
+/// a few operations on each value. Declining those would not spare the log: it would have to carry the whole document.
+const STEPS_PER_BYTE: u64 = 256;
+/// The limit for documents of any size.
+const MAX_STEPS: u64 = 1 << 29;
+
+/// The limit of a command that reads a document of this length.
+fn step_limit(bytes: usize) -> u64 {
+    (BASE_STEPS + STEPS_PER_BYTE * bytes as u64).min(MAX_STEPS)
+}
 
 fn declined() -> Error {
     Error::conflict("the update must read its documents outside the log").because(Cause::Declined, true)
@@ -45,14 +55,14 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     stage.core.catalog.check_stored(command.db.as_str(), command.col.as_str())?;
 
     // If this thread's allowance is the lower limit, exceeding it fails the charge below, which defers the command.
-    let budget = StepBudget::new(MAX_STEPS.min(stage.budget.available()));
+    let budget = stage.budget.part(BASE_STEPS);
     let evaluation = evaluate_within(stage, command, &budget);
     if matches!(evaluation, Err(ApplyError::Halt(_))) {
         return evaluation;
     }
 
-    stage.budget.charge(budget.used().min(MAX_STEPS))?;
-    if budget.used() > MAX_STEPS { Err(declined().into()) } else { evaluation }
+    stage.budget.charge(budget.used().min(budget.limit()))?;
+    if budget.used() > budget.limit() { Err(declined().into()) } else { evaluation }
 }
 
 fn evaluate_within(stage: &mut Stage<'_>, command: &Modify, budget: &StepBudget) -> Result<Evaluation> {
@@ -63,6 +73,14 @@ fn evaluate_within(stage: &mut Stage<'_>, command: &Modify, budget: &StepBudget)
 
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     let found = Search { program: &program, collection }.find(stage)?;
+    // The change record is charged last. If that would defer the command, the work before it would be done twice.
+    if let Some((_, old)) = &found
+        && command.model.is_bson()
+        && command.update.is_some()
+        && 2 * documents::DIFFERENCE_BYTE_STEPS * old.len() as u64 > stage.budget.available()
+    {
+        stage.budget.require_blocking_thread()?;
+    }
 
     let time = UpdateTime::at(stage.present_ms(), stage.rev, stage.core.feature_level);
     let action = match &found {
@@ -95,7 +113,18 @@ fn has_right_collation(stage: &Stage<'_>, program: &Program<'_>) -> bool {
 }
 
 pub(super) fn modify(stage: &mut Stage<'_>, command: &Modify) -> Result<CommandResult> {
-    let (found, action) = evaluate(stage, command)?;
+    let before = stage.budget.used();
+    let evaluation = evaluate(stage, command)?;
+    let is_long = stage.budget.used() - before > BASE_STEPS;
+
+    match store(stage, command, evaluation) {
+        // Indexes and rules have the whole budget if the proposer evaluates the update.
+        Err(ApplyError::Answer(_)) if is_long && stage.budget.used() > stage.budget.limit() => Err(declined().into()),
+        result => result,
+    }
+}
+
+fn store(stage: &mut Stage<'_>, command: &Modify, (found, action): Evaluation) -> Result<CommandResult> {
     // The history keeps one version per revision, so a second change of a document needs the next entry.
     if stage.has_earlier_commands()
         && let Some(action) = &action

@@ -3,21 +3,26 @@
 //! A failure of a filter, a pipeline or a `RETURNING` column declines the command. The proposer then evaluates the
 //! statement itself and reports the error, so those messages are not replicated.
 
+use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
 
 use bytes::Bytes;
 use serde_json::Value as Json;
 
-use super::declined;
+use super::{declined, step_limit};
+use crate::document::budget::narrow::narrowed;
 use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::environment::PARSE_STEPS;
 use crate::document::expression::Expression;
 use crate::document::filter::MeteredFilter;
+use crate::document::parsing::semantics::Semantics;
+use crate::document::path::field_set::FieldSet;
 use crate::document::update::{Update, UpdatePipeline, UpdateTime};
 use crate::document::value::type_loss::without_id_hint;
 use crate::document::value::zero_names;
 use crate::document::{Document, DocumentId, Environment, Filter, IdentifiedDocument, ValueModel};
 use crate::error::Result;
+use crate::feature;
 use crate::state::command::{Action, Edit, Extension, Modify};
 
 impl Edit {
@@ -135,16 +140,30 @@ impl<'a> Program<'a> {
     }
 
     pub fn matches(&self, document: &Bytes) -> Result<bool> {
+        if self.level >= feature::UPDATE_WORK {
+            self.budget.raise_limit(step_limit(document.len()));
+        }
+        let inputs = self.narrowed(document, || {
+            let mut tested = FieldSet::EMPTY;
+            self.filter.filter().test.add_inputs(&mut tested);
+            self.condition.iter().map(Expression::inputs).chain([tested]).collect()
+        })?;
+
         let shape = OnceCell::new();
-        if !self.filter.matches_measuring(document, &shape, self.budget).map_err(|_| declined())? {
+        if !self.filter.matches_measuring(&inputs, &shape, self.budget).map_err(|_| declined())? {
             return Ok(false);
         }
-        self.measured.set(shape.get().map(|shape| (document.clone(), *shape)));
+        let shape = shape.get().filter(|_| matches!(inputs, Cow::Borrowed(_)));
+        self.measured.set(shape.map(|shape| (document.clone(), *shape)));
 
         let Some(condition) = &self.condition else { return Ok(true) };
 
-        let value = condition.evaluate_decoded(document, self.budget).map_err(|_| declined())?;
+        let value = condition.evaluate_decoded(&inputs, self.budget).map_err(|_| declined())?;
         Ok(value.is_some_and(|value| &*value == b"true"))
+    }
+
+    fn narrowed<'d>(&self, document: &'d [u8], inputs: impl FnOnce() -> Vec<FieldSet>) -> Result<Cow<'d, [u8]>> {
+        narrowed(document, inputs, Semantics::Level(self.level), self.budget).map_err(|_| declined())
     }
 
     /// The write for a matching document; `None` if it stays the same.
@@ -198,7 +217,8 @@ impl<'a> Program<'a> {
     /// Declines unless the proposer will be able to compute the row of `RETURNING` from this document.
     pub fn check_columns(&self, document: &[u8]) -> Result<()> {
         for column in &self.columns {
-            column.evaluate_decoded(document, self.budget).map_err(|_| declined())?;
+            let inputs = self.narrowed(document, || vec![column.inputs()])?;
+            column.evaluate_decoded(&inputs, self.budget).map_err(|_| declined())?;
         }
         Ok(())
     }

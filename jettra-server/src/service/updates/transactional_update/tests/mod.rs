@@ -3,6 +3,7 @@
 mod allocations;
 mod inline;
 mod insertion_order;
+mod large_documents;
 mod precision;
 mod serial;
 
