@@ -16,7 +16,7 @@ use tokio::task::spawn_local;
 use tokio::time::sleep;
 
 use crate::network::{HttpRequest, HttpResponse};
-use crate::world::{Machine, Rng, World};
+use crate::world::{Machine, MachineId, Rng, World};
 
 /// The age of the commit index against which `max_lag` may be measured.
 const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(1);
@@ -106,14 +106,14 @@ impl Observer {
 
     async fn follow_terms(self: &Rc<Self>) {
         loop {
-            self.world.trace().next("term-begun").await;
-            spawn_local(self.clone().write_and_update());
+            let Some(leader) = self.world.trace().next("term-begun").await else { continue };
+            spawn_local(self.clone().write_and_update(leader));
         }
     }
 
     /// Writes on a new leader, and updates on its predecessor as soon as that is acknowledged.
-    async fn write_and_update(self: Rc<Self>) -> Option<()> {
-        let [leader, former, ..] = self.world.trace().leaders()[..] else { return None };
+    async fn write_and_update(self: Rc<Self>, leader: MachineId) -> Option<()> {
+        let former = self.world.trace().leaders().into_iter().find(|former| *former != leader)?;
         let value = self.raise_counter(&self.world.machine(leader)).await?;
 
         let former = self.world.machine(former);

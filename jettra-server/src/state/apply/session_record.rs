@@ -96,7 +96,10 @@ impl<'a> SessionRecord<'a> {
     }
 
     /// Passes each outcome to `change`, which returns whether it has changed it. Returns whether any has changed.
-    pub fn change_outcomes(&mut self, change: impl Fn(&mut Box<RawValue>) -> Result<bool, Halt>) -> Result<bool, Halt> {
+    pub fn change_outcomes(
+        &mut self,
+        mut change: impl FnMut(&mut Box<RawValue>) -> Result<bool, Halt>,
+    ) -> Result<bool, Halt> {
         let mut is_changed = false;
         for (_, json) in &mut self.requests {
             let mut request = parse_request(json)?;
