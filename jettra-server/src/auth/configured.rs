@@ -58,7 +58,8 @@ impl Auth {
         // A node that has just started may not have applied the change to its configured password yet.
         let is_current =
             || self.state().and_then(|state| state.user(ADMIN)).is_some_and(|now| now.password_hash == stored_hash);
-        if !is_same && !(self.catch_up().await && is_current()) {
+        let is_known = is_same || (self.catch_up().await && is_current());
+        if !is_known {
             return false;
         }
 
