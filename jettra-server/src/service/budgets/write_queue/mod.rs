@@ -49,7 +49,7 @@ const OPERATION_BYTES: usize = 320;
 const STEP_OPERATION_BYTES: usize = 768;
 const HEAD_START_POLL: Duration = Duration::from_millis(5);
 /// The early rejections in one round of the runtime's tasks.
-const REJECTIONS_PER_ROUND: usize = 64;
+const REJECTIONS_PER_ROUND: usize = 12;
 
 pub(in crate::service) struct WriteQueue {
     order: Mutex<Order<oneshot::Sender<Charge>>>,
