@@ -3,6 +3,7 @@
 //! The first outcome is stored, even an error, and a retry receives it again. Outcomes are evicted by the times in the log and
 //! in log order, so every replica treats a retry alike.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -185,7 +186,8 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
         return Ok(outcome);
     }
     let (RequestHash::OfKey(hash) | RequestHash::OfStep(hash)) = hash;
-    let doc = RequestDoc { id: loaded.id.clone(), hash: hash.to_owned(), outcome: raw(&outcome)? };
+    let doc =
+        RequestDoc { id: loaded.id.clone(), hash: hash.to_owned(), outcome: raw(&storable(stage, op, &outcome))? };
     loaded.save(stage, &queue, body(&doc)?)?;
     Ok(outcome)
 }
@@ -231,7 +233,7 @@ fn by_session(
     if !is_decided {
         return Ok(outcome);
     }
-    record.insert(sequence, hash, &outcome)?;
+    record.insert(sequence, hash, &storable(stage, op, &outcome))?;
     save_session(stage, &loaded, &record)?;
     Ok(outcome)
 }
@@ -263,6 +265,15 @@ fn by_step(
         save_session(stage, &loaded, &record)?;
     }
     Ok(outcome)
+}
+
+/// The outcome as it is stored. The error of a commit may name any document of its snapshot, also one that has been erased since.
+fn storable<'a>(stage: &Stage<'_>, op: &Op, outcome: &'a Outcome) -> Cow<'a, Outcome> {
+    let mut stored = Cow::Borrowed(outcome);
+    if outcome.result.is_err() && matches!(op, Op::Commit { since, .. } if *since < stage.core.cleanups.due_rev()) {
+        stored.to_mut().redact(None);
+    }
+    stored
 }
 
 /// Parses the record of a session, or starts an empty one. The inner error is that of the step budget.

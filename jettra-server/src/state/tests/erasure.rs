@@ -302,6 +302,25 @@ fn a_retried_write_is_not_applied_again_and_returns_nothing_of_the_document() {
 }
 
 #[test]
+fn a_commit_that_has_read_an_erased_document_does_not_store_its_id() {
+    let mut replica = started(ValueModel::Json);
+    let since = save_person(&mut replica, ID, SECRET, 0);
+    erase(&mut replica, &[ID]);
+
+    for request in [key("commit"), numbered(1)] {
+        let seen = ReadSet { documents: vec![(ID.to_owned(), since)], ..ReadSet::default() };
+        let reads = vec![Reads { db: database("db"), col: collection("c"), seen }];
+        let op = Op::Commit { since, reads, writes: vec![put(&replica, "other", &json!({}))] };
+        let commit = Command { request: Some(request), op };
+
+        for _attempt in 0..2 {
+            assert_eq!(replica.apply(&commit).result.unwrap_err().code(), ErrorCode::Conflict);
+        }
+    }
+    assert_eq!(traces(&replica.state), [0; 0]);
+}
+
+#[test]
 fn index_builds_forget_the_id() {
     let mut replica = started(ValueModel::Json);
     for id in ["a", ID, "z"] {
