@@ -27,6 +27,18 @@ use crate::wire::{
 
 /// The deadline of calls whose duration depends on the amount of data, such as imports, backups and restores.
 pub(super) const LONG_DEADLINE: Duration = Duration::from_secs(24 * 60 * 60);
+/// The time for one attempt to set a schedule whose bucket the node tests.
+const BUCKET_ATTEMPT: Duration = Duration::from_secs(30);
+
+fn schedule_request(method: Method, body: &serde_json::Value) -> Request {
+    let request = Request::write(method, "/api/backup/schedule").json(body);
+    if !body["to"].as_str().is_some_and(|to| to.contains("://")) {
+        return request;
+    }
+
+    // A second attempt leaves a frozen node.
+    Request { attempt: Some(BUCKET_ATTEMPT), ..request.with_deadline(2 * BUCKET_ATTEMPT) }
+}
 
 /// An export or a backup that is being downloaded.
 #[derive(Debug)]
@@ -294,7 +306,7 @@ impl JettraClient {
     /// Code `bad_request` if the interval is not a duration of at least 10 s, `keep` is 0, or the node cannot access
     /// the bucket.
     pub async fn replace_backup_schedule(&self, policy: &BackupPolicy) -> Result<BackupReport> {
-        self.call_json(Request::write(Method::PUT, "/api/backup/schedule").json(&json!(policy))).await
+        self.call_json(schedule_request(Method::PUT, &json!(policy))).await
     }
 
     /// Changes the fields of the backup schedule that `change` names, and keeps the others.
@@ -302,7 +314,7 @@ impl JettraClient {
     /// # Errors
     /// As [`replace_backup_schedule`](Self::replace_backup_schedule).
     pub async fn alter_backup_schedule(&self, change: &BackupScheduleChange) -> Result<BackupReport> {
-        self.call_json(Request::write(Method::PATCH, "/api/backup/schedule").json(&json!(change))).await
+        self.call_json(schedule_request(Method::PATCH, &json!(change))).await
     }
 
     /// Downloads the backup with this file name.

@@ -41,7 +41,8 @@ impl Bucket {
 
     async fn within<T>(&self, limit: Duration, step: impl Future<Output = Result<T, String>>) -> Result<T, String> {
         timeout(limit, step).await.unwrap_or_else(|_| {
-            Err(format!("{}: no result within {} ms: set the schedule again to repeat it", self.url, limit.as_millis()))
+            let ms = limit.as_millis();
+            Err(format!("{}: no result within {ms} ms: set the schedule again, with a longer timeout", self.url))
         })
     }
 }
