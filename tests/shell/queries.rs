@@ -254,9 +254,11 @@ async fn documents_are_erased_by_their_typed_ids() {
     node.post("/api/dbs", json!({"name": "typed", "model": "bson"})).await.ok();
     node.post("/api/docs?db=typed&col=people", json!([{"_id": {"$oid": id}}, {"_id": 5}, {"_id": "5"}])).await.ok();
 
-    let output = printed(&node, &format!("erase documents typed people ObjectId({id}) 5 absent")).await;
+    let output = printed(&node, &format!("erase documents typed people ObjectId({id}) 5 5 absent")).await;
     assert!(output.contains("Erased 2 of 3 documents"), "{output}");
     assert_eq!(node.get("/api/query?db=typed&col=people").await.ok(), json!([{"_id": "5"}]));
+    assert!(printed(&node, r#"erase documents typed people '"5"'"#).await.contains("Erased 1 of 1"));
+    assert_eq!(node.get("/api/query?db=typed&col=people").await.ok(), json!([]));
     assert!(run(&node, "erase documents typed people").await.2.contains("erase documents <db>"));
 }
 

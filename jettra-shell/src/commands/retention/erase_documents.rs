@@ -1,5 +1,7 @@
 //! `erase documents <db> <col> <id> [id ...]`
 
+use std::collections::BTreeSet;
+
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command};
@@ -21,15 +23,18 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [database, collection, _, ..] = *arguments else { return Err(Failure::Usage(COMMAND.usage)) };
-    let mut ids = Vec::new();
+    let mut ids = BTreeSet::new();
     for typed in &arguments[2..] {
-        ids.push(id::resolve_for(shell, database, typed).await?);
+        ids.insert(id::resolve_for(shell, database, typed).await?);
     }
 
     let name = text::plain(&format!("{database}/{collection}"));
     let given = text::counted(ids.len() as u64, "document");
     shell.confirm(&format!("Erase {given} of {name} for good, with all versions?"))?;
-    let erased = shell.client.erase_documents(database, collection, &ids).await?;
+    let erased = shell.client.erase_documents(database, collection, &Vec::from_iter(ids)).await?;
+    if erased.documents == 0 {
+        shell.found_nothing(&format!("{name} has no trace of the {given}"))?;
+    }
 
     let message = format!(
         "Erased {} of {given} at revision {}. `show cleanup {}` reports when the members' files are clean.",
