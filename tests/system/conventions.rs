@@ -8,11 +8,12 @@ use nix::sys::signal::Signal;
 use crate::common::{process, programs_dir, read_file, repository};
 
 /// The files that run their own test binary again, which needs the variables that configure the suite.
-const RERUN_THEIR_BINARY: [&str; 5] = [
+const RERUN_THEIR_BINARY: [&str; 6] = [
     "tests/faults/apart.rs",
     "tests/outside/tests/outside/sharing.rs",
     "tests/simulation/campaign/determinism.rs",
     "tests/simulation/planted.rs",
+    "tests/simulation/scenarios/read_barriers.rs",
     "tests/simulation/scenarios/skipping_reads/linearizable.rs",
 ];
 
