@@ -61,8 +61,8 @@ pub struct Inventory {
     head: Option<Head>,
     clock_errors: ClockErrors,
     segments: Vec<Segment>,
-    /// The revisions whose segments the store may not have listed yet.
-    maybe_unlisted: Range<u64>,
+    /// The revisions whose segments the store may not have listed yet, or the failure of the search for such segments.
+    maybe_unlisted: Result<Range<u64>, String>,
     /// Whether [`Self::roll_forward`] passes over the segments that it cannot decrypt. Only for a verification.
     pub skips_locked: bool,
 }
@@ -121,15 +121,12 @@ impl Inventory {
         let archive = Archive::new(repository, tag);
         let file = retries.run(|| archive.head_file()).await.map_err(|error| unavailable(&error))?;
         let head = file.as_ref().map(|file| file.head);
-        let list = || async {
-            let mut segments = archive.segments().await?;
-            let maybe_unlisted = match &file {
-                Some(file) => archive.add_unlisted(&mut segments, file).await?,
-                None => 0..0,
-            };
-            Ok((segments, maybe_unlisted))
+        let mut segments = retries.run(|| archive.segments()).await?;
+        // A failure matters only if the restore needs a segment that the listing lacks.
+        let maybe_unlisted = match &file {
+            Some(file) => archive.add_unlisted(&mut segments, file).await,
+            None => Ok(0..0),
         };
-        let (segments, maybe_unlisted) = retries.run(list).await?;
 
         let clock_errors = file.map(|file| file.clock_errors).unwrap_or_default();
         Ok(Inventory {
@@ -297,6 +294,11 @@ impl Inventory {
                 ReadError::Lost(error) => why = error,
             }
         }
+        if let Err(error) = &self.maybe_unlisted {
+            let advice =
+                format!("{why}, unless the listing is late ({error}): run the command again; if that fails too");
+            return Err(stopped(&advice, progress.reached));
+        }
         if self.may_be_listed_late(progress.reached.rev + 1) {
             return Err(format!(
                 "{why}, or the store has not listed it yet: run the command again in a few minutes; the last \
@@ -309,7 +311,7 @@ impl Inventory {
 
     fn may_be_listed_late(&self, rev: u64) -> bool {
         let is_recent = |head: Head| crate::sys::clock::now_ms().abs_diff(head.time) < MAX_LISTING_LAG_MS;
-        self.maybe_unlisted.contains(&rev) && self.head.is_some_and(is_recent)
+        self.maybe_unlisted.as_ref().is_ok_and(|revs| revs.contains(&rev)) && self.head.is_some_and(is_recent)
     }
 
     /// Why a recovery that cannot continue after `reached` is incomplete, if it is.
