@@ -32,8 +32,9 @@ async fn the_old_password_is_retained_listed_and_discarded() {
     let (out, err) = succeeds("admin", OLD, "show users").await;
     assert!(err.contains("show users --retained") && !out.contains("Retained"), "{out}{err}");
     let (out, _) = succeeds("admin", OLD, "show users --retained").await;
-    let nevers = |name: &str| out.lines().find(|line| line.contains(name)).map(|line| line.matches("never").count());
-    assert_eq!((nevers("eva"), nevers("admin")), (Some(1), None), "{out}");
+    let count_never =
+        |name: &str| out.lines().find(|line| line.contains(name)).map(|line| line.matches("never").count());
+    assert_eq!((count_never("eva"), count_never("admin")), (Some(1), None), "{out}");
     for (user, password) in [("eva", OLD), ("eva", NEW), ("ben", OLD), ("ben", NEW)] {
         succeeds(user, password, "whoami").await;
     }
