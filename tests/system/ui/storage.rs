@@ -39,7 +39,8 @@ async fn retention_is_lowered_and_history_is_purged() {
     assert_eq!(node.get("/api/query?db=shop&col=items").await.ok(), json!([]));
     until(&node, "/api/history/cleanup", "the cleanup is complete", |status| status["complete"] == true).await;
     browser.press("#cleanup", "Check the cleanup").await;
-    assert!(browser.shows("#storage-outcome", "is complete").await.contains("stored results of writes"));
+    let status = browser.shows("#storage-outcome", "is complete").await;
+    assert!(status.contains(": done") && !status.contains("Not cleaned"), "{status}");
     browser.save_screenshots("storage", true).await;
     assert_eq!(browser.console_errors().await, [""; 0]);
 }
