@@ -74,6 +74,11 @@ impl Settings {
         2 * self.latency.end() + self.sync_latency.end()
     }
 
+    /// The delay that the fault `distant-node` adds to its victim's messages: a quarter of a heartbeat.
+    pub fn distant_delay_ms(&self) -> u64 {
+        self.config.get("HeartbeatMs").and_then(Value::as_u64).map_or(0, |heartbeat_ms| heartbeat_ms / 4)
+    }
+
     /// The settings of a random run.
     pub fn draw(rng: &Rng) -> Self {
         let nodes = *rng.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);

@@ -31,10 +31,12 @@ pub fn draw_tunables(rng: &Rng, settings: &Settings) -> Tunables {
     let real = Tunables::default();
     let entry_memory = settings.limits.entry_memory;
     let is_entry_memory_real = entry_memory == real.shared.entry_memory;
+    // A distant node stays distant while it recovers.
+    let append_ms = settings.commit_ms() + settings.distant_delay_ms();
 
     Tunables {
         shared: settings.limits,
-        append_bytes: *rng.pick(&[CATCH_UP_BYTES_PER_MS * settings.commit_ms() as usize, real.append_bytes]),
+        append_bytes: *rng.pick(&[CATCH_UP_BYTES_PER_MS * append_ms as usize, real.append_bytes]),
         log_cache_bytes: *rng.pick(&[KIB, 8 * KIB, real.log_cache_bytes]),
         committed_range_bytes: *rng.pick(&[0, 1 << 10, real.committed_range_bytes]),
         apply_batch_entries: *rng.pick(&[1, 3, real.apply_batch_entries, real.apply_batch_entries]),
