@@ -482,7 +482,8 @@ mod tests {
     #[tokio::test]
     async fn who_guesses_holds_up_neither_who_was_right_lately_nor_another_user() {
         let verifier = verifier();
-        let (admin, ann) = (hash("correct horse").await, hash("battery staple").await);
+        let admin = hash("correct horse").await;
+        let ann = hash("battery staple").await;
         let here = "127.0.0.1".parse().unwrap();
         log_in(&verifier, "admin", "correct horse", &admin, here).await.unwrap();
         // The bucket drains while each check runs, so more than ten guesses may pass before one is throttled.

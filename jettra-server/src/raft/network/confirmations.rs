@@ -203,7 +203,7 @@ mod tests {
     fn only_more_than_half_of_the_voters_confirm() {
         assert!(confirms(&[&[1, 2, 3]], &[1, 3]));
         assert!(!confirms(&[&[1, 2, 3, 4]], &[1, 3]));
-        assert!(!confirms(&[&[2, 3, 4]], &[1, 3]), "a leader that is no voter any more does not count");
+        assert!(!confirms(&[&[2, 3, 4]], &[1, 3]), "a leader that is not a voter does not count");
     }
 
     #[test]

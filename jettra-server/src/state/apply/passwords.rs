@@ -33,7 +33,7 @@ pub(super) fn carry_over(doc: &mut UserDoc, known: &User, user: &NewUser, rev: u
 
     if let OldPassword::Retain { for_ms } = user.old_password {
         if is_new_password {
-            // A return to the retained password keeps its logins. Both hashes have one salt, which is no id then.
+            // A return to the retained password keeps its logins. Both hashes share a salt, so it cannot identify them.
             let resumed = ended.take_if(|ended| ended.password_hash == user.password_hash);
             let other = resumed.map_or(LoginGroup { password_id: format!("rev-{rev}"), rev }, |resumed| resumed.logins);
             let logins = if user.keeps_logins { other } else { std::mem::replace(&mut current, other) };

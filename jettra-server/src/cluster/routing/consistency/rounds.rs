@@ -189,7 +189,9 @@ mod tests {
         let started = Arc::new(AtomicU64::new(0));
         let open = Arc::new(Semaphore::new(0));
         let read = || {
-            let (reads, started, open) = (reads.clone(), started.clone(), open.clone());
+            let reads = reads.clone();
+            let started = started.clone();
+            let open = open.clone();
             let round = move || {
                 let number = started.fetch_add(1, Ordering::SeqCst) + 1;
                 let open = open.clone();
