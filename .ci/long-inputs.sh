@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034 # .ci/long reads the lists
-# The steps of .ci/long, and the files that each may read. No step reads a page of the manual.
+# The steps of .ci/long, and the files that each may read. Of the manual, only the page of the rotation check is an input.
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
     guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak
