@@ -37,7 +37,8 @@ impl Outcome {
                 | CommandResult::Erased(_),
             ) => false,
             Err(error) if error.has_cause(Cause::Erased) => false,
-            // An error may quote a value without naming its document, so every error loses its texts.
+            Err(error) if quotes_no_value(error) && ids.is_some_and(|ids| !ids.is_quoted_in(error.message())) => false,
+            // Any other error may quote a value without naming its document.
             Err(error) => {
                 *error = without_texts(error.clone());
                 true
@@ -66,6 +67,11 @@ fn may_be_erased(document: &str, written: &[WriteResult], ids: &ErasedIds) -> bo
     // A projection may have removed or replaced the `_id`.
     let is_own = document.member("_id").map_or(written.is_empty(), |id| ids.has_value(id.bytes()));
     is_own || written.iter().any(|result| ids.has_text(&result.id))
+}
+
+/// Whether the error is about the existence or the revision of its subject. Its message then quotes any id that it has.
+fn quotes_no_value(error: &Error) -> bool {
+    error.code() == ErrorCode::NotFound || error.has_cause(Cause::RevisionMismatch) || error.detail("lost_to").is_some()
 }
 
 /// No caller takes this code for a rejected write, which it might propose again under another key.

@@ -302,6 +302,51 @@ fn a_retried_write_is_not_applied_again_and_returns_nothing_of_the_document() {
 }
 
 #[test]
+fn a_failed_precondition_keeps_its_message_unless_its_document_is_erased() {
+    let long_id = format!("{ID}{}", "x".repeat(100));
+    for (model, erased, other) in [
+        (ValueModel::Json, ID, "person"),
+        (ValueModel::Json, r#"a "persona""#, "a "),
+        (ValueModel::Json, long_id.as_str(), "other"),
+        (ValueModel::Bson, ID, "other"),
+        (ValueModel::Bson, r#"{"a":"persona"}"#, "5"),
+    ] {
+        let mut replica = started(model);
+        let since = replica.index;
+        let mut commands = Vec::new();
+        for id in [other, erased] {
+            let save = put(&replica, id, &json!({}));
+            replica.run(Op::Write(save.clone())).unwrap();
+
+            let stored_id = save.action.id().clone();
+            let version = Version { time_ms: 1, rev: 1 };
+            let seen = ReadSet { documents: vec![(stored_id.to_string(), 0)], ..ReadSet::default() };
+            let reads = vec![Reads { db: database("db"), col: collection("c"), seen }];
+            let ops = [
+                Op::Write(write_if(Condition::Absent, save.clone())),
+                Op::Write(write_if(Condition::Rev(1), save)),
+                Op::Write(write("db", "c", Action::RestoreVersion { id: stored_id, version })),
+                Op::Commit { since, reads, writes: vec![put(&replica, "third", &json!({}))] },
+            ];
+            for op in ops {
+                commands.push(Command { request: Some(key(&commands.len().to_string())), op });
+            }
+        }
+
+        let errors = |replica: &mut Replica| -> Vec<_> {
+            commands.iter().map(|command| replica.apply(command).result.unwrap_err()).collect()
+        };
+        let first = errors(&mut replica);
+        assert_eq!(erase(&mut replica, &[erased]).results, 4, "{erased}");
+
+        let retried = errors(&mut replica);
+        assert_eq!(retried[..4], first[..4]);
+        assert!(retried.iter().zip(&first).all(|(retry, first)| retry.code() == first.code()));
+        assert_eq!(traces(&replica.state), [0; 0], "{erased}");
+    }
+}
+
+#[test]
 fn a_commit_that_has_read_an_erased_document_does_not_store_its_id() {
     let mut replica = started(ValueModel::Json);
     let since = save_person(&mut replica, ID, SECRET, 0);

@@ -1,6 +1,7 @@
 //! The ids of the documents that are being erased, and what an erasure has found.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::ValueModel;
 use crate::document::extended::id;
+use crate::document::names::quote_for_model;
 use crate::state::model::catalog::index::IndexState;
 
 /// Replaces an erased id.
@@ -30,7 +32,11 @@ pub struct ErasureCounts {
 ///
 /// The forms cannot be confused: the key of a `bson` id starts with a control character.
 #[derive(Debug, Clone)]
-pub struct ErasedIds(BTreeMap<String, usize>);
+pub struct ErasedIds {
+    keys: BTreeMap<String, usize>,
+    /// The ids as error messages quote them.
+    quoted: BTreeSet<String>,
+}
 
 impl ErasedIds {
     /// `texts` are the ids as clients write them.
@@ -40,26 +46,39 @@ impl ErasedIds {
             keys.insert(text.clone(), n);
             keys.extend(bson_key(text).map(|key| (key, n)));
         }
-        ErasedIds(keys)
+
+        let quote = |key: &String| [ValueModel::Json, ValueModel::Bson].map(|model| quote_for_model(key, model));
+        let quoted = keys.keys().flat_map(quote).collect();
+        ErasedIds { keys, quoted }
     }
 
     /// The stored forms, each with the position of its text.
     pub fn keys(&self) -> impl Iterator<Item = (&str, usize)> {
-        self.0.iter().map(|(key, n)| (key.as_str(), *n))
+        self.keys.iter().map(|(key, n)| (key.as_str(), *n))
     }
 
     /// The position of the text that has this stored form.
     pub fn position(&self, key: &str) -> Option<usize> {
-        self.0.get(key).copied()
+        self.keys.get(key).copied()
     }
 
     pub fn has_key(&self, key: &str) -> bool {
-        self.0.contains_key(key)
+        self.keys.contains_key(key)
     }
 
     /// Whether a client's text names one of the ids. In a `bson` database, `5` and `5.0` are the same id.
     pub fn has_text(&self, text: &str) -> bool {
         self.has_key(text) || bson_key(text).is_some_and(|key| self.has_key(&key))
+    }
+
+    /// Whether an error message quotes one of the ids, or a long id that begins like one.
+    pub fn is_quoted_in(&self, message: &str) -> bool {
+        message.match_indices('"').any(|(start, _)| {
+            // A quotation ends with its only unescaped mark, so the one that begins `rest` sorts directly before it.
+            let rest = &message[start..];
+            let mut before = self.quoted.range::<str, _>((Bound::Unbounded, Bound::Included(rest)));
+            before.next_back().is_some_and(|quoted| rest.starts_with(quoted))
+        })
     }
 
     /// Whether the JSON of an `_id` is one of the ids.
