@@ -19,6 +19,7 @@
 //! # Layout
 //!
 //! - `origin`: the local user behind a connection; `page`: defenses against cross-site requests and DNS rebinding
+//! - `credentials`: the `Authorization` header; `password_change`: setting a password
 //! - `password`: hashing, and the cache of its results; [`scram`], `scram_login`: MongoDB logins
 //! - `attempts`, `rate_limit`: limits on wrong passwords and on logins
 //! - `retained`: a user's second password during a rotation; `configured`: `AdminPassword`
@@ -27,11 +28,13 @@
 
 mod attempts;
 mod configured;
+mod credentials;
 mod logins;
 mod origin;
 mod owner_lookups;
 mod page;
 mod password;
+mod password_change;
 mod principal;
 mod rate_limit;
 mod retained;
@@ -43,6 +46,7 @@ mod users;
 
 pub use origin::{FarEnd, Origin};
 pub use page::{check_host, check_one_host, check_page, host_of};
+pub use password_change::PasswordChange;
 pub use principal::{Principal, roles_with};
 pub use retained::OldPasswordOptions;
 pub use role_change::{RoleChange, parse_grant};
@@ -55,36 +59,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
 use futures_util::future::BoxFuture;
 
-use self::password::{Verifier, check_fitness};
+use self::credentials::{Credentials, parse_credentials};
+use self::password::Verifier;
 use self::rate_limit::UserRateLimit;
 use self::scram_login::VerifierChecks;
 use self::token::Renewals;
 use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
-use crate::state::{Authorization, Command, NewUser, OldPassword, Op, State, User};
+use crate::state::{Authorization, Command, NewUser, Op, State, User};
 use crate::sys::opaque::Opaque;
 use crate::sys::task;
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
 /// The administrator's name.
 pub const ADMIN: &str = "admin";
-
-/// The arguments of [`Auth::change_password`].
-#[derive(Default)]
-pub struct PasswordChange<'a> {
-    /// By default the caller.
-    pub user: Option<&'a str>,
-    pub old: Option<&'a str>,
-    /// May be absent if the change only discards the retained password.
-    pub new: Option<&'a str>,
-    /// See [`UserChange::keeps_connections`].
-    pub keeps_connections: bool,
-    pub old_password: OldPasswordOptions,
-}
 
 /// A caller whom a password has authenticated.
 struct PasswordLogin {
@@ -526,80 +517,6 @@ impl Auth {
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
         Ok(())
     }
-
-    /// Sets a user's password. `old` is required unless an administrator changes another user's, so that a stolen token
-    /// cannot take over its account. Neither can a retained password.
-    ///
-    /// # Errors
-    /// `unauthorized` for a wrong old password, `bad_request` for an invalid new one, and the errors of a write.
-    pub async fn change_password(
-        &self,
-        caller: &Principal,
-        call: &Call,
-        change: PasswordChange<'_>,
-        origin: &Origin,
-    ) -> Result<()> {
-        let PasswordChange { user, old, new, keeps_connections, old_password } = change;
-        let name = user.unwrap_or(&caller.name);
-        if name != caller.name {
-            caller.require(Permission::Administer)?;
-        }
-        let old_password = old_password.check(new.is_some())?;
-        match new {
-            Some(new) => check_fitness("newPassword", new)?,
-            None if old_password == OldPassword::Discard => {}
-            None => return Err(Error::bad_request("newPassword is missing")),
-        }
-
-        let protected = self.is_protected_mode();
-        let administers = name != caller.name;
-        if !protected && (!administers || old.is_some()) {
-            self.check_current_password(name, old, origin).await?;
-        }
-
-        let state = self.cluster.state()?;
-        let known = state.user(name);
-        let roles = match &known {
-            // With any other role, protected mode would never end.
-            _ if name == ADMIN && (protected || known.is_none()) && old_password == OldPassword::Replace => {
-                Arc::new(Roles::admin())
-            }
-            Some(user) => user.roles.clone(),
-            None if name == ADMIN => {
-                return Err(Error::bad_request("admin has no old password yet: set the first one"));
-            }
-            None => return Err(Error::not_found(format!("there is no user {name:?}"))),
-        };
-        let current_hash = known.as_ref().map_or("", |user| &user.password_hash);
-        let password_hash = match new {
-            Some(new) => self.hash_new(new, current_hash, old_password).await?,
-            None => current_hash.to_owned(),
-        };
-
-        let keeps_logins = keeps_connections && !protected;
-        let user =
-            NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins, old_password };
-        // Must not undo a concurrent change or deletion of the user.
-        let expected = known.map(|user| user.changed).filter(|_| state.feature_level() >= crate::feature::USERS);
-        self.run((call, None), Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
-        if let Some(new) = new {
-            self.store_verifier(name, new, password_hash).await;
-        }
-        Ok(())
-    }
-
-    async fn check_current_password(&self, name: &str, given: Option<&str>, origin: &Origin) -> Result<()> {
-        let given = given.ok_or_else(|| Error::bad_request("oldPassword is missing"))?;
-        let login = self.by_password(name, given, origin, Basis::Cluster).await?;
-
-        let user = self.cluster.state()?.user(name);
-        if user.is_some_and(|user| user.retained_hash() == Some(login.password_hash.as_str())) {
-            return Err(Error::forbidden(
-                "oldPassword: a retained password cannot change the password: give the current one",
-            ));
-        }
-        Ok(())
-    }
 }
 
 fn protected_mode() -> Error {
@@ -609,35 +526,4 @@ fn protected_mode() -> Error {
          http://localhost:<port>/api/change-password -d '{\"newPassword\":\"…\"}', or with AdminPassword in \
          config.json, or with JETTRA_ADMIN_PASSWORD",
     )
-}
-
-/// The content of an `Authorization` header.
-enum Credentials<'a> {
-    Token(&'a str),
-    Password { name: String, password: String },
-}
-
-fn parse_credentials(authorization: Option<&str>) -> Result<Credentials<'_>> {
-    let Some(header) = authorization.filter(|header| !header.trim().is_empty()) else {
-        return Err(Error::unauthorized(
-            "credentials are missing: send HTTP Basic credentials, or a token from POST /api/login, in the \
-             Authorization header",
-        ));
-    };
-    match header.split_once(' ') {
-        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Ok(Credentials::Token(token.trim())),
-        Some((scheme, basic)) if scheme.eq_ignore_ascii_case("basic") => {
-            parse_basic(basic.trim()).map(|(name, password)| Credentials::Password { name, password })
-        }
-        _ => Err(Error::unauthorized("the Authorization header is neither Basic nor Bearer")),
-    }
-}
-
-fn parse_basic(text: &str) -> Result<(String, String)> {
-    let wrong =
-        || Error::unauthorized("the Authorization header is not valid HTTP Basic: send user:password in base64");
-    let bytes = base64::engine::general_purpose::STANDARD.decode(text).map_err(|_| wrong())?;
-    let text = String::from_utf8(bytes).map_err(|_| wrong())?;
-    let (name, password) = text.split_once(':').ok_or_else(wrong)?;
-    Ok((name.to_owned(), password.to_owned()))
 }

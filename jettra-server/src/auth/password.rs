@@ -19,7 +19,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use super::attempts::{Attempts, Network};
-use super::{ADMIN, Principal, parse_basic};
+use super::credentials::parse_basic;
+use super::{ADMIN, Principal};
 use crate::config::PASSWORD_BYTES;
 use crate::error::{Error, Result};
 use crate::sys::environment::Environment;
