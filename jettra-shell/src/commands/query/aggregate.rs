@@ -15,7 +15,7 @@ pub const COMMAND: Command = Command {
     name: "aggregate",
     aliases: &[],
     usage: "aggregate <col> [pipeline] [--collation C]",
-    help: "run a MongoDB-style aggregation pipeline, such as [{$sortByCount: '$city'}], on a collection",
+    help: "run an aggregation pipeline, such as [{$sortByCount: '$city'}], on a collection; the manual's Query language page lists the stages",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

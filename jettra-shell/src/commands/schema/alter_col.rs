@@ -12,7 +12,7 @@ pub const COMMAND: Command = Command {
     name: "alter col",
     aliases: &["alter collection"],
     usage: "alter col <name> <changes>",
-    help: "change a collection, a view or an index like MongoDB's collMod (such as {validator: {age: {$gte: 0}}})",
+    help: "change the options of a collection, a view or an index, such as {validator: {age: {$gte: 0}}}; the manual's Query language page lists them",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
