@@ -184,6 +184,7 @@ impl Request {
             read_options: query.read_options(),
             idempotency_key: Ok(None),
             work_deadline: None,
+            stall: None,
             session: None,
             max_bson_bytes: None,
         };

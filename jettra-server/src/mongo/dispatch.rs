@@ -373,6 +373,7 @@ fn context(
         call,
         has_timeout: limit.is_some(),
         work_deadline: Some(start + work_time),
+        stall: None,
         submitter: None,
         transaction: None,
         session: fields.document("lsid")?.map(session_id),

@@ -93,10 +93,14 @@ impl Context {
     pub(super) fn renewed(&self, service: &Service) -> Context {
         let mut context = self.clone();
         let timeout = if self.has_timeout { limits::TIMEOUT } else { service.config.request_timeout };
+
+        // Steps that change nothing commit nothing either, so a stall counts only without a leader.
+        let stall = self.stall.filter(|_| !service.cluster.has_leader());
+        let start = stall.map_or_else(Instant::now, |stall| stall.last_seen(service));
         context.call.deadline = match self.work_deadline {
-            Some(deadline) => deadline.min(Instant::now() + timeout),
+            Some(deadline) => deadline.min(start + timeout),
             None if self.has_timeout => self.call.deadline,
-            None => Instant::now() + timeout,
+            None => start + timeout,
         };
         context
     }

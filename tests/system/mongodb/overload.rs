@@ -102,6 +102,51 @@ async fn an_early_rejection_applies_to_writes_of_any_size_and_writes_nothing() {
     assert_eq!(count(&node, "awaited").await, stored);
 }
 
+/// Kills the leader and a follower, and returns the position of the third node once it knows of no leader.
+async fn lose_majority(cluster: &mut Cluster) -> usize {
+    let survivor = cluster.followers().await[0];
+    cluster.nodes[survivor].post("/api/doc?db=shop&col=awaited", json!({})).await.ok();
+    cluster.settled().await;
+    (0..3).filter(|place| *place != survivor).for_each(|place| cluster.nodes[place].kill());
+
+    eventually(LIMIT, "the survivor knows of no leader", async || {
+        let view = cluster.nodes[survivor].try_get("/api/cluster").await?.success()?;
+        if view["leaderId"].is_null() { Ok(()) } else { Err(view.to_string()) }
+    })
+    .await;
+    survivor
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_majority_is_not_reported_as_overload() {
+    let mut cluster = Cluster::start_with(3, json!({ "RejectWritesEarly": true })).await;
+    let survivor = lose_majority(&mut cluster).await;
+
+    let documents = json!(vec![json!({ "n": 1 }); 1_000]);
+    let write =
+        async |_| cluster.nodes[survivor].post("/api/docs?db=shop&col=awaited&timeout=3", documents.clone()).await;
+    for response in join_all((0..CLIENTS).map(write)).await {
+        assert!(matches!(response.error_code().as_str(), "no_leader" | "timeout"), "{}", response.summary());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "waits for the default timeout, and compares times"]
+async fn soak_the_wait_in_the_queue_counts_while_there_is_no_majority() {
+    const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+    let mut cluster = Cluster::with_mongo_ports(3).await;
+    let survivor = lose_majority(&mut cluster).await;
+
+    let write = async |_| {
+        let mut connection = connect(&cluster.nodes[survivor]).await;
+        let start = Instant::now();
+        assert!(!connection.run("shop", insert("awaited", 1_000)).await.is_ok());
+        start.elapsed()
+    };
+    let longest = join_all((0..CLIENTS).map(write)).await.into_iter().max().unwrap();
+    assert!(longest < DEFAULT_TIMEOUT * 3 / 2, "a write has waited for {longest:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn bulk_updates_that_search_for_long_keep_no_other_bulk_write_out() {
     const SEARCHERS: usize = 12;

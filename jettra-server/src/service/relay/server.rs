@@ -43,6 +43,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         read_options,
         idempotency_key,
         work_deadline: None,
+        stall: None,
         session: None,
         max_bson_bytes: None,
     };

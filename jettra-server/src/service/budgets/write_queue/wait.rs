@@ -27,7 +27,8 @@ const MAX_REJECTION_DELAY: Duration = Duration::from_secs(1);
 /// The last time at which this node was seen to have applied new entries.
 ///
 /// The default timeout limits the wait for a leader or a majority. It does not limit the wait behind writes that proceed.
-struct Progress {
+#[derive(Debug, Clone, Copy)]
+pub struct Progress {
     applied: Option<u64>,
     seen: Instant,
 }
@@ -45,6 +46,12 @@ impl Progress {
         if Self::applied_index(service) > self.applied {
             *self = Progress::new(service);
         }
+    }
+
+    /// The start of the stall, or the present if it has ended.
+    pub(in crate::service) fn last_seen(mut self, service: &Service) -> Instant {
+        self.update(service);
+        self.seen
     }
 }
 
@@ -113,6 +120,9 @@ impl Service {
         pass.since = Instant::now();
         progress.update(self);
         context.discount_wait(progress.seen - since);
+
+        let is_stalled = progress.seen.elapsed() > self.config.request_timeout / PROGRESS_CHECKS;
+        context.stall = (is_stalled && !context.has_timeout).then_some(progress);
         Ok((charge, pass))
     }
 
@@ -147,12 +157,16 @@ impl Service {
             // The write can still start meanwhile.
             let latest = (end + MAX_REJECTION_DELAY).min(start + patience.min(timeout));
             tokio::time::timeout_at(latest, self.write_queue.turn_to_reject()).await.ok();
-            count_rejection("early");
-            return Error::busy(
-                "this node has more writes than it can start soon, and RejectWritesEarly is set: try again later",
-            );
         }
-        if self.cluster.has_leader() { missed_deadline() } else { Error::no_leader_in_time("no leader is known") }
+
+        if !self.cluster.has_leader() {
+            return Error::no_leader_in_time("no leader is known");
+        }
+        if early.is_none() {
+            return missed_deadline();
+        }
+        count_rejection("early");
+        Error::busy("this node has more writes than it can start soon, and RejectWritesEarly is set: try again later")
     }
 
     /// The wait after which `RejectWritesEarly` rejects a write, if that is set.
