@@ -65,13 +65,17 @@ impl Operand {
         self.scalar.constant(model)
     }
 
-    /// The path that it reads, if it has the stored value or the id for it.
-    pub fn field(&self) -> Option<&Path> {
-        let scalar = match &self.scalar {
+    /// Its expression without the conversion to an id, which hides whether a value was a number.
+    pub fn unconverted(&self) -> &Scalar {
+        match &self.scalar {
             Scalar::Call(Function::Convert(Conversion::Id), operands) => &operands[0],
             other => other,
-        };
-        if let (Scalar::Field { path, .. }, false) = (scalar, self.is_array) { Some(path) } else { None }
+        }
+    }
+
+    /// The path that it reads, if it has the stored value or the id for it.
+    pub fn field(&self) -> Option<&Path> {
+        if let (Scalar::Field { path, .. }, false) = (self.unconverted(), self.is_array) { Some(path) } else { None }
     }
 
     /// The probe that finds its first value.
@@ -103,7 +107,9 @@ impl Operand {
 impl Comparison {
     pub fn reading(&self, side: usize) -> Reading {
         let is_order = matches!(self.demand, Demand::Relation(relation) if !is_equality(relation));
-        Reading { converts_text: self.operands[side].converts_text, is_order }
+        let is_id = |operand: &Operand| matches!(operand.scalar, Scalar::Call(Function::Convert(Conversion::Id), _));
+        let compares_ids = self.operands.iter().any(is_id);
+        Reading { converts_text: self.operands[side].converts_text, is_order, compares_ids }
     }
 
     pub fn sources(&self) -> impl Iterator<Item = &Source> {

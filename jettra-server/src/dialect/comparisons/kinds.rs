@@ -2,6 +2,7 @@
 
 use super::time_text::{is_time_prefix, is_time_text};
 use crate::document::expression::sql::compare::typed_text;
+use crate::document::parsing::numeric_id;
 use crate::document::value::{Kind, Value};
 
 /// The types of some values. Two values can be compared if their sets intersect.
@@ -31,6 +32,8 @@ pub(super) struct Reading {
     pub converts_text: bool,
     /// Whether it is an order, in which a time and other text are not comparable.
     pub is_order: bool,
+    /// Whether text may equal the number that it spells, as an id of a `json` database does.
+    pub compares_ids: bool,
 }
 
 impl Kinds {
@@ -50,6 +53,9 @@ impl Kinds {
         let own = Kinds::stored(value.kind());
         if value.kind() != Kind::String {
             return own;
+        }
+        if reading.compares_ids && numeric_id::number(value).is_some() {
+            return own.and(Kinds::stored(Kind::Number));
         }
 
         let text = match reading.is_order {

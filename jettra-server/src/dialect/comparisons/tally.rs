@@ -53,7 +53,7 @@ struct Side {
 impl<'c> Tally<'c> {
     pub fn new(comparison: &'c Comparison, model: ValueModel) -> Tally<'c> {
         let sides = comparison.operands.each_ref().map(|operand| Side {
-            expression: operand.scalar.lower(model),
+            expression: operand.unconverted().lower(model),
             row: vec![Bytes::new(); operand.sources.len()],
             latest: Kinds::default(),
             all: Kinds::default(),

@@ -164,6 +164,28 @@ async fn a_sound_write_has_no_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_id_of_a_json_database_is_comparable_with_numbers_only_if_it_spells_one() {
+    let node = start().await;
+    run(&node, "json", "db.numbered.insertMany([{_id: '1'}, {_id: '2'}, {_id: 'three'}])").await.ok();
+    run(&node, "json", "db.links.insertMany([{target: 1}, {target: 2}])").await.ok();
+
+    for (condition, subject) in [
+        ("_id NOT IN (SELECT target FROM links)", "_id with target"),
+        ("NOT EXISTS (SELECT 1 FROM links l WHERE l.target = TABLE._id)", "target with _id"),
+    ] {
+        let delete = |table: &str| format!("DELETE FROM {table} WHERE {}", condition.replace("TABLE", table));
+        let statement = delete("users");
+        assert_eq!(assert_checked(&node, "json", &statement, subject).await, 3, "{statement}");
+
+        let statement = delete("numbered");
+        assert_eq!(rehearse(&node, "json&strict=all", &statement).await.ok()["count"], 1, "{statement}");
+    }
+
+    let reversed = "DELETE FROM links WHERE target NOT IN (SELECT _id FROM users)";
+    assert_eq!(assert_checked(&node, "json", reversed, "target with _id").await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn ids_and_dates_of_a_bson_database_are_checked() {
     let node = start().await;
     run(&node, "bson", "db.numbered.insertMany([{_id: 1}, {_id: 2}, {_id: 3}])").await.ok();
