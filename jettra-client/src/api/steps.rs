@@ -159,7 +159,8 @@ fn explain_old_server(mut error: Error) -> Error {
     if let Error::Server { message, .. } = &mut error
         && message.starts_with(UNSUPPORTED)
     {
-        "the node is older than 0.7.0 and cannot run a statement in steps: upgrade it".clone_into(message);
+        "the request has reached a node before 0.7.0, which cannot run a statement in steps: upgrade every node"
+            .clone_into(message);
     }
     error
 }

@@ -56,7 +56,10 @@ impl Shell {
 
 fn may_upsert(query: &str) -> bool {
     let tokens = crate::language::tokens(query, Language::JavaScript);
+    let mut depth = 0;
     tokens.windows(3).any(|member| {
-        member[0].text.trim_matches(['\'', '"']) == "upsert" && member[1].text == ":" && member[2].text != "false"
+        depth += i32::from(member[0].text == "{") - i32::from(member[0].text == "}");
+        let is_option = depth == 1 && member[0].text.trim_matches(['\'', '"']) == "upsert";
+        is_option && member[1].text == ":" && member[2].text != "false"
     })
 }

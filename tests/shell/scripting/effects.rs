@@ -98,6 +98,7 @@ async fn must_find_fails_exactly_the_writes_that_find_nothing() {
             "db.c.updateOne({n: 1}, {$set: {n: 1}})",
             "db.c.deleteMany({n: 1})",
             "db.c.findOneAndDelete({n: 1})",
+            "db.c.findOneAndUpdate({n: 1}, {$set: {upsert: true}})",
             "db.c.bulkWrite([{deleteOne: {filter: {n: 1}}}])",
         ] {
             run(&format!("update c a {{n: 1}}; {statement}; update c a {{n: 2}}")).await.ok();

@@ -178,6 +178,7 @@ async fn a_script_continues_with_the_token_of_its_error() {
     let run = async |arguments: &[&str]| user.run(&[&["--script", "--db", "json"], arguments].concat()).await;
     run(&["-c", INCREMENT]).await.fails(1, "write `steps` before it");
     run(&["-c", "steps UPDATE c SET n = 1 WHERE nothing IS NULL"]).await.fails(1, "strict mode");
+    run(&["-c", "steps --continue start UPDATE c SET n = 1 WHERE nothing IS NULL"]).await.fails(1, "strict mode");
     run(&["-c", &format!("begin; steps {INCREMENT}")]).await.fails(1, "a transaction is atomic");
     run(&["--atomic", "-c", &format!("steps {INCREMENT}")]).await.fails(1, "run it separately");
     run(&["-c", &format!("repeat steps {INCREMENT}")]).await.fails(1, "cannot be repeated");

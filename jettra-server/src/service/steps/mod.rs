@@ -179,8 +179,8 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     // A decided step is never proposed again, because its session could expire on the way.
     if let Some(outcome) = stored_outcome(service, context, &token, model).await? {
         if outcome.result.as_ref().is_err_and(|error| error.code() == ErrorCode::Compacted) {
-            let message = "this step was applied, but the document at which it ended has been erased";
-            return Err(not_resumable(Error::conflict(message)));
+            let cause = "this step was applied, but an erasure or a purge has removed its result";
+            return Err(not_resumable(position_lost(cause, &token, model)));
         }
         let Ok(part) = UpdateResult::of_outcome(outcome, index) else {
             // The stored error would outlast its cause, so the same documents get a new number.
@@ -276,14 +276,18 @@ async fn stored_outcome(
             Err(not_resumable(Error::conflict("the token is outdated, because later steps have run: use the newest")))
         }
         None if outcome(token.sequence - 1).await?.is_some() => Ok(None),
-        None => Err(not_resumable(forgotten(token, model))),
+        None => {
+            let cause = "the token has expired, or is that of another user or cluster";
+            Err(not_resumable(position_lost(cause, token, model)))
+        }
     }
 }
 
-fn forgotten(token: &Token, model: ValueModel) -> Error {
+/// The error of a run that cannot continue, with the position that its token knows.
+fn position_lost(cause: &str, token: &Token, model: ValueModel) -> Error {
     let last = token.last_id(model).map(|id| format!(", the last with the _id {}", quote_for_model(&id, model)));
     Error::conflict(format!(
-        "the token has expired, or is that of another user or cluster; it follows {} matching documents{}, and one \
+        "{cause}; the token follows {} matching documents{}, and one \
          further step may have been applied: finish with a condition that excludes the changed documents",
         token.matched,
         last.unwrap_or_default()

@@ -30,7 +30,8 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (token, query) = match *arguments {
-        ["sql", query] => (None, query),
+        // Over HTTP, `start` is the token of a new run, which must get the checks of one.
+        ["sql", query] | ["--continue", "start", "sql", query] => (None, query),
         ["--continue", token, "sql", query] => (Some(token), query),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
