@@ -25,8 +25,13 @@ pub async fn lost_zone(cx: &Injection) -> Option<()> {
     let lost = tolerated.iter().find(|zone| cx.victim.zone().as_ref() == Some(*zone)).or(tolerated.first())?;
     let machines = members_in(cx, lost);
 
-    // A member that the policy removes cannot return.
-    operator::set(world, "autopilot", json!({ "removeAfterMs": 3_600_000, "stableMs": 1_000 })).await;
+    // A member that the policy removes cannot return, and another number of voters may not tolerate the same zones.
+    let mut policy = json!({ "removeAfterMs": 3_600_000, "stableMs": 1_000 });
+    let voters = operator::voters(world).await?.len();
+    if world.settings().autopilot && voters >= 3 {
+        policy["voters"] = voters.into();
+    }
+    operator::set(world, "autopilot", policy).await;
     operator::enable_rebalancing(world).await;
     cx.announce(format!("{lost}: {}", names(&machines)));
 
