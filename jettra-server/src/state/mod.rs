@@ -90,6 +90,7 @@ pub use model::{
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
 pub use model::{CleanupProgress, CleanupStep, Cleanups, Remnant};
 pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
+pub use model::{ERASED_ID, result_erased};
 pub use model::{Leadership, Placement, PlacementUpdate};
 pub use model::{OldPassword, RetainedPassword, ScramKeys, ScramVerifiers};
 pub use pins::Pin;

@@ -117,6 +117,27 @@ async fn a_restore_from_the_archive_replays_the_erasure_or_warns_that_it_precede
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_reused_key_erases_nothing_and_a_retry_returns_no_erased_rows() {
+    let node = Node::standalone(json!({})).await;
+    for db in ["json", "bson"] {
+        node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
+        let keyed = async |key: &str, path: &str, body: Value| {
+            let request = node.request("POST", path).header("Idempotency-Key", format!("{db} {key}"));
+            node.send(request.body(body.to_string())).await
+        };
+        let statement = json!({ "command": "INSERT INTO c (_id) VALUES ('ann'), ('bob') RETURNING *" });
+        let insert = async || keyed("insert", &format!("/api/command?db={db}"), statement.clone()).await;
+        let path = format!("/api/history/erase?db={db}&col=c");
+        insert().await.ok();
+
+        keyed("erase", &path, json!({ "ids": ["ann"] })).await.ok();
+        keyed("erase", &path, json!({ "ids": ["bob"] })).await.error("conflict");
+        insert().await.error("compacted");
+        assert_eq!(documents(&node, db, "c").await, json!([{ "_id": "bob" }]));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_request_erases_nothing() {
     let root = tempfile::tempdir().unwrap();
     let node = node_at_level(root.path(), 12).await;

@@ -43,9 +43,12 @@ pub async fn erase(
 
     let index = service.wait_until_readable(&keyless).await?;
     check(service, &db, &col, &ids)?;
-    // A retry must not erase a document that was saved again since.
-    if let Some(outcome) = service.earlier_outcome(context).await? {
-        return Ok((report(outcome)?, index));
+    // A retry must not erase a document that was saved again since, and `apply` would reject a reused key too late.
+    if let Some(key) = context.key()? {
+        let now_ms = service.cluster.time_ms();
+        if let Some(outcome) = service.read_state(move |state| state.decided_outcome(&key, now_ms)).await? {
+            return Ok((report(outcome)?, index));
+        }
     }
 
     let ids: Vec<String> = ids.into_iter().collect::<BTreeSet<_>>().into_iter().collect();

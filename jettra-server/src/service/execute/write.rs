@@ -24,7 +24,7 @@ use crate::service::stream::Output;
 use crate::service::updates::update_spec::UpdateSpec;
 use crate::service::updates::{update_many, update_writes};
 use crate::service::{access, documents, steps};
-use crate::state::{Action, Condition, IndexBy, Op, Write};
+use crate::state::{Action, Condition, ERASED_ID, IndexBy, Op, Write, result_erased};
 
 pub(super) async fn execute(
     service: &Service,
@@ -210,6 +210,10 @@ async fn save(
     let rev = written.results.first().map_or(0, |result| result.rev);
     let ids: Vec<String> = written.results.into_iter().map(|result| result.id).collect();
     if rows.is_some() && ids != proposed {
+        if ids.iter().zip(&proposed).any(|(stored, own)| stored == ERASED_ID && own != ERASED_ID) {
+            return Err(result_erased(rev));
+        }
+
         // A retry returns the ids that the first attempt generated.
         let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::of_text(id, model)?));
         let stored = stored.collect::<Result<Vec<_>>>()?;

@@ -115,8 +115,8 @@ pub(super) fn once(stage: &mut Stage<'_>, request: &RequestKey, head: &Head, op:
     }
 }
 
-/// The stored outcome of a request, or its rejection if its session has acknowledged its number or used it for
-/// another request. `live` reads a record.
+/// The stored outcome of a request, or its rejection if its session has acknowledged its number, or if another request
+/// has used its key or number. `live` reads a record.
 pub(in crate::state) fn outcome_of(
     request: &RequestKey,
     (users, settings): (&Users, &Settings),
@@ -131,11 +131,9 @@ pub(in crate::state) fn outcome_of(
     let of_key = |principal: &str, key: &str, hash: RequestHash<'_>| -> Result<Option<Outcome>, Halt> {
         let Some((rev, body)) = read(system::REQUESTS, principal, key, settings.request_ms)? else { return Ok(None) };
         let doc: RequestDoc = system::parse(&body, "a request's record")?;
-        match (hash.check(&doc.hash), hash) {
-            (Ok(()), _) => replay(&doc.outcome).map(Some),
-            (Err(reused), RequestHash::OfStep(_)) => Ok(Some(Outcome::of(rev, Err(reused)))),
-            // The fence of a transaction takes its key, and then there is no commit.
-            (Err(_), RequestHash::OfKey(_)) => Ok(None),
+        match hash.check(&doc.hash) {
+            Ok(()) => replay(&doc.outcome).map(Some),
+            Err(reused) => Ok(Some(Outcome::of(rev, Err(reused)))),
         }
     };
     let (principal, session, sequence, hash, step) = match request {

@@ -72,3 +72,4 @@ pub use history::window::Window;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use outcome::{CommandResult, Outcome, WriteResult};
 pub use progress::{ReclaimCursors, ScrubTracker, ScrubTrackers};
+pub use redacted_outcome::result_erased;

@@ -74,8 +74,9 @@ fn quotes_no_value(error: &Error) -> bool {
     error.code() == ErrorCode::NotFound || error.has_cause(Cause::RevisionMismatch) || error.detail("lost_to").is_some()
 }
 
-/// No caller takes this code for a rejected write, which it might propose again under another key.
-fn result_erased(rev: u64) -> Error {
+/// The error of a retry whose result is gone. No caller takes its code for a rejected write, which it might propose again
+/// under another key.
+pub fn result_erased(rev: u64) -> Error {
     let message = format!("this request was applied at revision {rev}, but its result was erased: do not repeat it");
     Error::new(ErrorCode::Compacted, message).because(Cause::Erased, true)
 }

@@ -172,6 +172,17 @@ impl State {
 
     /// The stored outcome of an earlier attempt of a request, if any.
     pub fn outcome_of(&self, request: &RequestKey, now_ms: u64) -> Result<Option<Outcome>, Halt> {
+        // The fence of a transaction takes its key, and then there is no commit.
+        let is_of_another_request = |outcome: &Outcome| {
+            matches!(request, RequestKey::Key { .. })
+                && !outcome.replayed
+                && outcome.result.as_ref().is_err_and(|error| error.key_rejection().is_some())
+        };
+        Ok(self.decided_outcome(request, now_ms)?.filter(|outcome| !is_of_another_request(outcome)))
+    }
+
+    /// Like [`Self::outcome_of`], but also has the rejection of a key that another request has used.
+    pub fn decided_outcome(&self, request: &RequestKey, now_ms: u64) -> Result<Option<Outcome>, Halt> {
         let core = &self.view().core;
         outcome_of(request, (&core.users, &core.settings), now_ms, |collection, id| {
             let stored = self.store().get(&keys::current(collection, id))?;
