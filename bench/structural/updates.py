@@ -16,7 +16,7 @@ from shop.data import Document
 from shop.servers import Server
 
 from .plan import Plan, settle
-from .table import Row
+from .table import BASELINE, Row
 
 DOCUMENT_BYTES = 2_000_000
 SMALL = 90
@@ -95,14 +95,15 @@ def measure_log(running: list[Server], update: Update) -> list[Row]:
     return [size, entries]
 
 
-def measure_cpu(plan: Plan, running: list[Server]) -> list[Row]:
-    cpu = Row(f"{PUSH.title}: CPU, ms")
+def measure_cpu(plan: Plan, running: list[Server], title: str) -> list[Row]:
+    settle(running)
+    cpu = Row(f"{title}: CPU, ms")
     for server in plan.turns(running):
         began = server.cpu_seconds()
         for number in range(TIMED_CALLS):
             PUSH.send(server, number)
         cpu.add(server.name, 1000 * (server.cpu_seconds() - began) / TIMED_CALLS)
-    return [cpu, *cpu.over_system(MongoDB.name, f"{PUSH.title}: CPU over MongoDB's", 1)]
+    return [cpu, *cpu.over_system(MongoDB.name, f"{title}: CPU over MongoDB's", 1)]
 
 
 def measure(plan: Plan, folder: Path) -> list[Row]:
@@ -114,5 +115,11 @@ def measure(plan: Plan, folder: Path) -> list[Row]:
             server.client.command({"insert": "posts", "documents": [{"_id": 1, "comments": comments}], **DURABLE})
 
         rows = [row for update in UPDATES for row in measure_log(running, update)]
-        settle(running)
-        return rows + measure_cpu(plan, running)
+        rows += measure_cpu(plan, running, PUSH.title)
+
+        # The baseline may lack the setting.
+        others = [server for server in running if server.name != BASELINE]
+        for server in others:
+            if isinstance(server.process, Node):
+                server.process.http.call("PUT", "/api/cluster/settings", {"describeAppends": 1})
+        return rows + measure_cpu(plan, others, f"{PUSH.title}, with `describeAppends`")

@@ -335,6 +335,8 @@ pub const FILE_CLEANUP: u64 = 13;
 pub const ERASURE: u64 = 13;
 /// From this level on, an update is charged for the values that it reads, and may take more steps on a large document.
 pub const UPDATE_WORK: u64 = 13;
+/// From this level on, there is the setting `describeAppends`.
+pub const DESCRIBED_APPENDS: u64 = 13;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

@@ -28,6 +28,10 @@ pub const SETTINGS: &[(&str, &str)] = &[
         "changeStreamMs",
         "Time for which everything that [change streams](../guide/change-streams.md#how-far-back-a-stream-resumes) need is retained; 0 leaves that to the other settings",
     ),
+    (
+        "describeAppends",
+        "1 makes change events [list only the elements](../guide/queries.md#updates-of-large-documents) that an update has appended to an array",
+    ),
     ("requestMs", "Time for which the result of a request with an `Idempotency-Key` is retained"),
     ("maxRequests", "Number of such results"),
     ("maxRequestBytes", "Total size of such results"),
@@ -81,6 +85,7 @@ pub fn all_settings() -> Map<String, Value> {
         backup_keep: 1,
         recovery_window_locked: 1,
         change_stream_ms: 1,
+        describe_appends: 1,
         insertion_order: 1,
         drop_revokes_roles: 1,
         backup_continuous: 1,

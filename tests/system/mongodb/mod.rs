@@ -31,6 +31,7 @@ pub mod wire;
 mod access;
 mod activity;
 mod admission;
+mod appends;
 mod arguments;
 mod array_indexes;
 mod audit;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::document::json::push_string;
-use crate::document::value::Value;
+use crate::document::value::{Kind, Value};
 
 /// Limits how often a value is scanned, and how long paths get.
 const MAX_DEPTH: usize = 8;
@@ -17,19 +17,32 @@ const FRAME: [&[u8]; 3] = [br#"{"updatedFields":{"#, br#"},"removedFields":["#, 
 /// Room for the text after a value, so that a large one is not moved again.
 const SPARE_BYTES: usize = 128;
 
-/// Appends `{"updatedFields":{…},"removedFields":[…],"truncatedArrays":[]}`. An array that changed is reported whole.
+/// How an array is reported that has only grown at its end. Any other changed array is reported whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Appends {
+    Whole,
+    ByPosition,
+}
+
+/// Appends `{"updatedFields":{…},"removedFields":[…],"truncatedArrays":[]}`.
 ///
 /// Each path repeats the names of its parents. If that makes the description larger than the documents, its length is
 /// returned. If it also exceeds `allowance`, the top-level fields that changed are reported whole instead.
-pub(crate) fn describe(out: &mut Vec<u8>, old: Value<'_>, new: Value<'_>, allowance: u64) -> Option<u64> {
+pub(crate) fn describe(
+    out: &mut Vec<u8>,
+    old: Value<'_>,
+    new: Value<'_>,
+    appends: Appends,
+    allowance: u64,
+) -> Option<u64> {
     let start = out.len();
     let documents = (old.len() + new.len() + SLACK_BYTES) as u64;
     let limit = documents.max(allowance);
 
-    let length = Lists::write(out, old, new, MAX_DEPTH, limit);
+    let length = Lists::write(out, old, new, appends, MAX_DEPTH, limit);
     if length > limit {
         out.truncate(start);
-        Lists::write(out, old, new, 0, u64::MAX);
+        Lists::write(out, old, new, Appends::Whole, 0, u64::MAX);
     }
     (length > documents).then_some(length)
 }
@@ -41,19 +54,21 @@ struct Lists<'a> {
     has_entries: [bool; 2],
     /// A buffer for one name.
     quoted: Vec<u8>,
+    appends: Appends,
     length: u64,
     limit: u64,
 }
 
 impl Lists<'_> {
     /// Returns the length of the description. Its text is incomplete if that exceeds `limit`.
-    fn write(out: &mut Vec<u8>, old: Value<'_>, new: Value<'_>, depth: usize, limit: u64) -> u64 {
+    fn write(out: &mut Vec<u8>, old: Value<'_>, new: Value<'_>, appends: Appends, depth: usize, limit: u64) -> u64 {
         out.extend_from_slice(FRAME[0]);
         let mut removed = Vec::new();
         let mut lists = Lists {
             text: [&mut *out, &mut removed],
             has_entries: [false; 2],
             quoted: Vec::with_capacity(32),
+            appends,
             length: FRAME.iter().map(|text| text.len() as u64).sum(),
             limit,
         };
@@ -90,12 +105,25 @@ impl Lists<'_> {
                 Some(before) if may_descend && has_paths(before) && has_paths(value) => {
                     self.compare(before, value, &format!("{prefix}{name}."), depth - 1);
                 }
+                Some(before) if may_descend && self.appends == Appends::ByPosition && is_appended(before, value) => {
+                    self.add_elements(&open_path, &name, before, value);
+                }
                 _ => self.add(&open_path, &name, Some(&value)),
             }
         }
 
         unmatched.extend(in_order);
         unmatched.keys().for_each(|name| self.add(&open_path, name, None));
+    }
+
+    /// Adds the elements by which the array `new` is longer than `old`.
+    fn add_elements(&mut self, open_path: &[u8], name: &str, old: Value<'_>, new: Value<'_>) {
+        debug_assert!(is_appended(old, new));
+        let added = [b"[".as_slice(), &new[old.len()..]].concat();
+
+        for (position, element) in (old.elements().count()..).zip(new.model().value(&added).elements()) {
+            self.add(open_path, &format!("{name}.{position}"), Some(&element));
+        }
     }
 
     /// Adds an updated field, or a removed one if it has no value. `open_path` is its prefix as JSON, without the closing quote.
@@ -117,6 +145,11 @@ impl Lists<'_> {
     }
 }
 
+/// Whether `old` is an array with elements, and `new` has further ones after them. Both are compact.
+fn is_appended(old: Value<'_>, new: Value<'_>) -> bool {
+    old.kind() == Kind::Array && new.get(old.len() - 1) == Some(&b',') && new.starts_with(&old[..old.len() - 1])
+}
+
 /// Whether a value is an object whose fields can be named by dotted paths.
 fn has_paths(value: Value<'_>) -> bool {
     value.is_object() && value.members().all(|(name, _)| !name.is_empty() && !name.contains('.'))
@@ -127,11 +160,17 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::{Map, Value as Json, json};
 
+    use super::Appends;
     use crate::document::ValueModel;
 
     fn describe(old: &str, new: &str) -> String {
+        describe_with(old, new, Appends::Whole)
+    }
+
+    fn describe_with(old: &str, new: &str, appends: Appends) -> String {
         let mut out = Vec::new();
-        super::describe(&mut out, ValueModel::Json.value(old.as_bytes()), ValueModel::Json.value(new.as_bytes()), 0);
+        let [old, new] = [old, new].map(|json| ValueModel::Bson.value(json.as_bytes()));
+        super::describe(&mut out, old, new, appends, 0);
         String::from_utf8_lossy(&out).into_owned()
     }
 
@@ -146,6 +185,25 @@ mod tests {
             describe(old, new),
             r#"{"updatedFields":{"b.c":3,"e":[1,2],"g":null},"removedFields":["b.d","f"],"truncatedArrays":[]}"#
         );
+    }
+
+    #[test]
+    fn only_the_growth_of_an_array_at_its_end_is_reported_by_position() {
+        let many = vec![0; 2_000];
+        for (old, new, expected) in [
+            (json!([1, [2]]), json!([1, [2], {"b": [3]}, "4,"]), json!({"o.a.2": {"b": [3]}, "o.a.3": "4,"})),
+            (json!([]), json!([1]), json!({"o.a": [1]})),
+            (json!([1]), json!([12, 3]), json!({"o.a": [12, 3]})),
+            (json!([[1]]), json!([[1, 2]]), json!({"o.a": [[1, 2]]})),
+            (json!([1, 2]), json!([1]), json!({"o.a": [1]})),
+            (json!("a"), json!("a,b"), json!({"o.a": "a,b"})),
+            // The paths would be longer than both documents.
+            (json!([0]), json!(many), json!({"o": {"a": many}})),
+        ] {
+            let [old, new] = [old, new].map(|value| json!({"o": {"a": value}}).to_string());
+            let description: Json = describe_with(&old, &new, Appends::ByPosition).parse().unwrap();
+            assert_eq!(description["updatedFields"], expected, "{old}");
+        }
     }
 
     proptest! {

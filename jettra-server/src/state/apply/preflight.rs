@@ -12,7 +12,7 @@ use super::modify;
 use super::size_limits::{self, LEGACY_DESCRIPTION_BYTES};
 use crate::document::ValueModel;
 use crate::document::budget::steps::StepBudget;
-use crate::document::update::difference;
+use crate::document::update::difference::{self, Appends};
 use crate::document::validation::rule::{RuleCache, Rules};
 use crate::error::{Error, Result};
 use crate::feature;
@@ -117,8 +117,8 @@ fn stored(stage: &Stage<'_>, write: &Write) -> Option<Bytes> {
 }
 
 fn check_description(old: &[u8], new: &[u8], total: &mut u64) -> Result<()> {
-    *total +=
-        difference::describe(&mut Vec::new(), ValueModel::Bson.value(old), ValueModel::Bson.value(new), 0).unwrap_or(0);
+    let [old, new] = [old, new].map(|json| ValueModel::Bson.value(json));
+    *total += difference::describe(&mut Vec::new(), old, new, Appends::Whole, 0).unwrap_or(0);
     if *total <= LEGACY_DESCRIPTION_BYTES {
         return Ok(());
     }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::document::Value;
-use crate::document::update::difference;
+use crate::document::update::difference::{self, Appends};
 use crate::document::validation::rule::MAX_RULE_BYTES;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition};
 use crate::error::{Error, Result};
@@ -99,14 +99,15 @@ fn check_memory(subject: &str, bytes: u64, limit: u64, remedy: &str) -> Result<(
 /// changes, and no digest covers descriptions, so both versions keep deciding alike.
 pub(super) fn describe_update(stage: &mut Stage<'_>, out: &mut Vec<u8>, old: Value<'_>, new: Value<'_>) {
     if stage.core.feature_level >= feature::SIZE_LIMITS {
-        difference::describe(out, old, new, 0);
+        let appends = if stage.core.settings.describe_appends == 0 { Appends::Whole } else { Appends::ByPosition };
+        difference::describe(out, old, new, appends, 0);
         return;
     }
 
     let start = out.len();
     let legacy = &mut stage.legacy_descriptions;
     let allowance = LEGACY_DESCRIPTION_BYTES.saturating_sub(legacy.full_bytes);
-    if let Some(full_bytes) = difference::describe(out, old, new, allowance) {
+    if let Some(full_bytes) = difference::describe(out, old, new, Appends::Whole, allowance) {
         legacy.full_bytes += full_bytes;
         legacy.omitted_bytes += full_bytes - (out.len() - start) as u64;
     }

@@ -282,6 +282,7 @@ fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
         "autopilotRebalance" => feature::REBALANCING,
         "manualMoves" => feature::MANUAL_MOVES,
         "changeStreamMs" => feature::STREAM_RETENTION,
+        "describeAppends" => feature::DESCRIBED_APPENDS,
         // The compiler cannot check names. At the highest level, no older member can receive a forgotten setting.
         _ => feature::LEVEL,
     }

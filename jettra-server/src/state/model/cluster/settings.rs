@@ -47,6 +47,9 @@ pub struct Settings {
     /// How long everything that change streams need is retained, whatever the other retention settings say; 0 if it is off.
     #[serde(skip_serializing_if = "is_zero")]
     pub change_stream_ms: u64,
+    /// 1 if a change record has only the elements that an update has appended to an array.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub describe_appends: u64,
     /// How long the outcome of an idempotent request is retained, in milliseconds of cluster time.
     pub request_ms: u64,
     /// The maximum number of stored outcomes of idempotent requests.
@@ -145,6 +148,7 @@ impl Default for Settings {
             recovery_window_bytes: None,
             recovery_window_locked: 0,
             change_stream_ms: 0,
+            describe_appends: 0,
             request_ms: DAY_MS,
             max_requests: 1_000_000,
             max_request_bytes: 256 * MIB,
@@ -190,6 +194,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("recoveryWindowBytes", MIB, 1 << 50),
     (Settings::WINDOW_LOCKED, 0, 1),
     ("changeStreamMs", 0, 365 * DAY_MS),
+    ("describeAppends", 0, 1),
     ("requestMs", 60_000, 365 * DAY_MS),
     ("maxRequests", 1_000, 100_000_000),
     ("maxRequestBytes", MIB, 1 << 40),
@@ -437,6 +442,7 @@ mod tests {
             backup_keep: 1,
             recovery_window_locked: 1,
             change_stream_ms: 1,
+            describe_appends: 1,
             insertion_order: 1,
             drop_revokes_roles: 1,
             backup_continuous: 1,
