@@ -45,8 +45,8 @@ mod tests {
     const SHARED_CODE: &str =
         "auth cluster/local cluster/routing document error mongo net query raft service state transaction";
     /// Files whose remedies no command of a driver can return.
-    const UNREACHABLE: &str = "tests tests.rs advice.rs auth/logins.rs auth/mod.rs split_brain.rs service/admin/history.rs \
-        apply/membership.rs";
+    const UNREACHABLE: &str = "tests tests.rs advice.rs auth/credentials.rs auth/logins.rs auth/mod.rs split_brain.rs \
+        service/admin/history.rs apply/membership.rs";
 
     fn check(path: &Path) {
         if UNREACHABLE.split(' ').any(|name| path.ends_with(name)) {
