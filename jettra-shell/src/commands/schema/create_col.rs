@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     name: "create col",
     aliases: &["create collection"],
     usage: "create col <name> [options]",
-    help: "create a collection in the current database if it does not exist; the manual's Query language page lists the options, such as {capped: true, size: 4096} or {viewOn: 'users'}",
+    help: "create a collection in the current database if it does not exist, with options such as {capped: true, size: 4096} or {viewOn: 'users'}; the manual's Query language page lists them",
     arguments: &[Argument::Any],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
