@@ -28,7 +28,8 @@ async fn a_program_runs_under_the_lock_and_others_wait_or_give_up() {
         assert!(waiter.end().await.ok().trim().parse::<u64>().unwrap() > token);
     }
 
-    let mut holder = user.shell(&["lock", "job", "--", "sh", "-c", "echo started; sleep 600"]);
+    // The child prints the line, because a signal does not reach a process that `sh` is still creating.
+    let mut holder = user.shell(&["lock", "job", "--", "sh", "-c", "(echo started; exec sleep 600) & wait"]);
     holder.line().await;
     holder.end_by(SIGTERM).await.fails(143, "");
     user.run(&["lock", "job", "--", "./missing"]).await.fails(127, "cannot run");
