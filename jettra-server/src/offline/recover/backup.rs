@@ -293,6 +293,10 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     let workshop = create_workshop(dir)?;
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
     let (state, _) = load(&workshop, &mut backup, recovery.as_ref())?;
+    if recovery.is_some() && !state.rewrite_after_replay().map_err(|e| e.to_string())? {
+        warn("the restored files may still contain erased data, which the node removes after its start");
+    }
+
     let documents: u64 = state.held(&state.pin(), None).iter().map(|held| held.stats.count).sum();
     let applied = state.applied();
     let known = users.map(|users| state.take_users(&users)).transpose().map_err(|e| e.to_string())?;

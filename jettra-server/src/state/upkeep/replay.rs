@@ -29,6 +29,8 @@ const MIN_GROWTH_BYTES: u64 = 16 << 20;
 /// The engine postpones its steps during a compaction. These are the pause between steps and their total time.
 const RELEASE_PAUSE: Duration = Duration::from_millis(2);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(600);
+/// A rewrite that has made no progress for this long is left to the node, since the disk may be too full for it.
+const REWRITE_STALL_LIMIT: Duration = Duration::from_secs(30);
 
 /// A replay in progress. The state is usable only after [`Replay::finish`]. All methods block.
 pub struct Replay<'a> {
@@ -225,6 +227,33 @@ fn stage_effect(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &Effec
 
 // A replay frees disk space as the background tasks of a running node would.
 impl State {
+    /// Removes from the files the data that a finished replay has erased or purged. Returns false if it had to give up.
+    /// No node may use the state. Blocks.
+    #[allow(clippy::disallowed_methods, reason = "offline restores are not simulated")]
+    pub fn rewrite_after_replay(&self) -> Result<bool, Halt> {
+        if self.unfinished_purge()?.is_none() {
+            return Ok(true);
+        }
+
+        // The engine can drop a record only once it has the deletion.
+        let store = self.store();
+        store.durable_point()?;
+
+        let mut from = vec![0];
+        let mut advanced = Instant::now();
+        while let Some(next) = store.erase_deleted(&from, &[u8::MAX])? {
+            if next != from {
+                from = next;
+                advanced = Instant::now();
+            } else if advanced.elapsed() < REWRITE_STALL_LIMIT {
+                std::thread::sleep(RELEASE_PAUSE);
+            } else {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Calls [`Self::free_replay_space`] if enough has been written since the last call.
     fn limit_replay_space(&self) -> Result<(), Halt> {
         let due_bytes = self.ledger().lock().replay_cleanup_bytes;

@@ -9,6 +9,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 
 use self::search::{Needle, search};
+use super::archive_recovery::{Site, insert};
 use super::continuous::{URL, archived};
 use crate::bucket::Bucket;
 use crate::common::{Acknowledged, Answer, Cluster, LIMIT, Node, SECOND, Writers, eventually, member_config};
@@ -259,6 +260,32 @@ async fn every_member_of_an_idle_cluster_cleans_its_backlog_of_the_archive() {
     wait_until_complete(node, rev).await;
     archived(node, rev).await;
     cluster.nodes.iter().for_each(|node| assert_clean(node, &[]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_offline_restore_to_a_later_point_leaves_no_erased_bytes() {
+    for method in [Method::ById, Method::Purge] {
+        let site = Site::new().await;
+        let mut node = site.node("original");
+        node.start().await;
+        save_person(&node).await;
+        save_filler(&node, 1, 12, 50).await;
+        node.put("/api/backup/schedule", json!({"every": "1h", "to": URL, "continuous": true})).await.ok();
+        archived(&node, 1).await;
+
+        let before = insert(&node, 1).await;
+        let after = method.erase(&node).await;
+        archived(&node, after).await;
+
+        let restore = async |name: &str, rev: u64| {
+            let restored = site.node(name);
+            let data = restored.dir().join("data");
+            site.run(&["restore", URL, "--data-dir", data.to_str().unwrap(), "--at", &rev.to_string()]).await.unwrap();
+            restored
+        };
+        assert!(is_found_in(&restore("before", before).await, VALUE, "data/state"));
+        assert_clean(&restore("after", after).await, &[]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
