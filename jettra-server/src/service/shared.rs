@@ -281,11 +281,24 @@ impl Service {
         self.earlier_outcome(context).await?.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
     }
 
-    /// The outcome of the request, if this node has applied an earlier attempt or its session has acknowledged it.
+    /// The outcome of the request, if this node has applied an earlier attempt, its session has acknowledged it, or another
+    /// request has used its key.
     pub(super) async fn earlier_outcome(&self, context: &Context) -> Result<Option<Outcome>> {
         let Some(key) = context.key()? else { return Ok(None) };
         let now_ms = self.cluster.time_ms();
-        self.read_state(move |state| state.outcome_of(&key, now_ms)).await
+        self.read_state(move |state| state.decided_outcome(&key, now_ms)).await
+    }
+
+    /// Rejects a key that another request has used. `apply` does so only at the command that has the key, so a request
+    /// must call this if other commands can take effect without that one.
+    pub(super) async fn reject_reused_key(&self, context: &Context) -> Result<()> {
+        if context.transaction.is_some() || context.key()?.is_none() {
+            return Ok(());
+        }
+
+        self.wait_until_readable(&context.for_copying().renewed(self)).await?;
+        let error = self.earlier_outcome(context).await?.and_then(|outcome| outcome.result.err());
+        error.filter(|error| error.key_rejection().is_some()).map_or(Ok(()), Err)
     }
 
     pub(super) fn running_scans(&self) -> usize {

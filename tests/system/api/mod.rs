@@ -27,6 +27,7 @@ mod queries;
 mod query_semantics;
 mod relay;
 mod requests;
+mod reused_keys;
 mod rules;
 mod serializability;
 mod session_numbers;

@@ -44,11 +44,8 @@ pub async fn erase(
     let index = service.wait_until_readable(&keyless).await?;
     check(service, &db, &col, &ids)?;
     // A retry must not erase a document that was saved again since, and `apply` would reject a reused key too late.
-    if let Some(key) = context.key()? {
-        let now_ms = service.cluster.time_ms();
-        if let Some(outcome) = service.read_state(move |state| state.decided_outcome(&key, now_ms)).await? {
-            return Ok((report(outcome)?, index));
-        }
+    if let Some(outcome) = service.earlier_outcome(context).await? {
+        return Ok((report(outcome)?, index));
     }
 
     let ids: Vec<String> = ids.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
@@ -64,19 +61,19 @@ pub async fn erase(
 /// Removes the stored results that the purge at `rev` covers, and then requests the cleanup of the members' files. Returns
 /// the revision and the log index of that request.
 pub(super) async fn clean_after_purge(service: &Service, context: &Context, rev: u64) -> Result<(u64, u64)> {
-    let context = without_key(context);
+    let keyless = without_key(context);
     let steps = async {
-        service.wait_until_readable(&context.renewed(service)).await?;
+        service.wait_until_readable(&keyless.renewed(service)).await?;
         let mut search = PurgedResults::new(rev);
         while !search.is_done() {
             let op;
             (op, search) = service.read_state(move |state| Ok((search.advance(state)?, search))).await?;
             if let Some(op) = op {
-                commit(service, &context, op).await?;
+                commit(service, &keyless, op).await?;
             }
         }
 
-        let committed = service.propose(&context.renewed(service), Op::History(HistoryOp::Clean)).await?;
+        let committed = service.propose(&context.step(service, "clean"), Op::History(HistoryOp::Clean)).await?;
         let request = (committed.outcome.rev, committed.index);
         committed.outcome.into_result().map(|_| request)
     };

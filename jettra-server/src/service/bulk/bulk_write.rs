@@ -327,7 +327,13 @@ impl Bulk {
                 let spec = UpdateSpec { is_declined: stalled == Some(true), ..*spec };
                 self.modify(service, context, (n, spec), result).await?;
             }
-            Err(error) => result.fail(n, error)?,
+            Err(error) => {
+                // Only the command of the first operation has the key of the request.
+                if n == 0 && !self.is_ordered {
+                    service.reject_reused_key(context).boxed().await?;
+                }
+                result.fail(n, error)?;
+            }
         }
         Ok(n + 1)
     }

@@ -76,9 +76,11 @@ impl Writer {
         Ok((state.clone(), state.pin()))
     }
 
-    /// Whether another attempt of the request has completed it. Fails with the stored error of that attempt.
+    /// Whether another attempt of the request has completed it. Fails with the stored error of that attempt, and if another
+    /// request has used the key.
     pub fn is_complete(&self, state: &State) -> Result<bool> {
-        match self.earlier(state, self.key.as_ref())? {
+        let Some(key) = &self.key else { return Ok(false) };
+        match state.decided_outcome(key, self.cluster.time_ms()).map_err(internal)? {
             Some(earlier) => earlier.result.map(|_| true),
             None => Ok(false),
         }
