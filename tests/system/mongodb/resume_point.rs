@@ -98,6 +98,19 @@ async fn without_the_setting_the_report_names_the_position_that_still_resumes() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn after_a_restart_the_reported_time_includes_the_first_change() {
+    let mut node = Node::with_mongo_port().await;
+    connect(&node).await.run("shop", insert(doc! { "_id": "first" })).await.ok();
+    node.stop_gracefully().await;
+    node.start().await;
+
+    let seconds = u32::try_from(node.get(OLDEST).await.ok()["time"].as_u64().unwrap() / 1000).unwrap();
+    let start = doc! { "startAtOperationTime": Timestamp { time: seconds, increment: 0 } };
+    let events = read(&node, start, 1).await.unwrap();
+    assert_eq!(events[0].get_document("documentKey").unwrap(), &doc! { "_id": "first" });
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn with_the_setting_a_stream_resumes_on_every_node_after_the_other_limits_have_passed() {
     let mut cluster = Cluster::with_mongo_ports(3).await;
     let stopped = cluster.followers().await[0];

@@ -6,7 +6,7 @@ use jettra_client::wire::{Position, ResumePoint};
 use tokio::time::{Instant, timeout_at};
 
 use super::change_selection::{self, Selection};
-use super::changes::second_of;
+use super::changes::{position_at, second_of};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::service::{Context, Service, access};
@@ -54,7 +54,9 @@ pub async fn find(
         }
     };
 
-    // The second of that revision may have earlier changes too.
-    let time = (second_of(service, oldest.rev).await? + 1) * 1000;
+    // If that second may have earlier changes too, a stream must begin with the next one.
+    let second = second_of(service, oldest.rev).await?;
+    let is_complete = second > 0 && position_at(service, second, 0).await?.rev >= oldest.rev;
+    let time = (second + u64::from(!is_complete)) * 1000;
     Ok((ResumePoint::new(Position::after(oldest.rev), time, oldest.is_exact), index))
 }
