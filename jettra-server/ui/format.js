@@ -80,3 +80,12 @@ export function withZone(text) {
   const ms = date && Date.parse(`${date}T${time}`);
   return ms && day.format(ms) === date ? new Date(ms).toISOString() : text;
 }
+
+/**
+ * Restores the visible characters that the header X-Jettra-Warning has escaped. Control characters stay escaped.
+ * @param {string} warning
+ */
+export const readableWarning = (warning) => warning.replace(/\\\\|\\u\{((?:10|[0-9a-f])?[0-9a-f]{1,4})\}/g, (escape, digits) => {
+  const character = digits ? String.fromCodePoint(parseInt(digits, 16)) : "";
+  return /[\p{L}\p{M}\p{N}\p{P}\p{S}]/u.test(character) ? character : escape;
+});

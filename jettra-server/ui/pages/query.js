@@ -8,7 +8,7 @@
 import { api, session } from "../api.js";
 import { button, confirm, failure } from "../dialog.js";
 import { fill, h, say, setText } from "../dom.js";
-import { counted, duration } from "../format.js";
+import { counted, duration, readableWarning } from "../format.js";
 import { newIndex } from "./data/index-form.js";
 import { namesOf } from "./data/names.js";
 import { idOf } from "./data/ids.js";
@@ -145,7 +145,9 @@ export function queryPage(main, { route }) {
   }
 
   // --- asking
-  async function start(isExplained, here = kept.tx ? { tx: kept.tx } : {}) {
+  const inTransaction = () => (kept.tx ? { tx: kept.tx } : {});
+
+  async function start(isExplained, here = inTransaction()) {
     if (running) return;
     const asked = { ...kept, kind: kindOf(kept.text), here, inSteps: inSteps.checked && !stepsOption.hidden };
     const code = codeOf(asked.text);
@@ -162,7 +164,7 @@ export function queryPage(main, { route }) {
   }
 
   function offerToContinue() {
-    const view = unfinishedView((run) => send({ ...run, kind: kindOf(run.text), here: {}, inSteps: true }, false));
+    const view = unfinishedView((run) => send({ ...run, kind: kindOf(run.text), here: inTransaction(), inSteps: true }, false));
     if (view) result.prepend(view);
   }
 
@@ -191,7 +193,7 @@ export function queryPage(main, { route }) {
       const answer = await (isExplained ? explain : asked.inSteps ? runInSteps : run)(asked, { signal: mine.signal, onProgress });
       clearTimeout(showing);
       show(asked, answer, performance.now() - began);
-      const warnings = (answer.warning?.split(" | ") ?? []).map((text) => h("p", { class: "callout warn" }, text));
+      const warnings = (answer.warning?.split(" | ") ?? []).map((text) => h("p", { class: "callout warn" }, readableWarning(text)));
       if (warnings.length) result.prepend(h("div", { id: "query-warning", role: "status" }, warnings));
       noteMissing(asked, warnings);
     } catch (error) {

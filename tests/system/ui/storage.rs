@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::browser::Browser;
-use crate::common::Node;
+use crate::common::{LIMIT, Node, eventually};
 use crate::requests::until;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,4 +43,24 @@ async fn retention_is_lowered_and_history_is_purged() {
     assert!(status.contains(": done") && !status.contains("Not cleaned"), "{status}");
     browser.save_screenshots("storage", true).await;
     assert_eq!(browser.console_errors().await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn an_erased_document_leaves_an_open_page() {
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/docs?db=shop&col=c", json!([{"_id": "an-erased-id"}, {"_id": "kept"}])).await.ok();
+
+    let browser = Browser::open(&node.url()).await;
+    browser.goto(&format!("{}/#/data/shop/c", node.url())).await;
+    browser.shows("#live-state", "connected").await;
+    browser.shows("main", "an-erased-id").await;
+
+    node.post("/api/history/erase?db=shop&col=c", json!({"ids": ["an-erased-id"]})).await.ok();
+    eventually(2 * LIMIT, "the erased row is gone", async || {
+        let text = browser.text("main").await?;
+        if text.contains("an-erased-id") { Err(text) } else { Ok(()) }
+    })
+    .await;
+    browser.shows("main", "kept").await;
 }

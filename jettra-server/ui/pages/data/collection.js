@@ -15,7 +15,7 @@ import { optionsIn, optionsView } from "./options.js";
 import { FIRST, lastStart, previousStart, readPage } from "./paging.js";
 import { collectionActions } from "./places.js";
 import { cell, choices, columnTitle, jsonView, sizeOf, treeView, typeHints, waiting } from "../../show.js";
-import { count, href, isBson, loadModel, LOCAL, nameOf, readDocument, undo } from "./store.js";
+import { count, href, isBson, loadModel, LOCAL, nameOf, readDocument, undo, versions } from "./store.js";
 
 const JSON_SHOWN = 1500;
 // So long a first page waits for the feed.
@@ -24,6 +24,8 @@ const FEED_WAIT_MS = 400;
 const MISSED_MS = 1000;
 // From then on a search says that it goes on, and can be stopped.
 const SLOW_MS = 500;
+// Deleted rows are checked for an erasure this long after the last delete. A large erasure takes several seconds.
+const ERASURE_CHECKS_MS = [2000, 20_000];
 // For all collections.
 const chosen = { size: 50, look: "Table", isLive: true };
 
@@ -273,12 +275,29 @@ export function collectionView(place, context) {
   // --- following
   const compare = (a, b) => compareIds(a, b, isBson(place.db));
 
+  // A deleted row stays for Undo, unless no version of it is left.
+  let erasureChecks = [];
+  async function removeErased() {
+    for (const doc of page.docs.filter(({ mark }) => mark === "deleted").slice(0, chosen.size)) {
+      if (leaving.signal.aborted) return;
+      const retained = await versions(place, doc.id).catch(() => null);
+      const at = page.docs.indexOf(doc);
+      if (retained?.length !== 0 || at < 0) continue;
+
+      page.docs.splice(at, 1);
+      if (!asking) draw();
+    }
+  }
+
   function take({ id, text, isGone, passes }) {
     const { docs } = page;
     const at = docs.findIndex((doc) => doc.id === id);
     const known = docs[at];
     if (isGone) {
-      if (known) known.mark = "deleted";
+      if (!known) return;
+      known.mark = "deleted";
+      erasureChecks.forEach(clearTimeout);
+      erasureChecks = ERASURE_CHECKS_MS.map((delay) => setTimeout(removeErased, delay));
     } else if (known) {
       if (known.text !== text || known.mark === "deleted") docs[at] = { id, text, mark: "changed", turn: ++turns };
     } else if (passes && belongs(id)) {
@@ -358,6 +377,7 @@ export function collectionView(place, context) {
       clearTimeout(counting);
       clearTimeout(again);
       clearTimeout(waited);
+      erasureChecks.forEach(clearTimeout);
     },
   };
 }

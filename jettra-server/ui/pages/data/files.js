@@ -5,6 +5,7 @@
 import { api } from "../../api.js";
 import { button, openDialog } from "../../dialog.js";
 import { fill, h } from "../../dom.js";
+import { readableWarning } from "../../format.js";
 import { saveBlob } from "../../show.js";
 import { importFile } from "./import.js";
 
@@ -41,7 +42,7 @@ async function exportFile(place, context, filter) {
       saveBlob(name, await response.blob());
     };
     await api.request("GET", "/api/export", { query, timeout: LONG_MS, read });
-    context.bar.tell(`Downloaded ${name}.${warning ? ` Note: ${warning}.` : ""}`);
+    context.bar.tell(`Downloaded ${name}.${warning ? ` Note: ${readableWarning(warning)}.` : ""}`);
   } catch (error) {
     context.bar.fail(error);
   }

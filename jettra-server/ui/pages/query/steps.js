@@ -22,10 +22,29 @@ const TRANSIENT = ["busy", "no_leader", "timeout", "unavailable", "unreachable"]
 const MAX_ATTEMPTS = 5;
 const RETRY_DELAY_MS = 1000;
 
+/**
+ * A token works only for its user, and another one can sign in after a login has ended.
+ * @returns {Map<string | null, Run>}
+ */
+const runsByUser = () => new Map(JSON.parse(sessionStorage.getItem(UNFINISHED) ?? "[]"));
+
+/**
+ * @param {string | null} user
+ * @param {Run | null} run null forgets the user's run
+ */
+function store(user, run) {
+  const runs = runsByUser();
+  if (run) runs.set(user, run);
+  else runs.delete(user);
+  sessionStorage.setItem(UNFINISHED, JSON.stringify([...runs]));
+}
+
 /** @returns {Run | null} */
-export const unfinished = () => JSON.parse(sessionStorage.getItem(UNFINISHED) ?? "null");
-const forget = () => sessionStorage.removeItem(UNFINISHED);
-session.addEventListener("change", () => { if (session.mode === "signed-out" && session.hasLeft) forget(); });
+export const unfinished = () => runsByUser().get(session.user) ?? null;
+
+session.addEventListener("change", () => {
+  if (session.mode === "signed-out" && session.hasLeft) sessionStorage.removeItem(UNFINISHED);
+});
 
 /**
  * A token's step is applied once, however often it is sent.
@@ -53,6 +72,7 @@ async function send({ text, db, here }, options, signal) {
  * @param {{ signal: AbortSignal, onProgress: (run: Run) => void }} options
  */
 export async function runInSteps(asked, { signal, onProgress }) {
+  const { user } = session;
   /** @type {{ next?: string, count: number, message?: string }} */
   let totals = { next: asked.token, count: asked.count ?? 0 };
   let warning = null;
@@ -60,21 +80,21 @@ export async function runInSteps(asked, { signal, onProgress }) {
 
   while (totals.next) {
     const run = { text: asked.text, db: asked.db, token: totals.next, count: totals.count };
-    sessionStorage.setItem(UNFINISHED, JSON.stringify(run));
+    store(user, run);
     onProgress(run);
     try {
       totals = (await send(asked, { steps: run.token }, signal)).data;
     } catch (thrown) {
       const error = /** @type {Failure} */ (thrown);
       if (error.details?.resumable === false) {
-        forget();
+        store(user, null);
         error.message += ` (${counted(run.count, "document")} done)`;
       }
       throw error;
     }
   }
 
-  forget();
+  store(user, null);
   return { message: totals.message, count: totals.count, warning };
 }
 
@@ -84,7 +104,7 @@ export function unfinishedView(onContinue) {
   if (!run) return null;
 
   const discard = () => {
-    forget();
+    store(session.user, null);
     view.remove();
   };
   const view = h("div", { class: "callout warn", id: "query-unfinished", role: "status" },
