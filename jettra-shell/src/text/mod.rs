@@ -195,9 +195,30 @@ pub fn counted(count: u64, what: &str) -> String {
     if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }
 
+/// Restores the letters and digits that the header `X-Jettra-Warning` has escaped, as in `\u{e9}`.
+pub fn restore_letters(warning: &str) -> String {
+    const ESCAPE: &str = "\\u{";
+    let letter = |digits| char::from_u32(u32::from_str_radix(digits, 16).ok()?).filter(|c| c.is_alphanumeric());
+
+    let mut parts = warning.split(ESCAPE);
+    let mut restored = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once('}').and_then(|(digits, rest)| Some((letter(digits)?, rest))) {
+            Some((letter, rest)) => restored.extend(std::iter::once(letter).chain(rest.chars())),
+            None => restored.extend([ESCAPE, part]),
+        }
+    }
+    restored
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_letters_of_a_warning_are_restored() {
+        assert_eq!(restore_letters(r"gr\u{f6}\u{df}e \u{1b} \u{202e} \u{"), r"größe \u{1b} \u{202e} \u{");
+    }
 
     #[test]
     fn names_cannot_drive_the_terminal() {

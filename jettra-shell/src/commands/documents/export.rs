@@ -37,7 +37,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let parameters: Vec<(&str, &str)> = written.iter().map(|(name, value)| (*name, &**value)).collect();
     require_collection(shell, collection).await?;
     let download = shell.client.export(shell.database()?, collection, &parameters).await?;
-    download.warning().into_iter().for_each(note);
+    if let Some(warning) = download.warning() {
+        note(&text::restore_letters(warning));
+    }
     if path == "-" {
         return print(download).await.map(|()| Report::Nothing);
     }

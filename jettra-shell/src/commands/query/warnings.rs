@@ -2,6 +2,7 @@
 
 use crate::output::note;
 use crate::shell::Shell;
+use crate::text;
 
 impl Shell {
     /// Prints each warning in the header of a response, and the notices of [`Shell::note_missing`], to standard error.
@@ -13,8 +14,8 @@ impl Shell {
             let subject = warning.split_once(" does not exist").map(|(subject, _)| subject);
             subject.is_some_and(|subject| notices.iter().any(|notice| notice.starts_with(subject)))
         };
-        let warnings = header.into_iter().flat_map(|header| header.split(" | "));
-        warnings.filter(|warning| !is_repeated(warning)).for_each(note);
+        let warnings = header.into_iter().flat_map(|header| header.split(" | ")).map(text::restore_letters);
+        warnings.filter(|warning| !is_repeated(warning)).for_each(|warning| note(&warning));
         notices.iter().for_each(|notice| note(notice));
     }
 }
