@@ -40,6 +40,7 @@ def check(node: servers.Node, model: str) -> None:
     assert len(names["read_frame"]("SELECT * FROM customers")) == 3
     assert names["read_frame"]("SELECT * FROM orders WHERE FALSE").empty
     check_text(node, names)
+    check_early_dates(node, names)
     check_problems(names)
 
 
@@ -52,6 +53,16 @@ def check_text(node: servers.Node, names: dict[str, Any]) -> None:
         assert names["read_frame"](query).to_dict("records") == [document]
         assert names["read_table"](query).fetchall() == [tuple(document.values())]
     assert names["read_table"]("SELECT zip FROM t WHERE FALSE").fetchall() == []
+
+
+def check_early_dates(node: servers.Node, names: dict[str, Any]) -> None:
+    """Extended JSON has another form for a date before 1970."""
+    times = ["1960-01-01T00:00:00Z", "1990-01-01T00:00:00Z"]
+    for time in times:
+        node.post("/api/command?db=reports", {"command": f"db.people.insertOne({{born: ISODate('{time}')}})"})
+
+    frame = names["read_frame"]("SELECT CAST(born AS TIMESTAMP) AS time FROM people ORDER BY born")
+    assert list(frame["time"]) == [pandas.Timestamp(time) for time in times]
 
 
 def check_problems(names: dict[str, Any]) -> None:
