@@ -18,7 +18,10 @@ pub fn lines(release: &str, file: &str) -> Vec<String> {
 
 /// The lines of a list of routes, flags or commands, from every release that has such lists.
 pub fn lines_of_all_releases(file: &str) -> Vec<String> {
-    ["a7c10c3", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"].iter().flat_map(|release| lines(release, file)).collect()
+    ["a7c10c3", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"]
+        .iter()
+        .flat_map(|release| lines(release, file))
+        .collect()
 }
 
 /// The values of `${name}` in a recording.

@@ -112,6 +112,11 @@ async fn the_command_lines_of_0_6_0_still_work() {
     replay("0.6.0").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_lines_of_0_7_0_still_work() {
+    replay("0.7.0").await;
+}
+
 #[test]
 fn every_released_flag_and_command_still_exists() {
     let dir = tempfile::tempdir().unwrap();

@@ -88,6 +88,11 @@ async fn the_requests_of_0_6_0_get_compatible_responses() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_requests_of_0_7_0_get_compatible_responses() {
+    replay("0.7.0").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn every_released_route_parameter_and_flag_still_exists() {
     let node = Node::standalone(json!({})).await;
     let openapi = node.get("/api/openapi.json").await.ok();

@@ -116,3 +116,8 @@ async fn the_mongodb_commands_of_0_5_0_get_compatible_replies() {
 async fn the_mongodb_commands_of_0_6_0_get_compatible_replies() {
     replay("0.6.0").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_mongodb_commands_of_0_7_0_get_compatible_replies() {
+    replay("0.7.0").await;
+}
