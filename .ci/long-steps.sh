@@ -17,7 +17,7 @@ without_manual() {
     local names=(
         manual:: reference:: conventions:: client::examples:: golden::guide:: the_reference_page_is_current
         the_examples_of_the_guide_run every_report_of_the_manual the_manual_leads only_unknown_variables_get_a_warning
-        every_method_and_operator_of_the_reference
+        every_method_and_operator_of_the_reference the_manual_names_every the_guide_shows_the_example
     )
     "$@" "${names[@]/#/--skip=}"
 }

@@ -3,7 +3,9 @@
 use assert_cmd::Command;
 use jettra_client::testing::{FakeCluster, FakeNode};
 
-use crate::common::{LIMIT, TimedChild, block_until, process};
+#[cfg(target_os = "linux")]
+use crate::common::{LIMIT, block_until};
+use crate::common::{TimedChild, process};
 use crate::program::{run, timed_shell};
 
 fn shell(url: &str) -> Command {

@@ -204,7 +204,8 @@ mod tests {
 
     #[test]
     fn the_manual_names_every_task() {
-        let page = include_str!("../../../../docs/operate/monitoring.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/monitoring.md");
+        let page = std::fs::read_to_string(path).unwrap();
         for task in Task::ALL {
             assert!(page.contains(&format!("`{}`", task.name)), "monitoring.md lacks {}", task.name);
         }

@@ -164,7 +164,8 @@ mod tests {
 
     #[test]
     fn the_manual_names_every_limit() {
-        let page = include_str!("../../../../docs/operate/monitoring.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/monitoring.md");
+        let page = std::fs::read_to_string(path).unwrap();
         for usage in measure(&empty_state(), ArchiveUsage::default()) {
             assert!(page.contains(&format!("`{}`", usage.name)), "monitoring.md lacks {}", usage.name);
         }

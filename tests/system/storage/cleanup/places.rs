@@ -3,18 +3,37 @@
 use std::path::Path;
 
 use super::search::{files_below, open_files};
-use crate::common::{Node, read_file, repository};
+use crate::common::{Node, read_file};
 
 /// The files of the test harness in a node's directory. `log` receives its standard error.
 const HARNESS_FILES: [&str; 2] = ["config.json", "log"];
 
-/// The paths in the first column of the list, relative to a test node's directory. A `*` stands for any text.
-fn listed_paths() -> Vec<String> {
-    let page = read_file(repository().join("docs/operate/security.md"));
+/// The paths in the first column of the list, which the long steps cannot read. A `*` stands for any text.
+const PLACES: [&str; 15] = [
+    "DataDir/state/",
+    "DataDir/log/",
+    "DataDir/archive-restore/",
+    "DataDir/state.damaged-*/",
+    "DataDir/before-rejoin-*/",
+    "DataDir/recovering/",
+    "DataDir/.restoring/",
+    "DataDir/before-recovery-*/",
+    "DataDir/salvage/",
+    "DataDir/secret",
+    "DataDir/*.json",
+    "DataDir/*.new",
+    "DataDir/log.acked",
+    "DataDir/lock",
+    "BackupDir/",
+];
+
+#[test]
+fn the_manual_names_every_place() {
+    let page = read_file("docs/operate/security.md");
     let section = page.split("\n## ").find(|section| section.starts_with("Where a node writes")).unwrap();
     let cells = section.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
     let paths = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).filter(|path| path.contains('/'));
-    paths.map(|path| path.replace("DataDir", "data").replace("BackupDir", "data/backups")).collect()
+    assert_eq!(paths.collect::<Vec<_>>(), PLACES);
 }
 
 fn is_covered(path: &str, listed: &str) -> bool {
@@ -27,7 +46,7 @@ fn is_covered(path: &str, listed: &str) -> bool {
 
 /// Asserts that the list has every file in the node's directory, and every file that its process has open.
 pub fn assert_all_listed(node: &Node) {
-    let listed = listed_paths();
+    let listed = PLACES.map(|path| path.replace("DataDir", "data").replace("BackupDir", "data/backups"));
     let is_listed = |path: &str| listed.iter().any(|listed| is_covered(path, listed));
     assert!(is_listed("data/state/CURRENT") && !is_listed("data/unknown") && !is_listed("tmp/file"), "{listed:?}");
 
@@ -38,7 +57,7 @@ pub fn assert_all_listed(node: &Node) {
         let is_spill_file = relative.ends_with(" (deleted)") && Path::new(relative).parent() == Some(Path::new("data"));
         assert!(
             is_listed(relative) || is_spill_file || HARNESS_FILES.contains(&relative),
-            "add {relative} to docs/operate/security.md"
+            "add {relative} to PLACES and to docs/operate/security.md"
         );
     }
 }
