@@ -125,8 +125,13 @@ async fn a_bulk_save_behind_abandoned_ones_is_stored_or_rejected_as_a_whole() {
         }
     }
 
+    // With an empty queue, the writes that have started can still fill the window.
     node.wait_for_metric("jettra_write_queue_waiting", 0).await;
-    save("later").await.ok();
+    eventually(LIMIT, "a later save is accepted", async || {
+        let answer = save("later").await;
+        answer.success().inspect_err(|_| drop(answer.error("busy")))
+    })
+    .await;
     assert_eq!(node.get("/api/count?db=shop&col=awaited").await.ok()["count"], accepted * BATCH);
     cluster.digests_agree().await;
 }
