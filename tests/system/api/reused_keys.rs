@@ -49,7 +49,23 @@ async fn a_request_of_several_commands_with_a_reused_key_has_no_effect() {
             assert_eq!(response.error_code(), "conflict", "{db}: {body}: {}", response.body);
             assert_eq!(contents(&node, db).await, before, "{db}: {body}");
         }
+
+        let dry_run = json!({ "index": { "keyPattern": { "n": 1 }, "unique": true }, "dryRun": true });
+        send(&node, db, ("PATCH", &options), &dry_run).await.ok();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_in_a_transaction_creates_its_database_with_a_key_that_was_used_outside() {
+    let node = Node::standalone(json!({})).await;
+    send(&node, "used", ("POST", "/api/doc?db=shop&col=c"), &json!({})).await.ok();
+
+    let tx = node.post("/api/tx/begin", "").await.ok()["txID"].take();
+    let path = format!("/api/command?db=new&tx={}", tx.as_str().unwrap());
+    send(&node, "used", ("POST", &path), &json!({ "command": "db.c.insertOne({_id: 'a'})" })).await.ok();
+    node.post("/api/tx/commit", json!({ "txID": tx })).await.ok();
+
+    assert_eq!(node.get("/api/doc?db=new&col=c&id=a").await.ok()["_id"], "a");
 }
 
 #[tokio::test(flavor = "multi_thread")]

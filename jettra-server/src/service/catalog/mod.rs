@@ -24,8 +24,7 @@ use crate::cluster::remaining_roles;
 use crate::document::ValueModel;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
-use crate::error::Error;
-use crate::error::Result;
+use crate::error::{Error, KeyRejection, Result};
 use crate::state::{Op, State};
 
 /// Lists the databases that the user may see.
@@ -88,11 +87,17 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
     if let Some(existing) = service.local_model(context, db) {
         return Ok(existing);
     }
+
+    // A late copy of a write must not bring a dropped database back. A transaction has keys of its own, so its write
+    // runs even if a request outside has used the same key.
     let model = context.call.models.default_model();
-    // A late copy of a write must not bring a dropped database back.
-    if service.earlier_outcome(context).await?.is_some() {
-        return Ok(model);
+    if let Some(outcome) = service.earlier_outcome(context).await? {
+        let is_reused = outcome.result.is_err_and(|error| error.key_rejection() == Some(KeyRejection::Reused));
+        if !is_reused || context.transaction.is_none() {
+            return Ok(model);
+        }
     }
+
     if !context.principal.can(CREATE_DATABASE, db.as_str()) {
         return Err(Error::forbidden(format!("database {db} does not exist, and your roles do not allow creating it")));
     }

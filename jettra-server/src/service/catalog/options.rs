@@ -144,7 +144,10 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
 
     let mut context = context.clone();
     if let Some((old, IndexChange { replacement: Some(new), .. })) = &index_change {
-        service.reject_reused_key(&context).boxed().await?;
+        // A dry run does not use the key.
+        if !is_dry_run {
+            service.reject_reused_key(&context).boxed().await?;
+        }
 
         let namespace = (db.clone(), name.clone());
         index_change::build_replacement(service, &context, namespace, old.as_unique(new), is_dry_run).boxed().await?;
