@@ -131,9 +131,11 @@ impl ResumeSearch {
 
         for change in &record.changes {
             let (id, needed) = match change {
-                Change::Saved { id } => (id, pre_image.or(Some(rev))),
-                Change::Deleted { id } | Change::Expired { id } => (id, pre_image),
-                Change::Erased | Change::Defined | Change::Dropped | Change::Renamed { .. } => continue,
+                Change::Saved { id } => (id.as_str(), pre_image.or(Some(rev))),
+                Change::Deleted { id } | Change::Expired { id } => (id.as_str(), pre_image),
+                // A purge redacts this record too.
+                Change::Erased => ("", None),
+                Change::Defined | Change::Dropped | Change::Renamed { .. } => continue,
             };
             if rev < purged {
                 return Ok(false);

@@ -54,7 +54,11 @@ fn create_index(replica: &mut Replica, mut definition: Value) {
 }
 
 /// Erases `ids` from `db/c`. `propose` applies each command.
-fn erase_with(replica: &mut Replica, ids: &[&str], mut propose: impl FnMut(&mut Replica, Op)) -> Option<ErasureCounts> {
+pub(super) fn erase_with(
+    replica: &mut Replica,
+    ids: &[&str],
+    mut propose: impl FnMut(&mut Replica, Op),
+) -> Option<ErasureCounts> {
     let mut plan = ErasurePlan::new(database("db"), collection("c"), ids.iter().map(ToString::to_string).collect());
     loop {
         match plan.next(&replica.state).unwrap() {

@@ -4,6 +4,7 @@ use jettra_client::wire::Position;
 use proptest::prelude::*;
 use serde_json::json;
 
+use super::erasure::erase_with;
 use super::history::{HOUR_MS, drop_collection, padded, purge, retention, settings};
 use super::*;
 
@@ -120,9 +121,26 @@ fn change_stream_ms_needs_its_level_and_returns_no_expired_version() {
     }
 }
 
+#[test]
+fn a_purge_moves_the_resume_point_past_an_erased_change() {
+    let mut replica = Replica::at_level(feature::LEVEL);
+    replica.rewrite(1);
+    let written = replica.index;
+    erase_with(&mut replica, &["a"], |replica, op| drop(replica.run(op).unwrap())).unwrap();
+    replica.run(purge()).unwrap();
+
+    // The stream fails from now on, although this node has not yet redacted the record.
+    replica.pass_time(HOUR_MS);
+    assert!(!replica.streams_from(written - 1));
+
+    let (rev, is_exact) = replica.resume_point(false);
+    assert!(is_exact && replica.streams_from(rev), "{rev}");
+}
+
 #[derive(Debug, Clone)]
 enum Step {
     Run(Box<Op>),
+    Erase(&'static str),
     Wait(u64),
 }
 
@@ -147,8 +165,27 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         12 => action.prop_map(|action| Step::Run(Box::new(Op::Write(write("db", "c", action))))),
         4 => limit.prop_map(|op| Step::Run(Box::new(op))),
+        1 => prop::sample::select(&IDS[..]).prop_map(Step::Erase),
         1 => prop::sample::select(vec![20, HOUR_MS, 200 * HOUR_MS]).prop_map(Step::Wait),
     ]
+}
+
+/// Applies the commands of an erasure that `leader` plans.
+fn erase_on_both(leader: &mut Replica, follower: &mut Replica, id: &str) {
+    let mut plan = ErasurePlan::new(database("db"), collection("c"), [id.to_owned()].into());
+    loop {
+        let (op, is_last) = match plan.next(&leader.state).unwrap() {
+            ErasureAction::Propose(op) => (*op, false),
+            ErasureAction::Finish(op) => (*op, true),
+            ErasureAction::Continue | ErasureAction::Pause => continue,
+            ErasureAction::UnknownCollection | ErasureAction::StillInUse => return,
+        };
+
+        assert_eq!(leader.run(op.clone()), follower.run(op));
+        if is_last {
+            return;
+        }
+    }
 }
 
 proptest! {
@@ -160,6 +197,10 @@ proptest! {
         for step in steps {
             let op = match step {
                 Step::Run(op) => *op,
+                Step::Erase(id) => {
+                    erase_on_both(&mut swept, &mut unswept, id);
+                    Op::History(HistoryOp::Advance)
+                }
                 Step::Wait(ms) => {
                     swept.now_ms += ms;
                     Op::History(HistoryOp::Advance)
