@@ -13,6 +13,30 @@ pub(crate) async fn uncancelled<T: Send + 'static>(
     join(&mut tokio::spawn(work.in_current_span()), true).await
 }
 
+/// Like [`uncancelled`], for a caller that needs the result even after it has stopped waiting.
+#[derive(Debug)]
+pub(crate) struct Uncancelled<T>(Option<JoinHandle<Result<T>>>);
+
+impl<T: Send + 'static> Uncancelled<T> {
+    pub(crate) fn new() -> Self {
+        Uncancelled(None)
+    }
+
+    /// Runs `work` to its end. If this future is dropped, [`Self::finish`] has the result.
+    pub(crate) async fn run(&mut self, work: impl Future<Output = Result<T>> + Send + 'static) -> Result<T> {
+        debug_assert!(self.0.is_none(), "the result of the earlier work would be lost");
+        self.0 = Some(tokio::spawn(work.in_current_span()));
+        self.finish().await.expect("the work has just started")
+    }
+
+    /// Waits for the work of a dropped [`Self::run`], if there is any. This method is cancel safe.
+    pub(crate) async fn finish(&mut self) -> Option<Result<T>> {
+        let result = join(self.0.as_mut()?, true).await;
+        self.0 = None;
+        Some(result)
+    }
+}
+
 /// The request that a stream is waiting for. It continues between two calls of `next`, so a caller who polls with a
 /// timeout loses neither its response nor its failover. Dropping it cancels the request.
 #[derive(Debug)]

@@ -31,7 +31,7 @@ use waiters::Waiter;
 use crate::api::{BatchOperation, Database};
 use crate::error::{Error, Result};
 use crate::lock_state::Observation;
-use crate::task::uncancelled;
+use crate::task::{Uncancelled, uncancelled};
 use crate::wire::{ErrorCode, ValueModel};
 
 const DEFAULT_PERIOD: Duration = Duration::from_secs(15);
@@ -39,6 +39,11 @@ const MIN_PERIOD: Duration = Duration::from_millis(100);
 const MAX_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// A contender reads the lock this often per period, which is also the delay that it adds to a takeover.
 const READS_PER_PERIOD: u32 = 5;
+/// A contender that stops waits this long for its last claim, and for the release if that claim has succeeded.
+const ABANDON_LIMIT: Duration = Duration::from_secs(3);
+
+/// A claim that has been sent. If it is dropped and succeeds, its guard releases the lock in the background.
+type SentClaim = Uncancelled<Option<LockGuard>>;
 
 /// A named lock that all clients of a database share, from [`Database::lock`].
 ///
@@ -143,19 +148,29 @@ impl Lock {
     /// [`Error::InvalidInput`] for an invalid period; otherwise those of any read or write. If the outcome is unknown,
     /// the lock may stay taken for one period.
     pub async fn acquire(&self) -> Result<LockGuard> {
-        self.wait(&mut None).await
+        self.wait(&mut None, &mut SentClaim::new()).await
     }
 
-    /// Like [`acquire`](Lock::acquire), but returns `None` if `stop` completes first. It leaves the queue of a
-    /// [fair](Lock::fair) lock before it returns, so a program that then exits delays no other waiter.
+    /// Like [`acquire`](Lock::acquire), but returns `None` if `stop` completes first. Before it returns, it releases a
+    /// lock that it has just taken, and leaves the queue of a [fair](Lock::fair) lock. A program that then exits
+    /// therefore delays no other waiter, unless the cluster is unavailable.
     ///
     /// # Errors
     /// As [`acquire`](Lock::acquire).
     pub async fn acquire_until(&self, stop: impl Future<Output = ()>) -> Result<Option<LockGuard>> {
         let mut ticket = None;
-        if let Either::Left((guard, _)) = select(pin!(self.wait(&mut ticket)), pin!(stop)).await {
+        let mut sent = SentClaim::new();
+        if let Either::Left((guard, _)) = select(pin!(self.wait(&mut ticket, &mut sent)), pin!(stop)).await {
             return guard.map(Some);
         }
+
+        // After a failure, a contender takes over.
+        let abandon = async move {
+            if let Some(Ok(Some(guard))) = sent.finish().await {
+                guard.release().await.ok();
+            }
+        };
+        tokio::time::timeout(ABANDON_LIMIT, abandon).await.ok();
 
         if let Some(mut ticket) = ticket {
             uncancelled(ticket.leave().map(Ok)).await?;
@@ -171,7 +186,7 @@ impl Lock {
     pub async fn try_acquire(&self) -> Result<Option<LockGuard>> {
         let waiter = self.documents.waiter()?;
         self.check_period()?;
-        self.contend(&waiter, Patience::GiveUp).await
+        self.contend(&waiter, Patience::GiveUp, &mut SentClaim::new()).await
     }
 
     /// Returns the last holder, unless it has released the lock. That holder may have failed since.
@@ -196,31 +211,37 @@ impl Lock {
         Ok(())
     }
 
-    /// Waits for the lock. The caller owns the `ticket`, so that it can leave the queue after it has canceled the wait.
-    async fn wait(&self, ticket: &mut Option<Ticket>) -> Result<LockGuard> {
+    /// Waits for the lock. The caller owns the `ticket` and the `sent` claim, so that it can undo both after it has
+    /// canceled the wait.
+    async fn wait(&self, ticket: &mut Option<Ticket>, sent: &mut SentClaim) -> Result<LockGuard> {
         let waiter = self.documents.waiter()?;
         self.check_period()?;
         let _turn = waiter.turn().await;
 
         if !self.is_fair {
-            return self.race(&waiter).await;
+            return self.race(&waiter, sent).await;
         }
 
-        let mut guard = self.wait_in_order(&waiter, ticket).await?;
+        let mut guard = self.wait_in_order(&waiter, ticket, sent).await?;
         if let Some(ticket) = ticket.take() {
             guard.keep(ticket);
         }
         Ok(guard)
     }
 
-    async fn wait_in_order(&self, waiter: &Waiter, ticket: &mut Option<Ticket>) -> Result<LockGuard> {
+    async fn wait_in_order(
+        &self,
+        waiter: &Waiter,
+        ticket: &mut Option<Ticket>,
+        sent: &mut SentClaim,
+    ) -> Result<LockGuard> {
         // Each round follows the removal of the previous ticket.
         loop {
             // No client waits for a lock that has never been taken. The queue must also not take the last collection
             // that the cluster allows.
             let missing = self.prepare_storage().await?;
             if missing != Missing::Nothing
-                && let Some(guard) = self.send_claim(None, missing).await?
+                && let Some(guard) = self.send_claim(None, missing, sent).await?
             {
                 return Ok(guard);
             }
@@ -228,41 +249,46 @@ impl Lock {
             let place = ticket.insert(Ticket::new(&self.documents.database(), self.documents.name(), self.period));
             match place.wait_for_turn(waiter).await? {
                 Turn::First => {
-                    let claiming = pin!(self.claim_as_first(waiter));
-                    if let Either::Left((guard, _)) = select(claiming, pin!(place.removed())).await {
+                    let claiming = self.claim_as_first(waiter, sent);
+                    if let Either::Left((guard, _)) = select(pin!(claiming), pin!(place.removed())).await {
                         return guard;
+                    }
+
+                    // The ticket may have been removed while a claim was on its way.
+                    if let Some(guard) = sent.finish().await.transpose()?.flatten() {
+                        return Ok(guard);
                     }
                 }
                 Turn::Removed => {}
                 Turn::NoQueue => {
                     *ticket = None;
-                    return self.race(waiter).await;
+                    return self.race(waiter, sent).await;
                 }
             }
         }
     }
 
-    async fn claim_as_first(&self, waiter: &Waiter) -> Result<LockGuard> {
+    async fn claim_as_first(&self, waiter: &Waiter, sent: &mut SentClaim) -> Result<LockGuard> {
         // The last ticket was probably deleted by a release, so a read would only delay the handover.
-        match self.send_claim(None, Missing::Nothing).await? {
+        match self.send_claim(None, Missing::Nothing, sent).await? {
             Some(guard) => Ok(guard),
-            None => self.race(waiter).await,
+            None => self.race(waiter, sent).await,
         }
     }
 
     /// Contends after every release, until it wins.
-    async fn race(&self, waiter: &Waiter) -> Result<LockGuard> {
+    async fn race(&self, waiter: &Waiter, sent: &mut SentClaim) -> Result<LockGuard> {
         loop {
-            if let Some(guard) = self.contend(waiter, Patience::Wait).await? {
+            if let Some(guard) = self.contend(waiter, Patience::Wait, sent).await? {
                 return Ok(guard);
             }
         }
     }
 
     /// Returns `None` if another client holds the lock, and this contender should not wait or has lost a race for it.
-    async fn contend(&self, waiter: &Waiter, patience: Patience) -> Result<Option<LockGuard>> {
+    async fn contend(&self, waiter: &Waiter, patience: Patience, sent: &mut SentClaim) -> Result<Option<LockGuard>> {
         // Reading first also lets the waiters of other clients pass a holder who has just released the lock.
-        let Some(mut observed) = self.documents.observe().await? else { return self.claim(None).await };
+        let Some(mut observed) = self.documents.observe().await? else { return self.claim(None, sent).await };
 
         // The holder sent the observed renewal before this moment, and gives up less than a period after sending it.
         let mut unchanged_since = waiter.unchanged_since(observed);
@@ -273,12 +299,12 @@ impl Lock {
         loop {
             let remaining = observed.period.saturating_sub(unchanged_since.elapsed());
             if remaining.is_zero() {
-                return self.claim(Some(observed)).await;
+                return self.claim(Some(observed), sent).await;
             }
 
             let interval = remaining.min(observed.period.min(self.period) / READS_PER_PERIOD);
             if waiter.wait_for_release(interval).await {
-                match self.claim(None).await? {
+                match self.claim(None, sent).await? {
                     Some(guard) => return Ok(Some(guard)),
                     // A takeover from this observation would fail its condition, and a read follows in any case.
                     None => continue,
@@ -286,7 +312,7 @@ impl Lock {
             }
 
             match self.documents.observe().await? {
-                None => return self.claim(None).await,
+                None => return self.claim(None, sent).await,
                 Some(current) if current == observed => {}
                 Some(_) if patience == Patience::GiveUp => return Ok(None),
                 Some(current) => {
@@ -298,17 +324,20 @@ impl Lock {
     }
 
     /// Takes the lock if it is free, or still as it was `abandoned`.
-    async fn claim(&self, abandoned: Option<Observation>) -> Result<Option<LockGuard>> {
+    async fn claim(&self, abandoned: Option<Observation>, sent: &mut SentClaim) -> Result<Option<LockGuard>> {
         let missing = self.prepare_storage().await?;
-        self.send_claim(abandoned, missing).await
+        self.send_claim(abandoned, missing, sent).await
     }
 
-    async fn send_claim(&self, abandoned: Option<Observation>, missing: Missing) -> Result<Option<LockGuard>> {
+    async fn send_claim(
+        &self,
+        abandoned: Option<Observation>,
+        missing: Missing,
+        sent: &mut SentClaim,
+    ) -> Result<Option<LockGuard>> {
         let lock = self.clone();
-
-        // If the caller has stopped waiting, the guard is dropped, which releases the lock.
-        uncancelled(async move {
-            let sent = Instant::now();
+        sent.run(async move {
+            let sent_at = Instant::now();
             let Some(token) = lock.documents.claim(&lock.holder_name, lock.period, abandoned).await? else {
                 return Ok(None);
             };
@@ -320,7 +349,7 @@ impl Lock {
                     "a lock has created its database with the value model json; choose the model with Lock::model"
                 );
             }
-            LockGuard::start(lock, token, sent).await
+            LockGuard::start(lock, token, sent_at).await
         })
         .await
     }

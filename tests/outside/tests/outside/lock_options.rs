@@ -1,13 +1,15 @@
 //! The queue of a fair lock, and the value model of a lock's database.
 
-use std::future::pending;
+use std::future::{pending, poll_fn};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
 
 use futures_util::future::join_all;
 use jettra_client::{Database, ErrorCode, JettraClient, Lock, NewUser, UserRole, ValueModel};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -174,6 +176,39 @@ async fn others_pass_the_queue_and_a_waiter_can_leave_it() {
     stop.send(()).unwrap();
     assert!(waiter.await.unwrap().unwrap().is_none());
     assert_eq!(tickets(&database).await, [ahead]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_that_stops_at_any_await_and_exits_leaves_the_lock_free() {
+    let node = node().await;
+    let database = client_of(&node).database("shop");
+    warm_up(&database).await;
+
+    for is_fair in [false, true] {
+        for mut polls in 0.. {
+            let lock = client_of(&node).database("shop").lock("job:1").period(3600 * SECOND);
+            let lock = if is_fair { lock.fair() } else { lock };
+            let stop = poll_fn(move |_| {
+                polls -= 1;
+                if polls < 0 { Poll::Ready(()) } else { Poll::Pending }
+            });
+
+            // The end of its runtime drops the program's background tasks.
+            let program = async move {
+                let guard = lock.acquire_until(stop).await.unwrap()?;
+                guard.release().await.unwrap();
+                Some(())
+            };
+            let run = move || Builder::new_current_thread().enable_all().build().unwrap().block_on(program);
+            let acquired = tokio::task::spawn_blocking(run).await.unwrap();
+
+            assert!(database.locks().await.unwrap().is_empty(), "fair: {is_fair}, after {polls} polls");
+            assert_eq!(tickets(&database).await, [] as [Value; 0]);
+            if acquired.is_some() {
+                break;
+            }
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
