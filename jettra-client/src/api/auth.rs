@@ -167,12 +167,19 @@ impl JettraClient {
         Ok(())
     }
 
-    /// Ends the retained password of the client's user, and the logins that were made with it.
+    /// Ends the retained password of the client's user, and the logins that were made with it. A client that has
+    /// credentials uses `current` from then on.
     ///
     /// # Errors
     /// Code `unauthorized` or `forbidden` if `current` is not the current password.
     pub async fn discard_old_password(&self, current: &str) -> Result<()> {
         let request = Request::post(CHANGE_PASSWORD, Safety::Idempotent).param("discard_old_password", "true");
-        self.call(request.json(&json!({"oldPassword": current}))).await.map(drop)
+        self.call(request.json(&json!({"oldPassword": current}))).await?;
+
+        let mut identity = self.inner()?.identity();
+        if let Some((user, _)) = identity.credentials.take() {
+            *identity = Identity { credentials: Some((user, current.to_owned())), token: None };
+        }
+        Ok(())
     }
 }

@@ -54,6 +54,7 @@ impl JettraClient {
 
     /// Erases up to 1,000 documents with their versions, change records and stored results, also from the dropped
     /// collections of that name. No undo brings them back. After an error, call it again to complete the erasure.
+    /// Like an import, it may outlast the client's deadline.
     ///
     /// # Errors
     /// Code `forbidden` unless the user is an administrator, `not_found` for an unknown collection, and `conflict` below

@@ -191,6 +191,12 @@ async fn users_rotate_their_own_password_with_the_current_one_only() {
 
     eva.discard_old_password(NEW).await.unwrap();
     assert_valid(&node, &[NEW]).await;
+
+    // A client that has logged in with the retained password does not lock itself out.
+    let stale = client(&node, "eva", NEW);
+    eva.change_password_with(NEW, THIRD, &PasswordChangeOptions::new().retain_old_password()).await.unwrap();
+    stale.discard_old_password(THIRD).await.unwrap();
+    assert!(stale.own_account().await.unwrap().retained_password.is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,7 +45,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
 async fn discard(shell: &mut Shell) -> Result<Report, Failure> {
     let user = shell.client.whoami().await?.username;
-    shell.client.discard_old_password(&current_password(&user)?).await?;
+    let current = current_password(&user)?;
+    shell.client.discard_old_password(&current).await?;
+    if let Some((_, password)) = &mut shell.settings.credentials {
+        *password = current;
+    }
     Ok(Report::status("Discarded the old password", "changed"))
 }
 
