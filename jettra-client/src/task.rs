@@ -25,8 +25,11 @@ impl<T: Send + 'static> Uncancelled<T> {
     /// Runs `work` to its end. If this future is dropped, [`Self::finish`] has the result.
     pub(crate) async fn run(&mut self, work: impl Future<Output = Result<T>> + Send + 'static) -> Result<T> {
         debug_assert!(self.0.is_none(), "the result of the earlier work would be lost");
-        self.0 = Some(tokio::spawn(work.in_current_span()));
-        self.finish().await.expect("the work has just started")
+
+        let task = self.0.insert(tokio::spawn(work.in_current_span()));
+        let result = join(task, true).await;
+        self.0 = None;
+        result
     }
 
     /// Waits for the work of a dropped [`Self::run`], if there is any. This method is cancel safe.
