@@ -63,34 +63,40 @@ fn text() -> impl Strategy<Value = String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_text_comes_back_unchanged_through_every_kind_of_parameter() {
+async fn any_text_comes_back_unchanged_through_every_kind_of_parameter_in_json() {
+    check_texts("json", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_text_comes_back_unchanged_through_every_kind_of_parameter_in_bson() {
+    check_texts("bson", 1).await;
+}
+
+/// The texts alternate between `--arg` and `--argjson`. The models start with different ones, so a text has both forms.
+async fn check_texts(model: &str, first_form: usize) {
     let (_node, user) = node_with_both_models().await;
     let mut runner = TestRunner::default();
     let cases = if std::env::var_os("PROPTEST_THOROUGH").is_some() { 1000 } else { 15 };
     let random = (0..cases).map(|_| text().new_tree(&mut runner).unwrap().current());
     let texts: Vec<String> = TRICKY.iter().map(|text| (*text).to_owned()).chain(random).collect();
 
-    for model in MODELS {
-        user.value(model, "update one 1 {}").await;
-    }
+    user.value(model, "update one 1 {}").await;
     for (number, text) in texts.iter().enumerate() {
         // An id of a `json` database cannot be empty or have control characters.
         let is_id = !text.is_empty() && !text.contains(char::is_control);
         let as_id = is_id.then_some("update ids $p {}; SELECT _id AS v FROM ids; get ids $p; delete ids $p");
         let script = READS.iter().copied().chain(as_id).collect::<Vec<_>>().join(";\n");
 
-        // Each text has both forms, and each form meets both models.
         let json = json!(text).to_string();
         let forms = [["--arg", "p", text], ["--argjson", "p", &json]];
-        for (model, form) in MODELS.into_iter().zip(forms.iter().cycle().skip(number)) {
-            let options = ["--script", "--db", model, "-c", &script];
-            let ended = user.run(&[&form[..], &options].concat()).await;
-            assert_eq!(ended.code, 0, "{form:?} in {model}: {}", ended.err);
+        let form = forms[(first_form + number) % forms.len()];
+        let options = ["--script", "--db", model, "-c", &script];
+        let ended = user.run(&[&form[..], &options].concat()).await;
+        assert_eq!(ended.code, 0, "{form:?} in {model}: {}", ended.err);
 
-            let rows = ended.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
-            let values: Vec<Value> = rows.map(|row| row.get("v").unwrap_or(&row["_id"]).clone()).collect();
-            assert_eq!(values, vec![json!(text); READS.len() + 2 * usize::from(is_id)], "{form:?} in {model}");
-        }
+        let rows = ended.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let values: Vec<Value> = rows.map(|row| row.get("v").unwrap_or(&row["_id"]).clone()).collect();
+        assert_eq!(values, vec![json!(text); READS.len() + 2 * usize::from(is_id)], "{form:?} in {model}");
     }
 }
 
