@@ -18,8 +18,12 @@ pub fn shell_program() -> PathBuf {
 }
 
 /// The folder of the programs under test. `CARGO_BIN_EXE_*` would cover only the test's own package.
+///
+/// Cargo puts a test executable below its subfolder `build`, and `tests/build` links one into its subfolder `deps`.
 pub fn programs_dir() -> PathBuf {
-    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().to_owned()
+    let executable = std::env::current_exe().unwrap();
+    let subfolder = executable.ancestors().find(|path| path.ends_with("build") || path.ends_with("deps"));
+    subfolder.and_then(|path| path.parent()).expect("the test is not below `build` or `deps`").to_owned()
 }
 
 fn built_program(name: &str) -> PathBuf {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 /// The path of a server build that supports one more feature level. Cargo builds it with the tests.
 fn next_version() -> PathBuf {
-    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/next_level");
+    let program = crate::common::programs_dir().join("examples/next_level");
     assert!(program.exists(), "{} is missing: cargo build -p jettra-server --examples", program.display());
     program
 }
