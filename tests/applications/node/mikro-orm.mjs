@@ -50,13 +50,13 @@ async function publish(name) {
 }
 
 const orm = await MikroORM.init({ clientUrl: uri, dbName: "app", entities: [Author, Post], implicitTransactions: true });
-await orm.schema.createSchema();
+await orm.schema.create();
 await publish("Ada");
 await killLeader();
 // MikroORM upserts with updateMany, which no driver retries. The driver retries this read.
 assert.equal(await orm.em.fork().count(Post), 2);
 await publish("Ben");
-await orm.schema.updateSchema();
+await orm.schema.update();
 
 const authors = await orm.em.fork().findAll(Author, { populate: ["posts"] });
 const views = authors.map(({ name, posts }) => [name, posts.map((post) => post.views).sort()]);
