@@ -1,5 +1,5 @@
 # docker build -f packaging/Dockerfile -t jettradb .
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential cmake
 WORKDIR /src
 COPY . .

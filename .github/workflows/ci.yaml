@@ -38,7 +38,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: cargo build --locked ${{ matrix.packages }}
       - if: runner.os != 'Windows'
         run: cargo test --locked --workspace --lib document::golden

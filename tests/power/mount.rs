@@ -10,9 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
 use fuser::{
-    BackgroundSession, BsdFileFlags, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
-    INodeNo, LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    BackgroundSession, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
+    Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
+    ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 
 use crate::common::process;
@@ -234,14 +234,14 @@ impl Shared {
         self.recording.push(op);
     }
 
-    fn create(&mut self, dir: Ino, name: &OsStr, is_dir: bool, mode: u32) -> Result<FileAttr, Errno> {
+    fn create(&mut self, dir: Ino, name: &OsStr, is_dir: bool, mode: Mode) -> Result<FileAttr, Errno> {
         if self.tree.look_up(dir, name).is_some() {
             return Err(Errno::EEXIST);
         }
         self.admit(dir)?;
         let ino = self.next_ino;
         self.next_ino += 1;
-        self.record(Op::Create { dir, name: name.to_owned(), ino, is_dir, mode: mode & 0o7777 });
+        self.record(Op::Create { dir, name: name.to_owned(), ino, is_dir, mode: mode.bits().into() });
         self.attributes(ino)
     }
 
@@ -342,31 +342,14 @@ impl Filesystem for RecordingFs {
         }
     }
 
-    fn setattr(
-        &self,
-        _: &Request,
-        ino: INodeNo,
-        mode: Option<u32>,
-        _: Option<u32>,
-        _: Option<u32>,
-        size: Option<u64>,
-        _: Option<TimeOrNow>,
-        _: Option<TimeOrNow>,
-        _: Option<SystemTime>,
-        _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
-        reply: ReplyAttr,
-    ) {
+    fn setattr(&self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr) {
         let mut shared = self.shared();
-        if let Some(mode) = mode
+        if let Some(mode) = changes.mode
             && let Some(inode) = shared.tree.inode_mut(ino.0)
         {
-            inode.mode = mode & 0o7777;
+            inode.mode = mode.bits().into();
         }
-        if let Some(size) = size {
+        if let Some(size) = changes.size {
             shared.record(Op::Resize { ino: ino.0, size });
         }
         match shared.attributes(ino.0) {
@@ -375,11 +358,33 @@ impl Filesystem for RecordingFs {
         }
     }
 
-    fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, reply: ReplyEntry) {
+    fn mkdir(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: Mode,
+        umask: Mode,
+        _: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyEntry,
+    ) {
         entry(self.shared().create(parent.0, name, true, mode & !umask), reply);
     }
 
-    fn create(&self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, umask: u32, _: i32, reply: ReplyCreate) {
+    fn create(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: Mode,
+        umask: Mode,
+        _: OpenFlags,
+        _: bool,
+        _: Owner,
+        _: &[SecurityContext<'_>],
+        reply: ReplyCreate,
+    ) {
         match self.shared().create(parent.0, name, false, mode & !umask) {
             Ok(attributes) => {
                 reply.created(
@@ -410,12 +415,13 @@ impl Filesystem for RecordingFs {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         empty(self.shared().rename((parent.0, name), (new_parent.0, new_name), flags), reply);
     }
 
-    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         reply.opened(FileHandle(0), FopenFlags::FOPEN_KEEP_CACHE);
     }
 

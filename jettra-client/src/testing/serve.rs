@@ -1,6 +1,5 @@
 //! The HTTP server of a fake node, which also records requests and injects failures.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -96,8 +95,7 @@ async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> io::Result<R
         }
         Some(Mishap::Silence) => {
             act();
-            let never: Infallible = std::future::pending().await;
-            match never {}
+            std::future::pending().await
         }
     }
 }

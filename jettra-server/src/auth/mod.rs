@@ -509,7 +509,7 @@ impl Auth {
             ));
         }
         // A grant leaves the revision that `apply` checks unchanged, and must not be undone either.
-        let expected = Some(user.changed).filter(|_| state.feature_level() >= crate::feature::DATABASE_ROLES);
+        let expected = (state.feature_level() >= crate::feature::DATABASE_ROLES).then_some(user.changed);
         let user = NewUser::new(caller.name.clone(), user.roles, user.password_hash);
         let op = Op::SetUser { user, only_if_no_admin: false, expected };
         let done = self.cluster.write(call, &Command::new(op)).await?;

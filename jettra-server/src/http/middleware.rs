@@ -85,7 +85,7 @@ impl Exchange<'_> {
     async fn run(&mut self, submitter: Option<Arc<Submitter>>, parts: &mut Parts, body: Body) -> Result<HttpResponse> {
         let route = self.route;
         // No route reads the body of a GET, so it takes no memory while the request waits.
-        let body = Some(body).filter(|_| route.method != Method::GET);
+        let body = (route.method != Method::GET).then_some(body);
 
         let admitted = self.admit(parts).await?;
         let (mut request, mut reserved) = self.read_request(admitted, parts, body).await?;

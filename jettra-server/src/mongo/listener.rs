@@ -17,7 +17,7 @@ pub async fn serve(server: Arc<Server>, acceptor: Acceptor, stop: CancellationTo
     server.service.session_owner.get_or_init(|| Arc::<Server>::downgrade(&server));
     let mut connections = JoinSet::new();
     let accept = async {
-        for id in 1.. {
+        for id in 1..i64::MAX {
             let accepted = acceptor.next().await;
             while connections.try_join_next().is_some() {}
             connections.spawn(connection::serve(server.clone(), accepted, id, stop.child_token()));

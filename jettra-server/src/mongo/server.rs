@@ -102,7 +102,7 @@ impl Server {
     pub async fn maintain(&self) {
         let mut interval = tokio::time::interval(TICK);
         interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        for tick in 0_u64.. {
+        for tick in 0..u64::MAX {
             interval.tick().await;
             self.has_leader();
             if let Some(set) = &self.replica_set {

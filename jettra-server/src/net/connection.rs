@@ -302,8 +302,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Wire<S> {
     ) -> Poll<Result<usize>> {
         // A short copy and `send` cost less than `writev`, which passes through the kernel's file layer.
         if slices.iter().map(|slice| slice.len()).sum::<usize>() <= MAX_JOINED_BYTES {
-            let mut joined = SmallVec::<[u8; MAX_JOINED_BYTES]>::new();
-            slices.iter().for_each(|slice| joined.extend_from_slice(slice));
+            let mut joined = SmallVec::<u8, MAX_JOINED_BYTES>::new();
+            slices.iter().for_each(|slice| joined.extend_from_slice_copy(slice));
             return self.poll_write(context, &joined);
         }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{FairMutex, Mutex, RwLock};
 
 use super::apply;
 use super::command::Op;
@@ -46,8 +46,9 @@ struct Inner {
     store: Arc<Store>,
     /// The newest view. It is replaced only after the store has the writes that it describes.
     view: RwLock<Arc<View>>,
-    /// Serializes `apply` and maintenance steps. Lock it before the other mutexes.
-    writer: Mutex<()>,
+    /// Serializes `apply` and maintenance steps. Lock it before the other mutexes. It is fair, so that a series of steps
+    /// cannot starve `apply`.
+    writer: FairMutex<()>,
     pins: Arc<Pins>,
     large_documents: LargeDocuments,
     directories: DirectoryCache,
@@ -99,7 +100,7 @@ impl State {
             vector_cache: VectorCache::new(store.vector_cache_bytes),
             store,
             view: RwLock::new(Arc::new(view)),
-            writer: Mutex::new(()),
+            writer: FairMutex::new(()),
             pins: Arc::default(),
             large_documents: LargeDocuments::default(),
             directories: DirectoryCache::default(),
@@ -418,7 +419,7 @@ impl State {
     }
 
     /// Blocks `apply` and maintenance steps while the guard is held.
-    pub(super) fn writer(&self) -> parking_lot::MutexGuard<'_, ()> {
+    pub(super) fn writer(&self) -> parking_lot::FairMutexGuard<'_, ()> {
         self.0.writer.try_lock().unwrap_or_else(|| off_runtime(|| self.0.writer.lock()))
     }
 

@@ -87,7 +87,7 @@ impl ColdReads {
 
     /// Notes that a short read waits for the disk.
     pub(super) fn note_wait(&self) {
-        self.score.fetch_update(Relaxed, Relaxed, |score| Some((score + WAIT_SCORE).min(MAX_SCORE))).ok();
+        self.score.try_update(Relaxed, Relaxed, |score| Some((score + WAIT_SCORE).min(MAX_SCORE))).ok();
         self.count.fetch_add(1, Relaxed);
         metrics::counter!("jettra_store_cold_reads_total").increment(1);
     }
@@ -111,7 +111,7 @@ impl ColdReads {
 
 /// Decrements a counter and returns true, unless it is zero.
 fn count_down(counter: &AtomicU32) -> bool {
-    counter.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok()
+    counter.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok()
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ impl fmt::Display for CollectionId {
 }
 
 /// A key that is built for one lookup or write. It needs an allocation only for a long id.
-pub type ShortKey = SmallVec<[u8; 64]>;
+pub type ShortKey = SmallVec<u8, 64>;
 
 /// `META`, name.
 pub fn meta(name: &str) -> Vec<u8> {
@@ -199,9 +199,9 @@ pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn join_short(space: u8, parts: &[&[u8]]) -> ShortKey {
-    let mut key = ShortKey::from_slice(&[space]);
+    let mut key = ShortKey::from([space]);
     for part in parts {
-        key.extend_from_slice(part);
+        key.extend_from_slice_copy(part);
     }
     key
 }

@@ -107,7 +107,7 @@ impl<S: Deref<Target = Store>> Scan<S> {
 
         let chunk = self.store.chunk(from, to, self.order, limit)?;
         let bytes: usize = chunk.iter().map(|(key, value)| key.len() + value.len()).sum();
-        allowance.fetch_update(Relaxed, Relaxed, |left| Some(left.saturating_sub(bytes as u64))).ok();
+        allowance.try_update(Relaxed, Relaxed, |left| Some(left.saturating_sub(bytes as u64))).ok();
         Ok(chunk)
     }
 

@@ -131,7 +131,8 @@ impl<'a> DataDirectory<'a> {
     /// A slot has a magic number, a sequence number, a term, an index and a checksum.
     fn watermark(&self) -> Option<Position> {
         let Node::File(content) = self.volume.get(*self.root.entries.get("log.acked")?) else { return None };
-        let newest = content.chunks_exact(WATERMARK_SLOT_BYTES).max_by_key(|slot| number(slot, 8))?;
+        let (slots, _) = content.as_chunks::<WATERMARK_SLOT_BYTES>();
+        let newest = slots.iter().max_by_key(|slot| number(*slot, 8))?;
         Some(Position { term: number(newest, 16), index: number(newest, 24) }).filter(|id| id.index != u64::MAX)
     }
 

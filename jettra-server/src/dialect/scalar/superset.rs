@@ -129,7 +129,7 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
 
 /// The path of `scalar`, if it is a field of the column `at`.
 fn path_at(scalar: &Scalar, at: usize) -> Option<&Path> {
-    if let Scalar::Field { place, path } = scalar { Some(path).filter(|_| *place == at) } else { None }
+    if let Scalar::Field { place, path } = scalar { (*place == at).then_some(path) } else { None }
 }
 
 /// A comparison of a field with a constant. Text that spells a date or an ObjectId matches values of either type.

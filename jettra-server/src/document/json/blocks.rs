@@ -70,7 +70,7 @@ fn unescaped_quotes<S: Simd>(block: Block<S>, is_escaped: &mut bool) -> u64 {
     let mut escaped = u64::from(std::mem::take(is_escaped));
     let mut backslashes = block.equal(b'\\') & !escaped;
     while backslashes != 0 {
-        let first = backslashes & backslashes.wrapping_neg();
+        let first = backslashes.isolate_lowest_one();
         escaped |= first << 1;
         backslashes &= !(first | escaped);
         *is_escaped = first >> 63 == 1;

@@ -12,7 +12,7 @@ const MAX_MEMBERS: usize = 32;
 /// A document with the members that searches have passed.
 pub(crate) struct MemberCache<'a> {
     document: Value<'a>,
-    passed: SmallVec<[RawField<'a>; MAX_MEMBERS]>,
+    passed: SmallVec<RawField<'a>, MAX_MEMBERS>,
     rest: Option<Fields<'a>>,
 }
 

@@ -39,7 +39,7 @@ pub(super) struct Report {
 
 /// A document as one line. In JSON, a line break can only be white space.
 fn line(body: &[u8]) -> Vec<u8> {
-    body.iter().copied().filter(|byte| !b"\r\n".contains(byte)).chain([b'\n']).collect()
+    body.iter().copied().filter(|byte| !b"\r\n".contains(byte)).chain(*b"\n").collect()
 }
 
 impl Report {

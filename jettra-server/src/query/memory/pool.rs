@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use parking_lot::{Condvar, FairMutex, FairMutexGuard, Mutex};
 
 use super::spill::SpillFile;
 use super::time_slices::TimeSlices;
@@ -39,7 +39,7 @@ pub struct Pool {
     usage: Mutex<Usage>,
     released: Condvar,
     /// See [`Budget::expand`](super::Budget::expand).
-    expansion_slots: Vec<Mutex<()>>,
+    expansion_slots: Vec<FairMutex<()>>,
     expansion_waits: AtomicUsize,
     spill: Option<Arc<SpillFile>>,
     /// `None` if long queries need not take turns.
@@ -100,7 +100,7 @@ impl Pool {
             usage: Mutex::default(),
             released: Condvar::new(),
             expansion_slots: (0..(bytes / BYTES_PER_EXPANSION).clamp(2, crate::limits::SCANS))
-                .map(|_| Mutex::new(()))
+                .map(|_| FairMutex::new(()))
                 .collect(),
             expansion_waits: AtomicUsize::new(0),
             spill,
@@ -176,10 +176,10 @@ impl Pool {
     }
 
     /// Takes an expansion slot, and waits briefly if none is free.
-    pub(super) fn expansion_slot(&self) -> Option<MutexGuard<'_, ()>> {
+    pub(super) fn expansion_slot(&self) -> Option<FairMutexGuard<'_, ()>> {
         let slots = &self.expansion_slots;
         let wait = || slots[self.expansion_waits.fetch_add(1, Relaxed) % slots.len()].try_lock_for(WAIT_INTERVAL);
-        slots.iter().find_map(Mutex::try_lock).or_else(wait)
+        slots.iter().find_map(FairMutex::try_lock).or_else(wait)
     }
 
     fn try_cover(&self, account: &mut Account, bytes: usize, limit: usize) -> bool {

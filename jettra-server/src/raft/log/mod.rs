@@ -31,7 +31,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{FairMutex, Mutex};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::Instant;
 
@@ -89,7 +89,8 @@ struct Durable {
 
 struct Shared {
     /// Held during disk I/O. A task that waits for it can stall the whole runtime, so status is read from `summary`.
-    writer: Mutex<Writer>,
+    /// It is fair, so that an append gets its turn between the pieces of a long read.
+    writer: FairMutex<Writer>,
     /// Locked after `writer`.
     summary: Mutex<Summary>,
     queue: Queue,
@@ -198,7 +199,7 @@ impl LogStore {
                 sync_driver: log.sync_driver(),
                 environment: environment.clone(),
                 queue: Queue::default(),
-                writer: Mutex::new(Writer::new(log, syncs.clone())),
+                writer: FairMutex::new(Writer::new(log, syncs.clone())),
                 syncs,
                 recent: Mutex::new(Recent::new(environment.tunables.log_cache_bytes)),
                 durable: watch::Sender::new(Durable { last, epoch: 0 }),

@@ -21,7 +21,7 @@ const SHORT_BYTES: usize = 192;
 pub(super) struct SessionRecord<'a> {
     acked: u64,
     /// The number and the JSON of each request above `acked`, in sequence order.
-    requests: SmallVec<[(u64, Cow<'a, [u8]>); 4]>,
+    requests: SmallVec<(u64, Cow<'a, [u8]>), 4>,
 }
 
 /// One of the `outcomes`.

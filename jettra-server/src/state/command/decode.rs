@@ -382,7 +382,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
 struct Record<'a> {
     entry: &'a Bytes,
     /// Names and values. No name in a command needs an escape.
-    fields: SmallVec<[RawField<'a>; 12]>,
+    fields: SmallVec<RawField<'a>, 12>,
 }
 
 impl<'a> Record<'a> {

@@ -29,7 +29,7 @@ impl Default for Models {
 /// Value models, sorted by the name of their database. Most requests have one, which needs no allocation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "BTreeMap<String, ValueModel>")]
-pub struct ModelMap(SmallVec<[(SmolStr, ValueModel); 1]>);
+pub struct ModelMap(SmallVec<(SmolStr, ValueModel), 1>);
 
 impl ModelMap {
     /// Adds a database, unless it is present.

@@ -34,7 +34,7 @@ pub struct Meta {
     /// The position of the continuous backup.
     pub chain: Chain,
     /// The encoded Raft log id of the last applied entry.
-    pub position: SmallVec<[u8; 16]>,
+    pub position: SmallVec<u8, 16>,
     /// The last applied Raft membership, encoded.
     pub membership: Option<Bytes>,
     /// The revision below which the injected bug `forget-a-request` ignores requests. It is not stored.
@@ -114,7 +114,7 @@ impl Meta {
             changes,
             window,
             chain,
-            position: SmallVec::from_slice(&bytes[38..behind]),
+            position: SmallVec::from(&bytes[38..behind]),
             membership: if has_membership {
                 Some(bytes.get(membership.clone()).map(|_| bytes.slice(membership))?)
             } else {
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn both_formats_are_read() {
-        let mut meta = Meta { index: Some(7), base: 3, position: SmallVec::from_slice(b"position"), ..Meta::default() };
+        let mut meta = Meta { index: Some(7), base: 3, position: SmallVec::from(*b"position"), ..Meta::default() };
         for membership in [None, Some(Bytes::new()), Some(Bytes::from_static(b"members"))] {
             meta.membership = membership;
             meta.changes = ChangeBytes::default();

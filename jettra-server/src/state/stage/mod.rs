@@ -232,7 +232,7 @@ impl<'a> Stage<'a> {
             return Err(Halt::Misuse { what: format!("log entry {index} follows {applied}") });
         }
         self.meta.index = Some(index);
-        self.meta.position = SmallVec::from_slice(position);
+        self.meta.position = SmallVec::from(position);
         self.rev = self.meta.base + index;
         self.clock_ms = None;
         self.memory = EntryMemory::default();

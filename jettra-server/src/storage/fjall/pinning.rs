@@ -71,7 +71,7 @@ impl PinBudget {
 /// Adds to a counter and returns it, unless it would exceed `limit`.
 fn charge(counter: &Arc<AtomicU64>, bytes: u64, limit: u64) -> Option<Arc<AtomicU64>> {
     let add = |used: u64| Some(used + bytes).filter(|total| *total <= limit);
-    counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
+    counter.try_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
     Some(counter.clone())
 }
 

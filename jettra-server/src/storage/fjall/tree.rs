@@ -64,7 +64,10 @@ impl Tree {
     /// Opens or creates the tree of the store in `path`, and removes the files that its manifest does not list.
     pub fn open(path: &Path, max_cache_bytes: u64, sizes: TableSizes) -> Result<Tree> {
         let counter = SequenceNumberCounter::default;
-        let create = |dir: &Path| guarded(path, "opening", || lsm_tree::Config::new(dir, counter(), counter()).open());
+        // This cache stays empty. With the default size, the library logs a warning on a machine with many cores.
+        let cache = || Arc::new(lsm_tree::Cache::with_capacity_bytes(1 << 30));
+        let config = |dir: &Path| lsm_tree::Config::new(dir, counter(), counter()).use_cache(cache());
+        let create = |dir: &Path| guarded(path, "opening", || config(dir).open());
         let (manifest, entries) = manifest::open(path, |dir| create(dir).map(drop))?;
 
         let folder = TableFolder::new(manifest.dir(), FIRST_CACHE_BYTES.min(max_cache_bytes));

@@ -93,7 +93,7 @@ impl Cores {
     fn try_take(&self, count: &Arc<AtomicUsize>) -> Option<CorePermit> {
         // The consumer of a scan needs a core even if it is not a query.
         let idle = self.total.saturating_sub(self.queries.load(Relaxed).max(1));
-        count.fetch_update(Relaxed, Relaxed, |taken| (taken < idle).then_some(taken + 1)).ok()?;
+        count.try_update(Relaxed, Relaxed, |taken| (taken < idle).then_some(taken + 1)).ok()?;
         Some(CorePermit(count.clone()))
     }
 }

@@ -49,7 +49,7 @@ use std::time::{Duration, Instant};
 
 use ::sled::InlineArray;
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{FairMutex, Mutex, RwLock};
 
 use self::failure::{kind_of, panicked, without_locations};
 use self::files::Mark;
@@ -105,8 +105,8 @@ pub struct SledEngine {
     config: SledConfig,
     /// Locked for reading during each call to sled, and for writing during a reopen. `None` after a failed reopen.
     handles: RwLock<Option<Handles>>,
-    /// Serializes writes and flushes.
-    writer: Mutex<()>,
+    /// Serializes writes and flushes. It is fair, so that a scan of the files cannot starve them.
+    writer: FairMutex<()>,
     /// Whether a batch may be partly applied. If so, the handles must be leaked, because dropping the last one flushes.
     is_torn: AtomicBool,
     /// Bytes written since the store was opened.
@@ -139,7 +139,7 @@ impl SledEngine {
         let engine = SledEngine {
             config: config.clone(),
             handles: RwLock::new(Some(handles)),
-            writer: Mutex::new(()),
+            writer: FairMutex::new(()),
             is_torn: AtomicBool::new(false),
             written_bytes: AtomicU64::new(0),
             flushes_due: AtomicU64::new(RELEASING_FLUSHES),

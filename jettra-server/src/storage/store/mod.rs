@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{FairMutex, RwLock};
 use tokio::time::Instant;
 
 use super::batch::Batch;
@@ -70,8 +70,8 @@ pub struct Store {
     /// The memory limit of the fresh map, in bytes. A write that finds the map full runs a checkpoint first.
     most: usize,
     throttle: Throttle,
-    /// Serializes checkpoints.
-    point: Mutex<()>,
+    /// Serializes checkpoints, in the order of their requests.
+    point: FairMutex<()>,
     /// Set by [`Store::write_after`].
     before: OnceLock<CheckpointHook>,
     /// The first failure of the engine, after which every read and write fails.
@@ -112,7 +112,7 @@ impl Store {
             buffer: RwLock::default(),
             most: buffer_bytes / 2,
             throttle: Throttle::default(),
-            point: Mutex::new(()),
+            point: FairMutex::new(()),
             before: OnceLock::new(),
             failure: OnceLock::new(),
             deleted_in_buffer: AtomicU64::new(0),
@@ -310,7 +310,7 @@ impl Store {
         if !has_more {
             // A concurrent checkpoint may have added more.
             self.deleted_in_engine
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |now| now.checked_sub(deleted))
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, |now| now.checked_sub(deleted))
                 .ok();
         }
         Ok(has_more)

@@ -154,7 +154,7 @@ impl Incumbents {
         }
 
         // Only the side with the later term can see that the histories differ, and that may be this one.
-        let divergence = Some(&Rejection::Diverged).filter(|_| verdict == Err(Rejection::Diverged));
+        let divergence = (verdict == Err(Rejection::Diverged)).then_some(&Rejection::Diverged);
         if is_incumbent && let Some(rejection) = divergence.or(responder.rejection.as_ref()) {
             self.weigh_objection(&consensus, peer, rejection);
         }

@@ -413,7 +413,7 @@ proptest! {
                 0..=4 => {
                     let write = [SMALL, SMALL, BULK, BULK, Write { class: Class::Bulk, weight: 300, ..BULK }];
                     let bytes = [0, MIB, 40 * MIB][choice as usize % 3];
-                    sessions.push(Some(10 * tenant + choice).filter(|_| choice < 3));
+                    sessions.push((choice < 3).then_some(10 * tenant + choice));
                     node.send_in_session(Write { tenant, bytes, ..write[action as usize] }, sessions[sessions.len() - 1]);
                 }
                 5 => node.finish(1),

@@ -13,7 +13,7 @@ pub const RESTORING: &str = "restoring.";
 /// Splits a staging name, `restoring.<Raft id>.<16 characters>`, into the restoring node and the suffix.
 pub fn staging_name(name: &str) -> Option<(u64, &str)> {
     let (node, suffix) = name.strip_prefix(RESTORING)?.split_once('.')?;
-    Some((node.parse().ok()?, suffix)).filter(|_| suffix.len() == 16)
+    (suffix.len() == 16).then_some((node.parse().ok()?, suffix))
 }
 
 /// Where a restore writes, and the name that the result gets.

@@ -18,7 +18,7 @@
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::erasure::ErasedIds;
 use crate::document::{Value, ValueModel};
@@ -266,7 +266,7 @@ pub struct ChangeRecord<'a> {
     pub collection: CollectionId,
     pub db: &'a str,
     pub col: &'a str,
-    pub changes: SmallVec<[Change; 1]>,
+    pub changes: SmallVec<Change, 1>,
     /// The end of the record.
     pub detail: Option<&'a [u8]>,
 }
@@ -325,7 +325,7 @@ impl<'a> ChangeRecord<'a> {
             SAVES => Change::of_shared(take_name(&mut rest)?),
             _ => return None,
         };
-        let mut changes: SmallVec<[Change; 1]> = smallvec![change];
+        let mut changes = SmallVec::<Change, 1>::from([change]);
         while operation == SAVES && !rest.is_empty() {
             changes.push(Change::of_shared(take_name(&mut rest)?));
         }
