@@ -17,6 +17,8 @@ mod conventions;
 mod layers;
 mod manual;
 mod scripts;
+#[cfg(target_os = "linux")]
+mod watchdog;
 
 mod api {
     mod documents;
