@@ -4,14 +4,18 @@ use std::sync::Arc;
 
 #[cfg(feature = "tls")]
 use rustls::crypto::aws_lc_rs::default_provider;
-#[cfg(not(feature = "tls"))]
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 
 use crate::system_verifier::SystemVerifier;
 use crate::tls_failure::{Caller, cause_and_remedy};
+
+#[cfg(not(feature = "tls"))]
+#[allow(deprecated, reason = "ring lacks post-quantum key exchange, but programs rely on the feature `tls-ring`")]
+fn default_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
 
 /// The TLS settings for `https` URLs. By default the client trusts the system's certificate authorities (CAs) and
 /// presents no client certificate.

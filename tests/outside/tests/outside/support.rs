@@ -10,6 +10,7 @@ use tracing_subscriber::fmt::format::FmtSpan;
 use crate::common::{Cluster, LIMIT, Node, eventually};
 
 /// reqwest, which the helpers use, has no TLS provider of its own here.
+#[allow(deprecated, reason = "this crate tests the feature `tls-ring`")]
 pub fn install_ring() {
     rustls::crypto::ring::default_provider().install_default().ok();
 }
