@@ -286,7 +286,11 @@ mod tests {
         let small = compress(1_000);
         assert_eq!(reader.decompress(&small).unwrap(), vec![0; 1_000]);
 
-        let unsized_frame = zstd::encode_all(&[0; 1_000][..], COMPRESSION_LEVEL).unwrap();
+        let mut encoder = zstd::Encoder::new(Vec::new(), COMPRESSION_LEVEL).unwrap();
+        std::io::Write::write_all(&mut encoder, &[0; 1_000]).unwrap();
+        let unsized_frame = encoder.finish().unwrap();
+        assert!(matches!(zstd::zstd_safe::get_frame_content_size(&unsized_frame), Ok(None)));
+
         for invalid in
             [compress(MAX_CHUNK_BYTES + 1), small.repeat(2), small[..small.len() - 1].to_vec(), unsized_frame]
         {
