@@ -56,8 +56,7 @@ async fn a_malformed_listing_is_reported_and_stops_no_node() {
 
     tokio::join!(
         run(Quirk::LastToken("0".to_owned()), "repeats a continuation token"),
-        // The library panics on a token that does not fit into a URL.
-        run(Quirk::LastToken("x".repeat(70_000)), "the S3 client failed"),
+        run(Quirk::LastToken("x".repeat(70_000)), "uri too long"),
         run(Quirk::EndlessBody, "the response exceeds"),
     );
 }
