@@ -71,11 +71,11 @@ async fn what_clients_saw_while_a_leader_was_killed_holds() {
 async fn behind_doors() -> (Network, Cluster) {
     let network = Network::of_streams(3, &Seed::new(1)).unwrap();
     let mut cluster = Cluster::unregistered(|n| (n <= 3).then(|| member_config(&format!("node{n}"), n == 1))).await;
-    for place in 0..3 {
-        network.connect(place, &mut cluster.nodes[place]);
+    for (place, node) in cluster.nodes[..3].iter_mut().enumerate() {
+        network.connect(place, node);
         // A node behind a proxy is not handed the secret when it joins, so configure it.
-        cluster.nodes[place].configure("ClusterSecret", "a secret of all nodes");
-        cluster.nodes[place].start().await;
+        node.configure("ClusterSecret", "a secret of all nodes");
+        node.start().await;
     }
     for place in 1..3 {
         cluster.register(place).await;

@@ -143,11 +143,11 @@ async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
 
     let story = std::mem::take(&mut *story.lock().unwrap());
     for (round, at) in moments.into_iter().enumerate() {
-        for place in 0..SIZE {
+        for (place, node) in cluster.nodes[..SIZE].iter_mut().enumerate() {
             let copy = format!("copy{round}-{}", name(place));
             let image = mounts.image(&copy);
             let home = mounts.mount(&image, &copy).unwrap();
-            cluster.nodes[place].configure("DataDir", text(&home.join("data")));
+            node.configure("DataDir", text(&home.join("data")));
         }
         let acknowledged = known(&story, at);
         assert!(!acknowledged.is_empty());

@@ -81,8 +81,8 @@ pub async fn record(seed: &Seed, writes: usize, prepare: impl Fn(&mut Node)) -> 
         }
     }
     cluster.settled().await;
-    for place in 0..SIZE {
-        let (_, raft_id) = peer::membership(&cluster.nodes[place]);
+    for (place, node) in cluster.nodes[..SIZE].iter().enumerate() {
+        let (_, raft_id) = peer::membership(node);
         promises.push((disk.position(), Promise::Joined { place, raft_id }));
     }
     let watch = Terms::watch(&cluster, &disk);

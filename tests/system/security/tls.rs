@@ -142,8 +142,7 @@ async fn a_cluster_that_runs_changes_over_to_tls_and_asks_for_certificates() {
     assert_eq!(cluster.nodes[1].get("/api/doc?db=shop&col=orders&id=a").await.ok()["_id"], "a");
 
     // A rolling restart suffices, because the nodes already present client certificates.
-    for place in 0..3 {
-        let node = &mut cluster.nodes[place];
+    for node in &mut cluster.nodes[..3] {
         node.stop_gracefully().await;
         node.configure("TlsClientAuth", true);
         node.launch();

@@ -413,8 +413,8 @@ async fn a_sender_that_hangs_is_replaced_by_the_next_leader() {
     let mut cluster = all_but_one_of(4).await;
     write_documents(&cluster.nodes[0], "first", DOCUMENTS).await;
     write_megabytes(&cluster.nodes[0], "first", 24).await;
-    for place in 0..3 {
-        purged_beyond(&cluster.nodes[place], 1).await;
+    for node in &cluster.nodes[..3] {
+        purged_beyond(node, 1).await;
     }
     cluster.nodes[3].start().await;
     let body = json!({ "url": cluster.nodes[3].url() }).to_string();
