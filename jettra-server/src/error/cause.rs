@@ -256,6 +256,16 @@ impl Error {
     }
 
     #[must_use]
+    pub(crate) fn with_failed_document(self, id: &str) -> Self {
+        self.with("document", id)
+    }
+
+    /// The id of the document on which a split update has failed, as clients see it.
+    pub(crate) fn failed_document(&self) -> Option<&str> {
+        self.detail("document")?.as_str()
+    }
+
+    #[must_use]
     pub(crate) fn with_line(self, value: impl Into<Value>) -> Self {
         self.with("line", value)
     }

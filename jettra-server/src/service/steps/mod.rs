@@ -27,7 +27,7 @@ use super::updates::update_parts::{self, Parts};
 use super::updates::update_spec::{UpdateResult, UpdateSpec};
 use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
-use crate::document::names::quote_for_model;
+use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
@@ -213,7 +213,7 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let context = numbered(service, &with_settings(context, &source.db, settings), &token.run, token.sequence);
     let mut applied = None;
     let has_more = parts.run_next(service, &context, &mut |part| applied = Some(part)).boxed().await;
-    let has_more = has_more.map_err(|error| name_time_limit(error, settings.time_limit))?;
+    let has_more = has_more.map_err(|error| name_document(name_time_limit(error, settings.time_limit)))?;
 
     token.size = parts.size();
     // The part has exceeded a limit, and the next attempt is smaller.
@@ -234,6 +234,15 @@ pub(super) fn suggest(error: Error) -> Error {
     body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
                            steps=start over HTTP, or command_in_steps or update_many_in_steps in the Rust client";
     Error::from(body).with("steps", true)
+}
+
+/// Repeats the failed document in the message, which is all that the shell and the web UI show.
+fn name_document(error: Error) -> Error {
+    let Some(id) = error.failed_document().map(quote_truncated) else { return error };
+
+    let mut body = error.into_body();
+    body.error.message += &format!(" (in the document with the _id {id})");
+    Error::from(body)
 }
 
 /// A step reads the newest state, and its token takes the place of the caller's idempotency key.

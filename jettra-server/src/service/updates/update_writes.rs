@@ -8,6 +8,7 @@ use jettra_client::wire::Position;
 
 use super::update_spec::{UpdateSpec, WritePosition};
 use crate::dialect::Change;
+use crate::document::extended::id;
 use crate::document::update::UpdateTime;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
@@ -137,7 +138,8 @@ impl UpdateSpec {
         let mut last: Option<Found> = None;
         for found in executor.scan(&scan)? {
             let found = found?;
-            if !condition.holds(&found.body)? {
+            let locate = |error| self.locate(error, &found);
+            if !condition.holds(&found.body).map_err(locate)? {
                 continue;
             }
             survey.observe_match(&found.body);
@@ -151,7 +153,7 @@ impl UpdateSpec {
             let rev = rev_of(&found.id)?;
             let time = time.after(gathered.matched + 1);
             let changed = editor.as_ref().map(|editor| editor.apply_matched(&found.body, condition.filter(), time));
-            let changed = changed.transpose()?.map(Bytes::from);
+            let changed = changed.transpose().map_err(locate)?.map(Bytes::from);
             if let Some(returning) = &self.returning {
                 gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), budget)?);
             }
@@ -164,7 +166,8 @@ impl UpdateSpec {
                 None => Action::Delete { id },
                 Some(body) if body == found.body => Action::Check { id },
                 Some(body) => {
-                    Action::updating(parse(&body, Some(&found.body))?.with_id(id)?, is_replacement, self.model)
+                    let document = parse(&body, Some(&found.body)).and_then(|document| document.with_id(id));
+                    Action::updating(document.map_err(locate)?, is_replacement, self.model)
                 }
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
@@ -219,6 +222,14 @@ impl UpdateSpec {
             document_limit.check_returned(&self.fields.apply(document, condition.filter())?)?;
         }
         Ok(gathered)
+    }
+
+    /// Adds the document to its error if the update is split, because the user must correct it in order to continue.
+    fn locate(&self, error: Error, found: &Found) -> Error {
+        if self.part.is_none() || !state::is_operation_error(&error) {
+            return error;
+        }
+        error.with_failed_document(&id::for_client(&found.id, Some(&found.body), self.model))
     }
 
     /// Returns the search that `apply` must validate, if a newly matching document would change the result. The changes
