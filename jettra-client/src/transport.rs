@@ -177,7 +177,8 @@ fn build(request: &Request, way: &AttemptContext<'_>) -> reqwest::RequestBuilder
     builder = match way.authorization {
         Authorization::None => builder,
         Authorization::Basic(user, password) => builder.basic_auth(user, Some(password)),
-        Authorization::Token(token) => builder.header(AUTHORIZATION, token),
+        // As text, a token outside ASCII would not be sent, and the password could not replace it after its rejection.
+        Authorization::Token(token) => builder.header(AUTHORIZATION, token.as_bytes()),
     };
     builder = match request.condition {
         None => builder,

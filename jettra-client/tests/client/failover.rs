@@ -339,6 +339,14 @@ async fn what_makes_no_client_is_told_at_the_first_call() {
     assert!(matches!(error, Error::InvalidInput { .. }), "{error:?}");
 }
 
+#[tokio::test]
+async fn the_password_replaces_a_token_that_was_read_with_a_byte_order_mark() {
+    let node = FakeNode::start().unwrap();
+    let builder = JettraClient::builder().url(node.url()).token("\u{feff}Bearer abc");
+    let client = builder.credentials("admin", "password").build().unwrap();
+    assert_eq!(client.list_databases().await.unwrap(), [""; 0]);
+}
+
 /// A name is resolved only for a new connection, so one to the wrong party must not be used again.
 #[tokio::test]
 async fn a_connection_to_another_cluster_or_program_is_not_reused() {
