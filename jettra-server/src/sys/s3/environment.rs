@@ -13,6 +13,8 @@ use crate::sys::secret_file;
 const KEYS: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 /// Its file is read once, because the stored files can be read only with the key that has encrypted them.
 const CUSTOMER_KEY: &str = "AWS_SSE_CUSTOMER_KEY_BASE64";
+/// Settings that a host may export for other programs, and that must not move a node's backups to another endpoint.
+const IGNORED: [Key; 1] = [Key::UseDualstackEndpoint];
 
 #[derive(Clone, PartialEq, Eq)]
 struct Variable {
@@ -53,7 +55,7 @@ impl Environment {
     fn parse(variables: impl Iterator<Item = (OsString, OsString)>) -> Environment {
         let known = variables.filter_map(|(name, value)| {
             let name = name.into_string().ok().filter(|name| name.starts_with("AWS_"))?;
-            let key = name.to_ascii_lowercase().parse().ok()?;
+            let key = name.to_ascii_lowercase().parse().ok().filter(|key| !IGNORED.contains(key))?;
             Some(Variable { name, key, value })
         });
         Environment(known.collect())
@@ -272,6 +274,7 @@ mod tests {
             ("AWS_DEFAULT_REGION", "\n"),
             ("AWS_ENDPOINT_URL_STS", ""),
             ("AWS_PROFILE", "\n"),
+            ("AWS_USE_DUALSTACK_ENDPOINT", "maybe"),
         ];
         assert_eq!(open(&unused), Ok(()));
     }
