@@ -19,7 +19,7 @@ use crate::feature;
 /// The level of the first records, which version 0.3.0 wrote.
 const FIRST_LEVEL: u64 = 9;
 /// The level of the latest release. Records up to this level are never rewritten.
-const RELEASED_LEVEL: u64 = 12;
+const RELEASED_LEVEL: u64 = 13;
 
 /// The records of a case in one model: one for the first level, and one for each level that changes an outcome.
 fn records(case: &Case, operands: &Operands) -> Vec<Record> {
