@@ -11,6 +11,8 @@ use jettra_server::node::{self, StartError};
 use jettra_server::on_disk::{State, StateStore, StorageOptions, offline};
 use jettra_server::peers::Hearing;
 
+use crate::common::read_file;
+
 #[allow(dead_code)]
 #[path = "../../../jettra-server/examples/embedded.rs"]
 mod example;
@@ -62,4 +64,11 @@ async fn items_of_0_6(
     let _: Option<Duration> = Hearing::default().silence(1);
     let _store: Result<Option<StateStore>, _> = StateStore::look(dir, options);
     let _result: Result<(), String> = offline::begin_anew(state, dir, beginning).await;
+}
+
+/// Each incompatible version of `metrics` has its own global recorder, so an update would compile and then report nothing.
+#[test]
+fn a_recorder_of_the_released_metrics_version_is_used() {
+    let manifest = read_file("Cargo.toml");
+    assert!(manifest.lines().any(|line| line == r#"metrics = "0.24""#), "embedding programs depend on metrics 0.24");
 }
