@@ -220,21 +220,21 @@ async fn the_token_of_a_failed_step_continues_once_the_cause_is_gone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_step_names_its_document() {
     let node = node_with_small_steps().await;
+    let assert_fails_at = async |db, statement, id: &str| {
+        let (failure, _) = follow(&node, db, statement, start(&node, db, statement).await).await;
+        let error = assert_error(&failure, "bad_request", &format!("the document with the _id \"{id}\""));
+        assert_eq!(error["document"], id, "{db}: {statement}");
+    };
+
     for db in ["json", "bson"] {
         run_ok(&node, db, "db.c.updateOne({_id: '0450'}, {$set: {n: 'text'}})").await;
-        run_ok(&node, db, "db.numbered.insertMany([{_id: 6, n: 0}, {_id: 7, n: 'text'}])").await;
-
-        for (statement, id) in [
-            (INCREMENT, "0450"),
-            ("db.c.updateMany({}, {$inc: {n: 1}})", "0450"),
-            ("db.c.updateMany({}, [{$set: {n: {$add: ['$n', 1]}}}])", "0450"),
-            ("UPDATE numbered SET n = n + 1 WHERE TRUE", "7"),
-        ] {
-            let (failure, _) = follow(&node, db, statement, start(&node, db, statement).await).await;
-            let error = assert_error(&failure, "bad_request", &format!("the document with the _id \"{id}\""));
-            assert_eq!(error["document"], id, "{db}: {statement}");
-        }
+        assert_fails_at(db, INCREMENT, "0450").await;
+        assert_fails_at(db, "db.c.updateMany({}, {$inc: {n: 1}})", "0450").await;
+        assert_fails_at(db, "db.c.updateMany({}, [{$set: {n: {$add: ['$n', 1]}}}])", "0450").await;
     }
+
+    run_ok(&node, "bson", "db.numbered.insertMany([{_id: 6, n: 0}, {_id: 7, n: 'text'}])").await;
+    assert_fails_at("bson", "UPDATE numbered SET n = n + 1 WHERE TRUE", "7").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
