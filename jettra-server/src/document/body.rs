@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 
 use super::extended;
 use super::json::{Fields, push_string, unquote};
@@ -230,10 +231,18 @@ pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel, semant
     })
 }
 
+/// `apply` stores the error that begins with this text, so the text identifies it and no detail can be added.
+const TOO_LARGE_START: &str = "the document has ";
+
 /// The error for a document that exceeds the size limit.
 pub fn too_large(bytes: usize, max_bytes: usize) -> Error {
-    Error::too_large(format!("the document has {bytes} bytes and the limit is {max_bytes}; split it"))
+    Error::too_large(format!("{TOO_LARGE_START}{bytes} bytes and the limit is {max_bytes}; split it"))
         .with("limit", max_bytes as u64)
+}
+
+/// Whether `error` is about the size of one document, and not that of a whole write.
+pub fn is_too_large(error: &Error) -> bool {
+    error.code() == ErrorCode::TooLarge && error.message().starts_with(TOO_LARGE_START)
 }
 
 fn not_json(error: json::JsonError) -> Error {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use super::logical::Scan;
 use super::memory::Budget;
+use crate::document::extended::id::for_client;
 use crate::document::index::IndexDefinition;
 use crate::document::index::contents::Contents;
 use crate::document::index::key::KeyVersion;
@@ -17,8 +18,8 @@ use crate::document::path::Path;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{Collation, ValueModel};
-use crate::error::Result;
-use crate::state::{CappedOrder, InsertPosition, VectorReader};
+use crate::error::{Error, Result};
+use crate::state::{CappedOrder, InsertPosition, VectorReader, is_operation_error};
 use crate::storage::{Order, Screen, Screened};
 
 /// An index and its state, as the planner sees it.
@@ -57,6 +58,14 @@ pub struct Found {
     pub id: String,
     /// Checked, compact JSON, including `_id`.
     pub body: Bytes,
+}
+
+/// Adds the document that has caused `error`. Other errors, such as a timeout, stay as they are.
+pub fn blame_document(error: Error, id: &str, body: Option<&[u8]>, model: ValueModel) -> Error {
+    if !is_operation_error(&error) {
+        return error;
+    }
+    error.with_failed_document(&for_client(id, body, model))
 }
 
 /// A document with its position in insertion order, if the source has read that too.

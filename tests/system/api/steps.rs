@@ -220,21 +220,45 @@ async fn the_token_of_a_failed_step_continues_once_the_cause_is_gone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_step_names_its_document() {
     let node = node_with_small_steps().await;
-    let assert_fails_at = async |db, statement, id: &str| {
-        let (failure, _) = follow(&node, db, statement, start(&node, db, statement).await).await;
-        let error = assert_error(&failure, "bad_request", &format!("the document with the _id \"{id}\""));
+    node.put("/api/cluster/settings", json!({"maxDocumentBytes": 4096})).await.ok();
+    let assert_fails_at = async |db, statement, code, id: &str| {
+        let (failure, _) = follow(&node, db, statement, json!("start")).await;
+        let error = assert_error(&failure, code, &format!("the document with the _id \"{id}\""));
         assert_eq!(error["document"], id, "{db}: {statement}");
     };
 
     for db in ["json", "bson"] {
-        run_ok(&node, db, "db.c.updateOne({_id: '0450'}, {$set: {n: 'text'}})").await;
-        assert_fails_at(db, INCREMENT, "0450").await;
-        assert_fails_at(db, "db.c.updateMany({}, {$inc: {n: 1}})", "0450").await;
-        assert_fails_at(db, "db.c.updateMany({}, [{$set: {n: {$add: ['$n', 1]}}}])", "0450").await;
+        run_ok(&node, db, "db.c.updateMany({serial: {$lt: 20}}, {$set: {sum: 5}})").await;
+        let odd = json!({"n": "text", "pad": "x".repeat(3000), "sum": 0, "limited": 99});
+        run_ok(&node, db, &format!("db.c.updateOne({{_id: '0450'}}, {{$set: {odd}}})")).await;
+        run_ok(&node, db, "db.c.createIndex({u: 1}, {unique: true, sparse: true})").await;
+        run_ok(&node, db, "db.c.insertOne({_id: 'holder', n: 0, u: 150, pad: ''})").await;
+        run_ok(&node, db, "db.runCommand({collMod: 'c', validator: {limited: {$not: {$gte: 100}}}})").await;
+
+        for (statement, code) in [
+            (INCREMENT, "bad_request"),
+            ("db.c.updateMany({}, {$inc: {n: 1}})", "bad_request"),
+            ("db.c.updateMany({}, [{$set: {n: {$add: ['$n', 1]}}}])", "bad_request"),
+            ("DELETE FROM c WHERE CAST(n AS INTEGER) = -1", "bad_request"),
+            ("db.c.updateMany({$expr: {$gte: [{$toInt: '$n'}, 0]}}, {$inc: {other: 1}})", "bad_request"),
+            ("db.c.updateMany({}, {$inc: {limited: 1}})", "validation_failed"),
+            ("db.c.updateMany({limited: 99}, {$inc: {limited: 1}})", "validation_failed"),
+            ("UPDATE c SET u = serial WHERE serial >= 0", "conflict"),
+            ("UPDATE c SET pad = pad || pad WHERE TRUE", "too_large"),
+        ] {
+            assert_fails_at(db, statement, code, "0450").await;
+        }
+
+        // Steps would fail on the same document.
+        let atomic = run(&node, db, "UPDATE c SET pad = pad || pad WHERE _id IN ('0449', '0450')").await;
+        assert_eq!(atomic.error("too_large").get("steps"), None);
     }
 
+    run_ok(&node, "json", "db._rules.insertOne({_id: 'r', c: [{sum: {type: 'non_negative'}}]})").await;
+    assert_fails_at("json", "db.c.updateMany({sum: {$gte: 0}}, {$inc: {sum: -1}})", "validation_failed", "0450").await;
+
     run_ok(&node, "bson", "db.numbered.insertMany([{_id: 6, n: 0}, {_id: 7, n: 'text'}])").await;
-    assert_fails_at("bson", "UPDATE numbered SET n = n + 1 WHERE TRUE", "7").await;
+    assert_fails_at("bson", "UPDATE numbered SET n = n + 1 WHERE TRUE", "bad_request", "7").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -85,6 +85,8 @@ pub struct Scan {
     pub time: Option<CommandTime>,
     /// The formulas for the scores of a vector search.
     pub scoring: Scoring,
+    /// Whether an error of the filter names the document that has caused it.
+    pub blames_documents: bool,
 }
 
 /// `min` and `max` of a find: JSON objects with a value for each path of an index.
@@ -216,6 +218,7 @@ impl Scan {
             bounds: None,
             time: None,
             scoring: Scoring::Native,
+            blames_documents: false,
         }
     }
 

@@ -28,7 +28,7 @@ use super::updates::update_spec::{UpdateResult, UpdateSpec};
 use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
 use crate::document::names::{quote_for_model, quote_truncated};
-use crate::document::{DatabaseName, ValueModel};
+use crate::document::{self, DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::state::{Op, Outcome, RequestKey};
@@ -150,7 +150,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
     };
     let spec = UpdateSpec::new(service.parse_mode(model), modification);
     let checked = check.around(update_check::run(service, context, namespace, spec).boxed()).await;
-    let ((), warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
+    let ((), warnings) = checked.map_err(|error| name_document(name_time_limit(error, settings.time_limit)))?;
 
     // This creates the session, so that every step has a stored predecessor.
     let nothing = Op::Amend { matched: 0, writes: Vec::new(), search: None, returned: None };
@@ -226,7 +226,7 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
 /// their text is extended only here.
 pub(super) fn suggest(error: Error) -> Error {
     let has_too_many = error.message().contains(update_writes::ATOMIC_LIMIT) || error.operation() > Some(0);
-    if error.code() != ErrorCode::TooLarge || !has_too_many {
+    if error.code() != ErrorCode::TooLarge || !has_too_many || document::is_too_large(&error) {
         return error;
     }
 

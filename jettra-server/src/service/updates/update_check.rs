@@ -10,6 +10,8 @@ use crate::document::update::UpdateTime;
 use crate::error::Result;
 use crate::query::Database;
 use crate::query::exec::Executor;
+use crate::query::logical::Scan;
+use crate::query::source::{Found, blame_document};
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
 use crate::service::query::view::{self, Scope};
@@ -56,17 +58,18 @@ impl UpdateSpec {
 
         let mut matched = 0;
         let mut has_writes = false;
-        let scan = self.modification.scan(col, condition);
+        let scan = Scan { blames_documents: true, ..self.modification.scan(col, condition) };
         for found in executor.scan(&scan)? {
-            let body = found?.body;
-            if !condition.holds(&body)? {
+            let Found { id, body } = found?;
+            let blame = |error| blame_document(error, &id, Some(&body), self.model);
+            if !condition.holds(&body).map_err(blame)? {
                 continue;
             }
             survey.observe_match(&body);
             matched += 1;
 
             let is_changed = match &editor {
-                Some(editor) => editor.apply_matched(&body, condition.filter(), time)? != body[..],
+                Some(editor) => editor.apply_matched(&body, condition.filter(), time).map_err(blame)? != body[..],
                 None => true,
             };
             if is_changed {

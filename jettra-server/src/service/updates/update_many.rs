@@ -323,7 +323,9 @@ async fn attempt(
     // Under a lease the `amend` succeeds, whereas a declined `modify` would use the lease up.
     if !retries.has_lease()
         && let (1, [write]) = (matched, &writes[..])
-        && let Some(result) = update_one::run_found(service, context, spec, write, search.as_ref()).await?
+        && let Some(result) = update_one::run_found(service, context, spec, write, search.as_ref())
+            .await
+            .map_err(|error| spec.blame_write(error, &writes))?
     {
         return Ok(result);
     }
@@ -343,7 +345,11 @@ async fn attempt(
     }
 
     let is_retry = done.outcome.replayed;
-    let result = UpdateResult::of_outcome(done.outcome, done.index)?;
+    let result = UpdateResult::of_outcome(done.outcome, done.index).map_err(|error| match &command.op {
+        // The error of an earlier attempt refers to the writes of that attempt.
+        Op::Amend { writes, .. } if !is_retry => spec.blame_write(error, writes),
+        _ => error,
+    })?;
     Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, ..result } })
 }
 

@@ -8,7 +8,6 @@ use jettra_client::wire::Position;
 
 use super::update_spec::{UpdateSpec, WritePosition};
 use crate::dialect::Change;
-use crate::document::extended::id;
 use crate::document::update::UpdateTime;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
@@ -18,7 +17,7 @@ use crate::limits;
 use crate::query::Cursor;
 use crate::query::logical::Scan;
 use crate::query::memory::Consumer;
-use crate::query::source::Found;
+use crate::query::source::{Found, blame_document};
 use crate::query::{Budget, Database};
 use crate::service::job::is_dense;
 use crate::state::{self, Action, Changes, ChangesLimit, Image, Search, State, Write};
@@ -132,14 +131,18 @@ impl UpdateSpec {
         let condition = &*self.modification.prepared_condition(col, &executor)?;
         let sort = &self.modification.sort;
         let cursor_of = |found: &Found| Cursor::in_source(&*source, found, sort);
-        let scan =
-            Scan { after: self.after.clone(), reads: self.reads(condition), ..self.modification.scan(col, condition) };
+        let scan = Scan {
+            after: self.after.clone(),
+            reads: self.reads(condition),
+            blames_documents: self.part.is_some(),
+            ..self.modification.scan(col, condition)
+        };
         // The previous match, if the update may be split after it.
         let mut last: Option<Found> = None;
         for found in executor.scan(&scan)? {
             let found = found?;
-            let locate = |error| self.locate(error, &found);
-            if !condition.holds(&found.body).map_err(locate)? {
+            let blame = |error| self.blame(error, &found.id, Some(&found.body));
+            if !condition.holds(&found.body).map_err(blame)? {
                 continue;
             }
             survey.observe_match(&found.body);
@@ -153,7 +156,7 @@ impl UpdateSpec {
             let rev = rev_of(&found.id)?;
             let time = time.after(gathered.matched + 1);
             let changed = editor.as_ref().map(|editor| editor.apply_matched(&found.body, condition.filter(), time));
-            let changed = changed.transpose().map_err(locate)?.map(Bytes::from);
+            let changed = changed.transpose().map_err(blame)?.map(Bytes::from);
             if let Some(returning) = &self.returning {
                 gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), budget)?);
             }
@@ -167,7 +170,7 @@ impl UpdateSpec {
                 Some(body) if body == found.body => Action::Check { id },
                 Some(body) => {
                     let document = parse(&body, Some(&found.body)).and_then(|document| document.with_id(id));
-                    Action::updating(document.map_err(locate)?, is_replacement, self.model)
+                    Action::updating(document.map_err(blame)?, is_replacement, self.model)
                 }
             };
             let write = Write { db: db.clone(), col: col.clone(), action, condition: Some(state::Condition::Rev(rev)) };
@@ -225,11 +228,20 @@ impl UpdateSpec {
     }
 
     /// Adds the document to its error if the update is split, because the user must correct it in order to continue.
-    fn locate(&self, error: Error, found: &Found) -> Error {
-        if self.part.is_none() || !state::is_operation_error(&error) {
-            return error;
-        }
-        error.with_failed_document(&id::for_client(&found.id, Some(&found.body), self.model))
+    fn blame(&self, error: Error, id: &str, body: Option<&[u8]>) -> Error {
+        if self.part.is_some() { blame_document(error, id, body, self.model) } else { error }
+    }
+
+    /// Like [`Self::blame`], for the error with which `apply` has rejected `writes`.
+    pub(super) fn blame_write(&self, error: Error, writes: &[Write]) -> Error {
+        // `apply` gives a position only if there are several writes.
+        let failed = match (error.operation(), writes) {
+            (Some(position), _) => writes.get(position as usize),
+            (None, [only]) => Some(only),
+            (None, _) => None,
+        };
+        let Some(Write { action, .. }) = failed else { return error };
+        self.blame(error, action.id().as_str(), action.document().map(Bytes::as_ref))
     }
 
     /// Returns the search that `apply` must validate, if a newly matching document would change the result. The changes

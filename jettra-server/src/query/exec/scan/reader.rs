@@ -14,7 +14,7 @@ use crate::query::cursor::Boundary;
 use crate::query::logical::Scan;
 use crate::query::memory::{Budget, Consumer, Reservation, RowMemory, ShapeMemory, Sorter, pack, unpack};
 use crate::query::optimize::access::{Access, direction, id_order, tiebreaker_order};
-use crate::query::source::{Items, Source};
+use crate::query::source::{Items, Source, blame_document};
 use crate::state::InsertPosition;
 use crate::storage::Order;
 
@@ -318,6 +318,14 @@ impl Reader {
         filter.matches(body)
     }
 
+    #[cold]
+    fn blame(&self, error: Error, hit: &Hit) -> Error {
+        if !self.scan.blames_documents {
+            return error;
+        }
+        blame_document(error, &hit.id, hit.body.as_deref(), self.scan.filter.model())
+    }
+
     /// The hit, if its document matches and follows the previous page. The document is read only if that is needed.
     pub fn verify(&self, mut hit: Hit, residual: Option<&Filter>) -> Result<Option<Hit>> {
         Ok(self.accepts(&mut hit, residual)?.then_some(hit))
@@ -332,7 +340,7 @@ impl Reader {
             Pending::Residual | Pending::Branch(_) | Pending::Filter => Some(&*self.scan.filter),
         };
         if let Some(filter) = filter
-            && !self.fetch(hit)?.map_or(Ok(false), |body| self.matches(filter, body))?
+            && !self.fetch(hit)?.map_or(Ok(false), |body| self.matches(filter, body)).map_err(|e| self.blame(e, hit))?
         {
             return Ok(false);
         }
