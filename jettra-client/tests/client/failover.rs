@@ -344,7 +344,7 @@ async fn the_password_replaces_a_token_that_was_read_with_a_byte_order_mark() {
     let node = FakeNode::start().unwrap();
     let builder = JettraClient::builder().url(node.url()).token("\u{feff}Bearer abc");
     let client = builder.credentials("admin", "password").build().unwrap();
-    assert_eq!(client.list_databases().await.unwrap(), [""; 0]);
+    assert_eq!(client.list_databases().await.unwrap(), []);
 }
 
 /// A name is resolved only for a new connection, so one to the wrong party must not be used again.
