@@ -6,6 +6,8 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream};
 
 use socket2::{Domain, Protocol, Socket, Type};
 
+use crate::common::{LIMIT, eventually};
+
 const AF_NETLINK: i32 = 16;
 const NETLINK_SOCK_DIAG: i32 = 4;
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
@@ -84,14 +86,20 @@ fn has(pid: u32, inode: u32) -> bool {
     files.map(|file| std::fs::read_link(file.path())).any(|to| to.is_ok_and(|to| to.as_os_str() == &*wanted))
 }
 
-#[test]
-fn a_caller_is_told_while_it_is_there() {
+#[tokio::test]
+async fn a_caller_is_told_while_it_is_there() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     let (far, near) = (stream.local_addr().unwrap(), stream.peer_addr().unwrap());
     let own = std::process::id();
     assert_eq!(Caller::of(far, near, &[(0, 0), (1, own)]), Caller::Node(1));
     assert_eq!(Caller::of(far, near, &[(0, 0)]), Caller::Other);
+
+    // A child that another test is starting has a copy of the socket until it executes its program.
     drop(stream);
-    assert_eq!(Caller::of(far, near, &[(1, own)]), Caller::Gone);
+    eventually(LIMIT, "the caller is gone", async || match Caller::of(far, near, &[(1, own)]) {
+        Caller::Gone => Ok(()),
+        caller => Err(format!("{caller:?}")),
+    })
+    .await;
 }
