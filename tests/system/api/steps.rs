@@ -256,9 +256,63 @@ async fn a_failed_step_names_its_document() {
 
     run_ok(&node, "json", "db._rules.insertOne({_id: 'r', c: [{sum: {type: 'non_negative'}}]})").await;
     assert_fails_at("json", "db.c.updateMany({sum: {$gte: 0}}, {$inc: {sum: -1}})", "validation_failed", "0450").await;
+}
 
-    run_ok(&node, "bson", "db.numbered.insertMany([{_id: 6, n: 0}, {_id: 7, n: 'text'}])").await;
-    assert_fails_at("bson", "UPDATE numbered SET n = n + 1 WHERE TRUE", "bad_request", "7").await;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_filter_names_its_document_with_every_kind_of_index() {
+    let node = node_with_small_steps().await;
+    let place = json!({"type": "Point", "coordinates": [1, 1]});
+    let document = |id, n, code| json!({"_id": id, "n": n, "code": code, "text": "green tea", "place": place});
+    let documents = json!([document("a", 1, "b".into()), document("b", 0, "a".repeat(200) + "!b")]);
+
+    for db in ["json", "bson"] {
+        run_ok(&node, db, &format!("db.shops.insertMany({documents})")).await;
+        for keys in ["{text: 'text'}", "{place: '2dsphere'}", "{code: 1}", "{'$**': 1}"] {
+            run_ok(&node, db, &format!("db.shops.createIndex({keys})")).await;
+        }
+
+        for search in [
+            "$text: {$search: 'tea'}".to_owned(),
+            r#"$text: {$search: '"green tea"'}"#.to_owned(),
+            format!("place: {{$near: {{$geometry: {place}}}}}"),
+            format!("place: {{$geoIntersects: {{$geometry: {place}}}}}"),
+            "code: {$gte: 'a'}".to_owned(),
+            "n: {$lt: 5}".to_owned(),
+        ] {
+            let statement = format!("db.shops.deleteMany({{{search}, $expr: {{$divide: [1, '$n']}}}})");
+            let (failure, _) = follow(&node, db, &statement, json!("start")).await;
+            assert_eq!(assert_error(&failure, "bad_request", r#"the _id "b")"#)["document"], "b", "{db}: {search}");
+        }
+    }
+
+    // The pattern is tried on the key of the index, without the document.
+    let statement = r"db.shops.deleteMany({code: /^(a+)+\1b$/}, {hint: {code: 1}})";
+    let (failure, _) = follow(&node, "bson", statement, json!("start")).await;
+    assert_eq!(failure.error("too_large")["document"], "b");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_message_of_a_failed_step_has_the_id_as_a_filter_would() {
+    let node = node_with_small_steps().await;
+    let object_id = r#"{"$oid":"65a000000000000000000001"}"#;
+
+    for (db, id, id_text) in [
+        ("json", r#""7""#, "7"),
+        ("bson", "7", "7"),
+        ("bson", r#""7""#, r#""7""#),
+        ("bson", r#""ada""#, "ada"),
+        ("bson", object_id, object_id),
+    ] {
+        node.post(&format!("/api/doc?db={db}&col=ids"), json!({"_id": id.parse::<Value>().unwrap(), "n": "text"}))
+            .await
+            .ok();
+
+        let (failure, _) = follow(&node, db, "UPDATE ids SET n = n + 1 WHERE TRUE", json!("start")).await;
+        let error = assert_error(&failure, "bad_request", &format!("(in the document with the _id {id})"));
+        assert_eq!(error["document"], id_text);
+
+        assert_eq!(run_in_steps(&node, db, "DELETE FROM ids WHERE TRUE").await["count"], 1);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -96,8 +96,9 @@ pub(crate) fn text(json: &[u8]) -> Cow<'_, str> {
         .unwrap_or_else(|| String::from_utf8_lossy(json))
 }
 
-/// Malformed Extended JSON counts too, so that it is an error and not a string.
-fn reads_as_json(text: &str) -> bool {
+/// Whether an id text is JSON, and not a string without its quotes. Malformed Extended JSON counts too, so that it is an
+/// error and not a string.
+pub(crate) fn reads_as_json(text: &str) -> bool {
     text.starts_with('{') || json::compact_plain(text.as_bytes()).is_ok()
 }
 

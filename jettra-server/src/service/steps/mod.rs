@@ -27,6 +27,7 @@ use super::updates::update_parts::{self, Parts};
 use super::updates::update_spec::{UpdateResult, UpdateSpec};
 use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
+use crate::document::extended::id::reads_as_json;
 use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::{self, DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
@@ -150,7 +151,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
     };
     let spec = UpdateSpec::new(service.parse_mode(model), modification);
     let checked = check.around(update_check::run(service, context, namespace, spec).boxed()).await;
-    let ((), warnings) = checked.map_err(|error| name_document(name_time_limit(error, settings.time_limit)))?;
+    let ((), warnings) = checked.map_err(|error| name_document(name_time_limit(error, settings.time_limit), model))?;
 
     // This creates the session, so that every step has a stored predecessor.
     let nothing = Op::Amend { matched: 0, writes: Vec::new(), search: None, returned: None };
@@ -213,7 +214,7 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let context = numbered(service, &with_settings(context, &source.db, settings), &token.run, token.sequence);
     let mut applied = None;
     let has_more = parts.run_next(service, &context, &mut |part| applied = Some(part)).boxed().await;
-    let has_more = has_more.map_err(|error| name_document(name_time_limit(error, settings.time_limit)))?;
+    let has_more = has_more.map_err(|error| name_document(name_time_limit(error, settings.time_limit), model))?;
 
     token.size = parts.size();
     // The part has exceeded a limit, and the next attempt is smaller.
@@ -237,8 +238,10 @@ pub(super) fn suggest(error: Error) -> Error {
 }
 
 /// Repeats the failed document in the message, which is all that the shell and the web UI show.
-fn name_document(error: Error) -> Error {
-    let Some(id) = error.failed_document().map(quote_truncated) else { return error };
+fn name_document(error: Error, model: ValueModel) -> Error {
+    let Some(text) = error.failed_document() else { return error };
+    // Quotes would turn a number or an ObjectId into a string, which is another id.
+    let id = if !model.is_json() && reads_as_json(text) { text.to_owned() } else { quote_truncated(text) };
 
     let mut body = error.into_body();
     body.error.message += &format!(" (in the document with the _id {id})");

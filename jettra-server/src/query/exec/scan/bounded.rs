@@ -43,9 +43,7 @@ pub fn start(reader: &Arc<Reader>, bounds: &KeyBounds) -> Result<(Items<Hit>, Ac
     let fetcher = reader.clone();
     let matches = items(move || {
         while let Some(mut hit) = candidates.next().transpose()? {
-            if let Some(body) = fetcher.fetch(&mut hit)?
-                && fetcher.scan.filter.matches(body)?
-            {
+            if fetcher.passes(&mut hit, |body| fetcher.scan.filter.matches(body))? {
                 return Ok(Some(hit));
             }
         }

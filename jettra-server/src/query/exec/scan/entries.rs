@@ -90,7 +90,9 @@ impl Entries {
         self.reader.count_key()?;
         let pending = if key.len() >= KEY_PREFIX_BYTES {
             Pending::Filter
-        } else if !self.access.key_filters.is_empty() && !self.accepts(&key)? {
+        } else if !self.access.key_filters.is_empty()
+            && !self.accepts(&key).map_err(|error| self.reader.blame(error, &id, None))?
+        {
             return Ok(Step::Rejected);
         } else if !self.satisfies_alternative(&key) {
             self.rejected_key = Some(key);

@@ -318,12 +318,20 @@ impl Reader {
         filter.matches(body)
     }
 
+    /// Whether the document of a hit exists and passes `test`. Its errors are blamed on that document.
+    #[inline]
+    pub fn passes(&self, hit: &mut Hit, test: impl FnOnce(&[u8]) -> Result<bool>) -> Result<bool> {
+        let Some(body) = self.fetch(hit)? else { return Ok(false) };
+        test(body).map_err(|error| self.blame(error, &hit.id, hit.body.as_deref()))
+    }
+
+    /// Adds the document to an error of the filter, if the scan asks for that.
     #[cold]
-    fn blame(&self, error: Error, hit: &Hit) -> Error {
+    pub fn blame(&self, error: Error, id: &str, body: Option<&[u8]>) -> Error {
         if !self.scan.blames_documents {
             return error;
         }
-        blame_document(error, &hit.id, hit.body.as_deref(), self.scan.filter.model())
+        blame_document(error, id, body, self.scan.filter.model())
     }
 
     /// The hit, if its document matches and follows the previous page. The document is read only if that is needed.
@@ -340,7 +348,7 @@ impl Reader {
             Pending::Residual | Pending::Branch(_) | Pending::Filter => Some(&*self.scan.filter),
         };
         if let Some(filter) = filter
-            && !self.fetch(hit)?.map_or(Ok(false), |body| self.matches(filter, body)).map_err(|e| self.blame(e, hit))?
+            && !self.passes(hit, |body| self.matches(filter, body))?
         {
             return Ok(false);
         }

@@ -101,15 +101,20 @@ impl Checks {
             Ranker::Text(matcher) if rank.is_some() && matcher.needs_document() => Some(matcher),
             _ => None,
         };
-        if matcher.is_some() || !self.residual.is_all() {
-            let Some(body) = self.reader.fetch(&mut hit)? else { return Ok(None) };
-            self.reader.cover_shapes(body)?;
-            let document = self.residual.model().value(body);
-            if !self.residual.matches(body)? || !matcher.map_or(Ok(true), |matcher| matcher.accepts(document))? {
-                return Ok(None);
-            }
+        let needs_document = matcher.is_some() || !self.residual.is_all();
+        if needs_document && !self.reader.passes(&mut hit, |body| self.matches(body, matcher))? {
+            return Ok(None);
         }
+
         self.reader.verify(if needs_metadata { self.with_metadata((hit, rank))? } else { hit }, None)
+    }
+
+    /// Evaluates the parts of the filter that the index has not decided.
+    fn matches(&self, body: &[u8], matcher: Option<&TextMatcher>) -> Result<bool> {
+        self.reader.cover_shapes(body)?;
+
+        let document = self.residual.model().value(body);
+        Ok(self.residual.matches(body)? && matcher.map_or(Ok(true), |matcher| matcher.accepts(document))?)
     }
 
     fn with_metadata(&self, (mut hit, rank): Ranked) -> Result<Hit> {
