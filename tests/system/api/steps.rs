@@ -259,7 +259,7 @@ async fn a_failed_step_names_its_document() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_filter_names_its_document_with_every_kind_of_index() {
+async fn a_failed_filter_names_its_document_also_in_searches_and_index_scans() {
     let node = node_with_small_steps().await;
     let place = json!({"type": "Point", "coordinates": [1, 1]});
     let document = |id, n, code| json!({"_id": id, "n": n, "code": code, "text": "green tea", "place": place});
@@ -332,6 +332,13 @@ async fn a_token_that_cannot_continue_safely_changes_nothing() {
         assert_final(step(&node, db, statement, token).await, "bad_request", "not a token of this statement");
     }
 
+    let numbering = "UPDATE numbered SET n = 1 WHERE TRUE";
+    for batch in 0..4 {
+        let documents = Vec::from_iter((1..=100).map(|n| json!({"_id": 100 * batch + n, "pad": "x".repeat(150)})));
+        node.post("/api/docs?db=bson&col=numbered", json!(documents)).await.ok();
+    }
+    let numbered = step(&node, "bson", numbering, &start(&node, "bson", numbering).await).await.ok();
+
     // Its response is lost, and other clients then displace the session of the run.
     let first = step(&node, "json", &format!("/* again */ {INCREMENT}\n"), &token).await.ok();
     node.put("/api/cluster/settings", json!({"maxSessions": 100})).await.ok();
@@ -343,6 +350,9 @@ async fn a_token_that_cannot_continue_safely_changes_nothing() {
     assert_final(step(&node, "json", INCREMENT, &first["next"]).await, "conflict", "the last with the _id");
     assert_eq!(count_where(&node, "json", "c WHERE n = 1").await, first["count"]);
     assert_eq!(count_where(&node, "json", "c WHERE n > 1").await, 0);
+
+    let position = format!("the last with the _id {},", numbered["count"]);
+    assert_error(&step(&node, "bson", numbering, &numbered["next"]).await, "conflict", &position);
 
     let token = start(&node, "bson", INCREMENT).await;
     run_ok(&node, "bson", "db.c.drop()").await;

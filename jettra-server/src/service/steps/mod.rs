@@ -27,8 +27,8 @@ use super::updates::update_parts::{self, Parts};
 use super::updates::update_spec::{UpdateResult, UpdateSpec};
 use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
-use crate::document::extended::id::reads_as_json;
-use crate::document::names::{quote_for_model, quote_truncated};
+use crate::document::extended::id::{for_client, reads_as_json};
+use crate::document::names::quote_truncated;
 use crate::document::{self, DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
@@ -239,13 +239,16 @@ pub(super) fn suggest(error: Error) -> Error {
 
 /// Repeats the failed document in the message, which is all that the shell and the web UI show.
 fn name_document(error: Error, model: ValueModel) -> Error {
-    let Some(text) = error.failed_document() else { return error };
-    // Quotes would turn a number or an ObjectId into a string, which is another id.
-    let id = if !model.is_json() && reads_as_json(text) { text.to_owned() } else { quote_truncated(text) };
+    let Some(id) = error.failed_document().map(|text| show_id(text, model)) else { return error };
 
     let mut body = error.into_body();
     body.error.message += &format!(" (in the document with the _id {id})");
     Error::from(body)
+}
+
+/// An id text as the value that a filter takes. Quotes would turn a number or an ObjectId into a string, which is another id.
+fn show_id(text: &str, model: ValueModel) -> String {
+    if !model.is_json() && reads_as_json(text) { text.to_owned() } else { quote_truncated(text) }
 }
 
 /// A step reads the newest state, and its token takes the place of the caller's idempotency key.
@@ -297,7 +300,8 @@ async fn stored_outcome(
 
 /// The error of a run that cannot continue, with the position that its token knows.
 fn position_lost(cause: &str, token: &Token, model: ValueModel) -> Error {
-    let last = token.last_id(model).map(|id| format!(", the last with the _id {}", quote_for_model(&id, model)));
+    let last = token.last_id(model).map(|id| show_id(&for_client(&id, None, model), model));
+    let last = last.map(|id| format!(", the last with the _id {id}"));
     Error::conflict(format!(
         "{cause}; the token follows {} matching documents{}, and one \
          further step may have been applied: finish with a condition that excludes the changed documents",
