@@ -6,10 +6,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use crate::auth::UserChange;
 use crate::config::{Config, FileText, Flags};
+use crate::document::json::{check_for_tree, member, unquote};
 use crate::document::validation::rule::Rules;
 use crate::legacy::walk::{self, OldCollection};
 use crate::node;
@@ -63,6 +67,20 @@ impl Report {
     fn problem(&mut self, place: impl std::fmt::Display, why: impl std::fmt::Display) {
         self.problems.push(format!("{place}: {why}"));
     }
+}
+
+/// The body of an error response.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ErrorResponse {
+    error: ErrorSummary,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ErrorSummary {
+    code: String,
+    message: String,
 }
 
 struct Importer<'a> {
@@ -150,7 +168,7 @@ async fn into_cluster(args: ImportArgs) -> u8 {
             login: crate::sys::secret_file::variable("JETTRA_PASSWORD")?.map(|password| (args.user.clone(), password)),
             report: Report::default(),
         };
-        importer.ask("GET", "/api/whoami", None).await?;
+        importer.ask::<IgnoredAny>("GET", "/api/whoami", None).await?;
         for (db, collections) in databases.iter().filter(|(db, _)| *db != SYSTEM) {
             importer.database(db, collections).await?;
         }
@@ -188,8 +206,9 @@ fn print_report(args: &ImportArgs, report: &Report) -> u8 {
 }
 
 impl Importer<'_> {
-    /// Sends a request. An error response is returned as the text `code: message`.
-    async fn ask(&self, method: &str, path: &str, body: Option<Vec<u8>>) -> Result<Value, String> {
+    /// Sends a request. An error response is returned as the text `code: message`. A response that has documents must not
+    /// be parsed into a `Value`: see `check_for_tree`.
+    async fn ask<T: DeserializeOwned>(&self, method: &str, path: &str, body: Option<Vec<u8>>) -> Result<T, String> {
         let method = reqwest::Method::from_bytes(method.as_bytes()).map_err(|e| e.to_string())?;
         let mut request = self.http.request(method, format!("{}{path}", self.args.url.trim_end_matches('/')));
         if let Some((user, password)) = &self.login {
@@ -201,24 +220,24 @@ impl Importer<'_> {
         let answer = request.send().await.map_err(|e| format!("{}: {e}", self.args.url))?;
         let is_fine = answer.status().is_success();
         let body = answer.bytes().await.map_err(|e| e.to_string())?;
-        let told: Value =
-            serde_json::from_slice(&body).map_err(|e| format!("{} is not a JettraDB node: {e}", self.args.url))?;
+
+        let not_a_node = |e| format!("{} is not a JettraDB node: {e}", self.args.url);
         if is_fine {
-            return Ok(told);
+            return serde_json::from_slice(&body).map_err(not_a_node);
         }
-        let text = |name: &str| told["error"][name].as_str().unwrap_or_default().to_owned();
-        Err(format!("{}: {}", text("code"), text("message")))
+        let ErrorResponse { error } = serde_json::from_slice(&body).map_err(not_a_node)?;
+        Err(format!("{}: {}", error.code, error.message))
     }
 
     /// Sends a request that writes, unless this is a dry run.
-    async fn change(&self, method: &str, path: &str, body: Vec<u8>) -> Result<Value, String> {
-        if self.args.dry_run { Ok(Value::Null) } else { self.ask(method, path, Some(body)).await }
+    async fn change(&self, method: &str, path: &str, body: Vec<u8>) -> Result<IgnoredAny, String> {
+        if self.args.dry_run { Ok(IgnoredAny) } else { self.ask(method, path, Some(body)).await }
     }
 
     async fn database(&mut self, db: &str, collections: &BTreeMap<String, OldCollection>) -> Result<(), String> {
         crate::sys::stdio::say!("{db}");
         let engine = collections.get("_engine").and_then(|engine| engine.documents.values().next());
-        let engine = engine.and_then(|path| serde_json::from_slice::<Value>(&walk::read(path).ok()?).ok());
+        let engine = engine.and_then(|path| parse_tree(&walk::read(path).ok()?).ok());
         let engine = engine.and_then(|engine| engine["name"].as_str().map(str::to_owned));
         let new = json!({ "name": db, "engine": engine });
         if let Err(why) = self.change("POST", "/api/dbs", new.to_string().into_bytes()).await {
@@ -257,7 +276,7 @@ impl Importer<'_> {
 
     /// Reports imported documents that violate a rule. The next write to each must satisfy the rule.
     async fn check_rules(&self, db: &str) {
-        let told = match self.ask("POST", &format!("/api/rules/check?db={}", encoded(db)), None).await {
+        let told: Value = match self.ask("POST", &format!("/api/rules/check?db={}", encoded(db)), None).await {
             Ok(told) => told,
             Err(why) => return crate::sys::stdio::say!("  its rules were not checked: {why}"),
         };
@@ -362,15 +381,14 @@ impl Importer<'_> {
     /// Returns the number of previous versions that the cluster has of a document.
     async fn states(&self, db: &str, col: &str, id: &str) -> usize {
         let path = format!("/api/versions?db={}&col={}&id={}", encoded(db), encoded(col), encoded(id));
-        self.ask("GET", &path, None).await.ok().and_then(|states| Some(states.as_array()?.len())).unwrap_or(0)
+        self.ask::<Vec<IgnoredAny>>("GET", &path, None).await.map_or(0, |states| states.len())
     }
 
     /// Fetches the documents with these ids that already exist in the cluster.
-    async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, Value>, String> {
+    async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, Box<RawValue>>, String> {
         let body = json!({ "db": db, "col": col, "filter": { "_id": { "$in": ids } }, "limit": 0 });
-        let found = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
-        let found = found.as_array().cloned().unwrap_or_default().into_iter();
-        Ok(found.filter_map(|document| Some((document["_id"].as_str()?.to_owned(), document))).collect())
+        let found: Vec<Box<RawValue>> = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
+        Ok(found.into_iter().filter_map(|document| Some((string_id(document.get().as_bytes())?, document))).collect())
     }
 
     /// Writes documents in batches and returns the number written. A rejected batch is retried one document at a time, so
@@ -397,8 +415,7 @@ impl Importer<'_> {
                 match self.change("POST", &path, document.clone()).await {
                     Ok(_) => written += 1,
                     Err(why) => {
-                        let document: Value = serde_json::from_slice(&document).unwrap_or_default();
-                        let id = document["_id"].as_str().unwrap_or_default();
+                        let id = string_id(&document).unwrap_or_default();
                         self.report.problem(format!("{db}/{col}/{id}"), why);
                     }
                 }
@@ -408,13 +425,11 @@ impl Importer<'_> {
     }
 
     async fn users(&mut self, collections: &BTreeMap<String, OldCollection>) -> Result<(), String> {
-        let known = self.ask("GET", "/api/users", None).await?;
+        let known: Value = self.ask("GET", "/api/users", None).await?;
         let is_known = |name: &str| known.as_array().is_some_and(|all| all.iter().any(|user| user["_id"] == name));
         let mut users = Vec::new();
         for path in collections.get("_users").into_iter().flat_map(|users| users.documents.values()) {
-            let read =
-                walk::read(path).and_then(|json| serde_json::from_slice::<Value>(&json).map_err(|e| e.to_string()));
-            match read {
+            match walk::read(path).and_then(|json| parse_tree(&json)) {
                 Ok(user) => users.push((user, path)),
                 Err(why) => self.report.problem(path.display(), why),
             }
@@ -499,8 +514,21 @@ fn read_document(col: &str, id: &str, path: &Path) -> Result<Vec<u8>, String> {
     document.map_err(|e| e.message().to_owned())
 }
 
-fn same(there: &Value, document: &[u8]) -> bool {
-    serde_json::from_slice::<Value>(document).is_ok_and(|document| document == *there)
+/// Parses JSON that a user may have written.
+fn parse_tree(json: &[u8]) -> Result<Value, String> {
+    check_for_tree(json).map_err(|e| e.to_string())?;
+    serde_json::from_slice(json).map_err(|e| e.to_string())
+}
+
+/// The id of a compact document, if it is a string.
+fn string_id(document: &[u8]) -> Option<String> {
+    unquote(member(document, "_id")?).map(String::from)
+}
+
+/// Whether two documents have the same members in any order, or the same text if they cannot be parsed into trees.
+fn same(stored: &RawValue, document: &[u8]) -> bool {
+    let stored = stored.get().as_bytes();
+    stored == document || matches!((parse_tree(stored), parse_tree(document)), (Ok(one), Ok(other)) if one == other)
 }
 
 fn encoded(name: &str) -> String {

@@ -202,6 +202,47 @@ async fn an_old_data_directory_becomes_that_of_a_new_node() {
     assert_eq!(node.get("/api/count?db=shop&col=users").await.ok()["count"], 3);
 }
 
+/// serde_json parses the string under this key as JSON, and does not limit its depth.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
+    let private = |text: &str| json!({ "$serde_json::private::RawValue": text });
+    let deep = (0..60).fold(json!(0), |inner, _| {
+        let inner = inner.to_string().replace("\\\\", "\\u005c").replace("\\\"", "\\u0022");
+        private(&format!("{}{inner}{}", "[".repeat(120), "]".repeat(120)))
+    });
+    let files = [
+        ("shop/_engine/e.jdb", json!({ "name": deep })),
+        ("shop/notes/deep.jdb", json!({ "a": deep })),
+        ("shop/notes/plain.jdb", json!({ "a": 1 })),
+        ("shop/notes/text.jdb", json!({ "a": private("not JSON") })),
+        ("shop/notes/_versions/text/1.jdb", json!({ "a": private("1") })),
+        ("shop/unique/_indexes.jdb", json!([{ "fields": ["key"], "unique": true }])),
+        ("shop/unique/first.jdb", json!({ "key": 1 })),
+        ("shop/unique/second.jdb", json!({ "key": 1, "a": deep })),
+        ("_system/_users/eva.jdb", json!({ "username": "eva", "role": deep })),
+    ];
+    let dir = tempfile::tempdir().unwrap();
+    for (name, value) in files {
+        let path = dir.path().join("old").join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, basic(value)).unwrap();
+    }
+
+    let node = Node::standalone(json!({})).await;
+    for totals in ["4 documents (0 already present), 1 previous", "0 documents (4 already present), 0 previous"] {
+        let output = run_to_end(dir.path(), &["import-jettradbvm", "old", "--url", &node.url()]).await;
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        for expected in [totals, "2 items were not imported", "shop/unique/second: conflict", "the reserved key"] {
+            assert!(report.contains(expected), "{expected}: {report}");
+        }
+    }
+
+    // `Node::get` would parse the response.
+    let stored = node.request("GET", "/api/doc?db=shop&col=notes&id=deep").send().await.unwrap();
+    assert_eq!(stored.text().await.unwrap(), json!({ "_id": "deep", "a": deep }).to_string());
+}
+
 /// Builds a JettraDBVM backup from the files under `shop/`.
 fn zipped(files: Vec<(&str, Vec<u8>)>) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
