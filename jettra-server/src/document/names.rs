@@ -269,15 +269,20 @@ impl DocumentId {
 
 /// Quotes a value for a message, truncating it after 64 bytes.
 pub fn quote_truncated(value: &str) -> String {
+    quote_truncated_with(value, unicode::quote)
+}
+
+/// Like [`quote_truncated`], with the escapes of JSON.
+pub(crate) fn quote_json_truncated(value: &str) -> String {
+    quote_truncated_with(value, unicode::quote_json)
+}
+
+fn quote_truncated_with(value: &str, quote: fn(&str) -> String) -> String {
     const MAX_QUOTED_BYTES: usize = 64;
     if value.len() <= MAX_QUOTED_BYTES {
-        return unicode::quote(value);
+        return quote(value);
     }
-    let mut end = MAX_QUOTED_BYTES;
-    while !value.is_char_boundary(end) {
-        end -= 1;
-    }
-    unicode::quote(&value[..end]) + "…"
+    quote(&value[..value.floor_char_boundary(MAX_QUOTED_BYTES)]) + "…"
 }
 
 /// Like [`quote_truncated`], but shows the key of a document in a `bson` database as its `_id`.

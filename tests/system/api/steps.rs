@@ -302,6 +302,8 @@ async fn the_message_of_a_failed_step_has_the_id_as_a_filter_would() {
         ("bson", r#""7""#, r#""7""#),
         ("bson", r#""ada""#, "ada"),
         ("bson", object_id, object_id),
+        ("json", r#""é\"\u200b""#, "é\"\u{200b}"),
+        ("bson", r#""a\u0001\n\u007f\udb40\udc01""#, "a\u{1}\n\u{7f}\u{e0001}"),
     ] {
         node.post(&format!("/api/doc?db={db}&col=ids"), json!({"_id": id.parse::<Value>().unwrap(), "n": "text"}))
             .await

@@ -94,6 +94,23 @@ pub fn quote(text: &str) -> String {
     enclose(text.chars(), '"')
 }
 
+/// Like [`quote`], with the escapes of JSON, which a user can paste into a filter.
+pub fn quote_json(text: &str) -> String {
+    let mut out = String::from('"');
+
+    for c in text.chars() {
+        match c {
+            '\t' | '\n' | '\r' | '\\' | '"' => out.extend(c.escape_default()),
+            _ if c.is_ascii_control() || contains(tables::ESCAPED, c) => {
+                out.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+            }
+            _ => out.push(c),
+        }
+    }
+    out.push('"');
+    out
+}
+
 /// A character as Rust's `Debug` writes it.
 pub fn quote_char(c: char) -> String {
     enclose([c], '\'')

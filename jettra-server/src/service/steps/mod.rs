@@ -28,7 +28,7 @@ use super::updates::update_spec::{UpdateResult, UpdateSpec};
 use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
 use crate::document::extended::id::{for_client, reads_as_json};
-use crate::document::names::quote_truncated;
+use crate::document::names::quote_json_truncated;
 use crate::document::{self, DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
@@ -248,7 +248,7 @@ fn name_document(error: Error, model: ValueModel) -> Error {
 
 /// An id text as the value that a filter takes. Quotes would turn a number or an ObjectId into a string, which is another id.
 fn show_id(text: &str, model: ValueModel) -> String {
-    if !model.is_json() && reads_as_json(text) { text.to_owned() } else { quote_truncated(text) }
+    if !model.is_json() && reads_as_json(text) { text.to_owned() } else { quote_json_truncated(text) }
 }
 
 /// A step reads the newest state, and its token takes the place of the caller's idempotency key.
