@@ -13,7 +13,8 @@ use serde_json::{Map, Value, json};
 
 use crate::auth::UserChange;
 use crate::config::{Config, FileText, Flags};
-use crate::document::json::{check_for_tree, member, unquote};
+use crate::document::ValueModel;
+use crate::document::json::{check_for_tree, compact};
 use crate::document::validation::rule::Rules;
 use crate::legacy::walk::{self, OldCollection};
 use crate::node;
@@ -70,17 +71,9 @@ impl Report {
 }
 
 /// The body of an error response.
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize)]
 struct ErrorResponse {
-    error: ErrorSummary,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ErrorSummary {
-    code: String,
-    message: String,
+    error: Box<RawValue>,
 }
 
 struct Importer<'a> {
@@ -218,15 +211,18 @@ impl Importer<'_> {
             request = request.body(body);
         }
         let answer = request.send().await.map_err(|e| format!("{}: {e}", self.args.url))?;
-        let is_fine = answer.status().is_success();
+        let status = answer.status();
         let body = answer.bytes().await.map_err(|e| e.to_string())?;
 
-        let not_a_node = |e| format!("{} is not a JettraDB node: {e}", self.args.url);
-        if is_fine {
-            return serde_json::from_slice(&body).map_err(not_a_node);
+        let not_a_node = |why| format!("{} is not a JettraDB node: {why}", self.args.url);
+        if status.is_success() {
+            return serde_json::from_slice(&body).map_err(|e| not_a_node(e.to_string()));
         }
-        let ErrorResponse { error } = serde_json::from_slice(&body).map_err(not_a_node)?;
-        Err(format!("{}: {}", error.code, error.message))
+
+        let response = serde_json::from_slice::<ErrorResponse>(&body).ok();
+        let text = |name| string_member(response.as_ref()?.error.get().as_bytes(), name);
+        let message = text("message").ok_or_else(|| not_a_node(format!("it responds with {status}")))?;
+        Err(format!("{}: {message}", text("code").unwrap_or_else(|| status.to_string())))
     }
 
     /// Sends a request that writes, unless this is a dry run.
@@ -237,19 +233,26 @@ impl Importer<'_> {
     async fn database(&mut self, db: &str, collections: &BTreeMap<String, OldCollection>) -> Result<(), String> {
         crate::sys::stdio::say!("{db}");
         let engine = collections.get("_engine").and_then(|engine| engine.documents.values().next());
-        let engine = engine.and_then(|path| parse_tree(&walk::read(path).ok()?).ok());
-        let engine = engine.and_then(|engine| engine["name"].as_str().map(str::to_owned));
+        let engine = engine.and_then(|path| string_member(&walk::read(path).ok()?, "name"));
         let new = json!({ "name": db, "engine": engine });
         if let Err(why) = self.change("POST", "/api/dbs", new.to_string().into_bytes()).await {
             self.report.problem(db, why);
             return Ok(());
         }
+        let model = match self.model(db).await {
+            Ok(model) => model,
+            Err(why) => {
+                self.report.problem(db, why);
+                return Ok(());
+            }
+        };
+
         // Import the rules last, so that the collections they refer to exist.
         let last = collections.iter().filter(|(col, _)| *col == RULES);
         for (col, collection) in
             collections.iter().filter(|(col, _)| !matches!(col.as_str(), "_engine" | RULES)).chain(last)
         {
-            self.collection(db, col, collection).await;
+            self.collection(db, col, collection, model).await;
         }
         if collections.contains_key(RULES) && !self.args.dry_run {
             self.check_rules(db).await;
@@ -257,7 +260,14 @@ impl Importer<'_> {
         Ok(())
     }
 
-    async fn collection(&mut self, db: &str, col: &str, collection: &OldCollection) {
+    /// The value model of a database, which is `json` unless it existed with another before the import.
+    async fn model(&self, db: &str) -> Result<ValueModel, String> {
+        let databases: Vec<Value> = self.ask("GET", "/api/dbs", None).await?;
+        let is_bson = databases.iter().any(|database| database["name"] == db && database["model"] == "bson");
+        Ok(if is_bson { ValueModel::Bson } else { ValueModel::Json })
+    }
+
+    async fn collection(&mut self, db: &str, col: &str, collection: &OldCollection, model: ValueModel) {
         if collection.documents.is_empty() {
             let new = json!({ "database": db, "collection": col });
             if let Err(why) = self.change("POST", "/api/cols", new.to_string().into_bytes()).await {
@@ -265,7 +275,7 @@ impl Importer<'_> {
             }
         }
         self.indexes(db, col, collection).await;
-        self.documents(db, col, collection).await;
+        self.documents(db, col, collection, model).await;
         collection.unknown.iter().for_each(|path| self.report.problem(path.display(), walk::UNKNOWN));
         let deleted = collection.versions.keys().filter(|id| !collection.documents.contains_key(*id)).count();
         if deleted > 0 {
@@ -309,7 +319,7 @@ impl Importer<'_> {
         }
     }
 
-    async fn documents(&mut self, db: &str, col: &str, collection: &OldCollection) {
+    async fn documents(&mut self, db: &str, col: &str, collection: &OldCollection, model: ValueModel) {
         let all: Vec<_> = collection.documents.iter().collect();
         let mut told = Instant::now();
         for (n, chunk) in all.chunks(BATCH).enumerate() {
@@ -338,14 +348,15 @@ impl Importer<'_> {
                 let versions: Vec<_> = collection.versions.get(*id).into_iter().flatten().collect();
                 let missing = match known.get(*id) {
                     // Skipping identical documents makes the import safe to repeat.
-                    Some(there) if same(there, &document) => {
+                    Some(there) if same(there, &document, model) => {
                         self.report.unchanged += 1;
                         continue;
                     }
                     // An interrupted import leaves a previous version. Any other content is another client's write.
                     Some(there) => {
-                        let is_there =
-                            |path: &&PathBuf| read_document(col, id, path).is_ok_and(|version| same(there, &version));
+                        let is_there = |path: &&PathBuf| {
+                            read_document(col, id, path).is_ok_and(|version| same(there, &version, model))
+                        };
                         let same: Vec<usize> = (0..versions.len()).filter(|n| is_there(&versions[*n])).collect();
                         // If several versions match, the number of stored versions identifies the right one.
                         let written = if same.len() > 1 { self.states(db, col, id).await } else { 0 };
@@ -388,7 +399,10 @@ impl Importer<'_> {
     async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, Box<RawValue>>, String> {
         let body = json!({ "db": db, "col": col, "filter": { "_id": { "$in": ids } }, "limit": 0 });
         let found: Vec<Box<RawValue>> = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
-        Ok(found.into_iter().filter_map(|document| Some((string_id(document.get().as_bytes())?, document))).collect())
+        Ok(found
+            .into_iter()
+            .filter_map(|document| Some((string_member(document.get().as_bytes(), "_id")?, document)))
+            .collect())
     }
 
     /// Writes documents in batches and returns the number written. A rejected batch is retried one document at a time, so
@@ -415,7 +429,7 @@ impl Importer<'_> {
                 match self.change("POST", &path, document.clone()).await {
                     Ok(_) => written += 1,
                     Err(why) => {
-                        let id = string_id(&document).unwrap_or_default();
+                        let id = string_member(&document, "_id").unwrap_or_default();
                         self.report.problem(format!("{db}/{col}/{id}"), why);
                     }
                 }
@@ -429,7 +443,7 @@ impl Importer<'_> {
         let is_known = |name: &str| known.as_array().is_some_and(|all| all.iter().any(|user| user["_id"] == name));
         let mut users = Vec::new();
         for path in collections.get("_users").into_iter().flat_map(|users| users.documents.values()) {
-            match walk::read(path).and_then(|json| parse_tree(&json)) {
+            match walk::read(path).and_then(|json| parse_user(&json)) {
                 Ok(user) => users.push((user, path)),
                 Err(why) => self.report.problem(path.display(), why),
             }
@@ -520,15 +534,33 @@ fn parse_tree(json: &[u8]) -> Result<Value, String> {
     serde_json::from_slice(json).map_err(|e| e.to_string())
 }
 
-/// The id of a compact document, if it is a string.
-fn string_id(document: &[u8]) -> Option<String> {
-    unquote(member(document, "_id")?).map(String::from)
+/// Splits an object into its members, without parsing their values.
+fn members(object: &[u8]) -> Result<BTreeMap<String, &RawValue>, String> {
+    serde_json::from_slice(object).map_err(|e| e.to_string())
 }
 
-/// Whether two documents have the same members in any order, or the same text if they cannot be parsed into trees.
-fn same(stored: &RawValue, document: &[u8]) -> bool {
-    let stored = stored.get().as_bytes();
-    stored == document || matches!((parse_tree(stored), parse_tree(document)), (Ok(one), Ok(other)) if one == other)
+fn string_member(object: &[u8], name: &str) -> Option<String> {
+    serde_json::from_str(members(object).ok()?.get(name)?.get()).ok()
+}
+
+/// Parses the fields of a user that are imported.
+fn parse_user(json: &[u8]) -> Result<Value, String> {
+    let mut user = Map::new();
+    for (name, value) in members(json)? {
+        if name == "_id" || name == "username" || USER_FIELDS.contains(&name.as_str()) {
+            let value = parse_tree(value.get().as_bytes()).map_err(|why| format!("{name}: {why}"))?;
+            user.insert(name, value);
+        }
+    }
+    Ok(Value::Object(user))
+}
+
+/// Whether a document would be stored as another is. The order of members counts only if they cannot be parsed into trees.
+fn same(stored: &RawValue, document: &[u8], model: ValueModel) -> bool {
+    let (Ok(one), Ok(other)) = (compact(stored.get().as_bytes(), model), compact(document, model)) else {
+        return false;
+    };
+    one == other || matches!((parse_tree(&one), parse_tree(&other)), (Ok(one), Ok(other)) if one == other)
 }
 
 fn encoded(name: &str) -> String {

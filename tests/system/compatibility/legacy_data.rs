@@ -211,7 +211,7 @@ async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
         private(&format!("{}{inner}{}", "[".repeat(120), "]".repeat(120)))
     });
     let files = [
-        ("shop/_engine/e.jdb", json!({ "name": deep })),
+        ("shop/_engine/e.jdb", json!({ "name": "JettraEngineStore", "a": deep })),
         ("shop/notes/deep.jdb", json!({ "a": deep })),
         ("shop/notes/plain.jdb", json!({ "a": 1 })),
         ("shop/notes/text.jdb", json!({ "a": private("not JSON") })),
@@ -220,6 +220,10 @@ async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
         ("shop/unique/first.jdb", json!({ "key": 1 })),
         ("shop/unique/second.jdb", json!({ "key": 1, "a": deep })),
         ("_system/_users/eva.jdb", json!({ "username": "eva", "role": deep })),
+        (
+            "_system/_users/kim.jdb",
+            json!({ "username": "kim", "password": "long enough", "role": "reader", "a": deep }),
+        ),
     ];
     let dir = tempfile::tempdir().unwrap();
     for (name, value) in files {
@@ -238,9 +242,42 @@ async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
         }
     }
 
+    assert_eq!(node.get("/api/dbs").await.ok()[0]["engine"], "JettraEngineStore");
+    assert_eq!(node.get("/api/users").await.ok()[0]["_id"], "kim");
+
     // `Node::get` would parse the response.
     let stored = node.request("GET", "/api/doc?db=shop&col=notes&id=deep").send().await.unwrap();
     assert_eq!(stored.text().await.unwrap(), json!({ "_id": "deep", "a": deep }).to_string());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_import_compares_documents_as_their_database_stores_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Node::standalone(json!({})).await;
+    let write_dates = |date: &str| {
+        for model in ["json", "bson"] {
+            let folder = dir.path().join("old").join(model).join("events");
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(folder.join("e.jdb"), basic(json!({ "at": { "$date": date } }))).unwrap();
+        }
+    };
+    let import = async || {
+        let output = run_to_end(dir.path(), &["import-jettradbvm", "old", "--url", &node.url()]).await;
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    node.post("/api/dbs", json!({ "name": "bson", "model": "bson" })).await.ok();
+
+    write_dates("2020-01-01T00:00:00Z");
+    for totals in ["2 documents (0 already present)", "0 documents (2 already present)"] {
+        let (code, report) = import().await;
+        assert!(code == Some(0) && report.contains(totals), "{report}");
+    }
+
+    // The same instant is another string in a `json` database.
+    write_dates("2020-01-01T00:00:00.000Z");
+    let (code, report) = import().await;
+    assert!(code == Some(1) && report.contains("(1 already present)"), "{report}");
+    assert!(report.contains("json/events/e: already exists with different content"), "{report}");
 }
 
 /// Builds a JettraDBVM backup from the files under `shop/`.
