@@ -38,8 +38,21 @@ def write(node: launcher.Node, collection: str) -> None:
                 node.http.call("POST", f"/api/command?db={model}&timeout=120", body)
 
 
-def check_digests(leader: launcher.Node) -> None:
+def catch_up(node: launcher.Node, index: int) -> None:
+    """Waits for as long as the node makes progress. The native majority can leave an emulated node minutes behind."""
+
+    def applied_index() -> float:
+        return node.http.metric("jettra_raft_applied_index")
+
+    while (applied := applied_index()) < index:
+        print(f"the emulated node has applied {applied:.0f} of {index} entries", flush=True)
+        launcher.wait_until("the emulated node applies another entry", lambda: applied_index() > applied, pause=5)
+
+
+def check_digests(leader: launcher.Node, emulated: launcher.Node) -> None:
     written = leader.http.call("POST", "/api/doc?db=json&col=last", {})["rev"]
+    catch_up(emulated, written)
+
     metric = leader.http.metric
     launcher.wait_until(
         "all members have been compared",
@@ -71,12 +84,12 @@ def main(native: str, emulated: str) -> None:
             first = cluster.leader()
             first.http.call("PUT", "/api/cluster/settings", {"digestCheckMs": 3000})
             write(first, "a")
-            check_digests(first)
+            check_digests(first, arm)
 
             transfer_leadership(first, arm)
             assert cluster.leader() is arm
             write(arm, "b")
-            check_digests(arm)
+            check_digests(arm, arm)
     print("the digests of x86-64 and aarch64 are equal")
 
 
