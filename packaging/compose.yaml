@@ -6,7 +6,7 @@
 # It uses the release's image, which `docker load` must have read, or the one that JETTRA_IMAGE names. In a checkout,
 # `up --build` compiles the image instead.
 x-node: &node
-  image: ${JETTRA_IMAGE:-localhost/jettradb:0.7.0}
+  image: ${JETTRA_IMAGE:-localhost/jettradb:0.8.0}
   build: { context: .., dockerfile: packaging/Dockerfile }
   # With on-failure, the nodes would not start after a reboot.
   restart: unless-stopped

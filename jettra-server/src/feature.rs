@@ -12,7 +12,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The highest level that this version supports.
-pub const LEVEL: u64 = 13;
+pub const LEVEL: u64 = 14;
 
 // Level 2
 
@@ -337,6 +337,15 @@ pub const ERASURE: u64 = 13;
 pub const UPDATE_WORK: u64 = 13;
 /// From this level on, there is the setting `describeAppends`.
 pub const DESCRIBED_APPENDS: u64 = 13;
+
+// Level 14
+
+/// From this level on, a new JSON Schema has one dialect, and `apply` meters everything that a schema asserts.
+pub const SCHEMA_DIALECT: u64 = 14;
+/// From this level on, an update cannot add one of serde_json's private keys to a document.
+pub const PRIVATE_KEYS: u64 = 14;
+/// From this level on, the limits on stored results drop large bodies first, and evict from the user who has the most.
+pub const FAIR_EVICTION: u64 = 14;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

@@ -74,7 +74,7 @@ pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition,
 use serde::{Deserialize, Serialize};
 
 /// The highest feature level that the server of this release supports.
-pub const FEATURE_LEVEL: u64 = 13;
+pub const FEATURE_LEVEL: u64 = 14;
 
 /// A saved document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
