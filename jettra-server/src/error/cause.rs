@@ -45,7 +45,7 @@ pub enum Cause {
     NeedsMemory,
     /// The deadline has passed before the request started, so nothing was applied.
     NotStarted,
-    /// An erasure has removed the stored result of an earlier attempt, or the text of its error.
+    /// An erasure or the size limit has removed the stored result of an earlier attempt, or the text of its error.
     Erased,
 }
 

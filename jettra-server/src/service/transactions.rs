@@ -188,7 +188,9 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
             Commit::Retry(command) => {
                 probe!(CommitRepeated);
                 // Without the record of an earlier attempt, the log would apply the command a second time.
-                if matches!(command.request, Some(RequestKey::Key { .. })) && may_be_forgotten(service, id).await? {
+                if matches!(command.request, Some(RequestKey::Key { .. }))
+                    && may_be_forgotten(service, context, id).await?
+                {
                     outcome(service, context, id, false).await?;
                 }
                 command
@@ -359,7 +361,7 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
         outcome = recorded().await?;
     }
     // A missing record proves that there was no commit only if records of that age are still retained.
-    if outcome.is_none() && may_be_forgotten(service, id).await? {
+    if outcome.is_none() && may_be_forgotten(service, context, id).await? {
         let message = format!(
             "transaction {} may or may not have been committed: its outcome is no longer recorded; read the documents that it wrote",
             quote_truncated(id)
@@ -370,7 +372,7 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
 }
 
 /// Whether the record of the transaction's commit, if there was one, may have expired or been evicted.
-async fn may_be_forgotten(service: &Service, id: &str) -> Result<bool> {
+async fn may_be_forgotten(service: &Service, context: &Context, id: &str) -> Result<bool> {
     let state = service.cluster.state()?;
     let now_ms = service.cluster.time_ms().max(state.time_ms());
     let begun_ms = transaction::begun_ms(id);
@@ -379,7 +381,8 @@ async fn may_be_forgotten(service: &Service, id: &str) -> Result<bool> {
     }
     // For an id of an earlier release, assume the oldest commit that may still be retried.
     let since_ms = begun_ms.unwrap_or(now_ms.saturating_sub(transaction::ENDED_RETENTION.as_millis() as u64));
-    service.read_state(move |state| state.may_have_evicted_requests(since_ms, begun_ms.is_some())).await
+    let user = context.call.by.as_ref().map_or_default(|by| by.user.to_string());
+    service.read_state(move |state| state.may_have_evicted_requests(&user, since_ms, begun_ms.is_some())).await
 }
 
 /// Whether a transaction is open on this node and runs no statement.

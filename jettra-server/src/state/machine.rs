@@ -17,7 +17,7 @@ use super::model::{
 };
 use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
-use super::stage::{DigestCache, ExpirySchedule, Gaps, QueueFront, ScanCache, Stage};
+use super::stage::{DigestCache, ExpirySchedule, Gaps, QueueFront, ScanCache, Stage, UserQueueCache};
 use super::timeline::Timeline;
 use super::vectors::VectorCache;
 use super::view::View;
@@ -67,6 +67,8 @@ struct Inner {
     scrub: Mutex<ScrubTrackers>,
     /// See [`Stage::queue_fronts`].
     queue_fronts: Mutex<BTreeMap<CollectionId, QueueFront>>,
+    /// See [`Stage::user_queues`]; taken after `writer`.
+    user_queues: Mutex<UserQueueCache>,
     /// See [`Stage::expiry_cursors`]. A run holds it until the store and the view have its writes.
     expiry_cursors: Mutex<ExpirySchedule>,
     /// See [`Stage::gaps`]; taken after `writer`.
@@ -112,6 +114,7 @@ impl State {
             small_write_ms: AtomicU64::new(0),
             scrub: Mutex::default(),
             queue_fronts: Mutex::default(),
+            user_queues: Mutex::default(),
             expiry_cursors: Mutex::default(),
             gaps: Mutex::default(),
             scan_cache: Mutex::default(),
@@ -302,6 +305,8 @@ impl State {
         stage.scrub.clone_from(&self.0.scrub.lock());
         let mut queue_fronts = self.0.queue_fronts.lock();
         stage.queue_fronts = std::mem::take(&mut queue_fronts);
+        let mut user_queues = self.0.user_queues.lock();
+        stage.user_queues = std::mem::take(&mut user_queues);
         let mut expiry_cursors = self.0.expiry_cursors.lock();
         stage.expiry_cursors = std::mem::take(&mut expiry_cursors);
         let mut highest_ids = self.0.highest_ids.lock();
@@ -324,6 +329,7 @@ impl State {
         *scan_cache = std::mem::take(&mut stage.scan_cache);
         *digests = std::mem::take(&mut stage.digests);
         *queue_fronts = std::mem::take(&mut stage.queue_fronts);
+        *user_queues = std::mem::take(&mut stage.user_queues);
         *expiry_cursors = std::mem::take(&mut stage.expiry_cursors);
         *highest_ids = std::mem::take(&mut stage.highest_ids);
         self.0.has_system_garbage.store(stage.has_system_garbage, Ordering::Relaxed);

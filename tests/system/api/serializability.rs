@@ -117,14 +117,15 @@ async fn queries_follow_the_writes_of_their_transaction() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_whose_record_was_evicted_is_never_reported_as_aborted() {
     let mut node = Node::standalone(json!({})).await;
-    node.put("/api/cluster/settings", json!({ "maxRequestBytes": 1 << 20 })).await.ok();
+    node.put("/api/cluster/settings", json!({ "maxRequests": 1_000 })).await.ok();
     let tx = begin(&node).await;
     node.post(&format!("/api/doc?db=d&col=c&tx={tx}"), "{}").await.ok();
     let committed = end(&node, "commit", &tx).await.ok();
-    for batch in 0..3 {
-        let documents: Vec<Value> = (0..1_000).map(|n| json!({ "_id": format!("{n:0400}") })).collect();
-        let request = node.request("POST", "/api/docs?db=d&col=bulk").header("Idempotency-Key", format!("k{batch}"));
-        node.send(request.body(Value::from(documents).to_string())).await.ok();
+    for batch in 0..20 {
+        let save = |n| node.request("POST", "/api/doc?db=d&col=bulk").header("Idempotency-Key", format!("{batch}.{n}"));
+        for response in futures_util::future::join_all((0..50).map(|n| node.send(save(n).body("{}")))).await {
+            response.ok();
+        }
     }
 
     // The node that held the transaction remembers it.
@@ -132,7 +133,7 @@ async fn a_commit_whose_record_was_evicted_is_never_reported_as_aborted() {
     assert_eq!(end(&node, "rollback", &tx).await.error("conflict")["rev"], committed["rev"]);
 
     // After a restart no node does, also once the limit is raised again. A newer transaction is still known not to have committed.
-    node.put("/api/cluster/settings", json!({ "maxRequestBytes": 1 << 30 })).await.ok();
+    node.put("/api/cluster/settings", json!({ "maxRequests": 1_000_000 })).await.ok();
     let open = begin(&node).await;
     node.post(&format!("/api/doc?db=d&col=c&tx={open}"), "{}").await.ok();
     node.restart().await;

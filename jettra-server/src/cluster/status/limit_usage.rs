@@ -61,7 +61,6 @@ impl ArchiveUsage {
 #[rustfmt::skip]
 pub fn measure(state: &State, archive: ArchiveUsage) -> Vec<LimitUsage> {
     use WhenFull::{Evicts, Rejects};
-    const EARLY_RETRY: &str = "results are removed before requestMs has passed, so a late retry may be applied twice";
     const EARLY_EVENTS: &str = "the oldest events are removed before eventMs has passed";
     const OLDEST_AUDIT: &str = "the oldest audit entries of that kind are removed";
     const SAVE_AUDIT: &str = "if you need older entries, save them regularly from GET /api/audit, or keep the nodes' logs";
@@ -100,11 +99,13 @@ pub fn measure(state: &State, archive: ArchiveUsage) -> Vec<LimitUsage> {
             "the oldest changes are discarded, which leaves a gap in the archive",
             "restore the access to the archive, or raise the setting backupBacklogBytes"),
         limit("requests", used.requests, Evicts, "the number of stored results of idempotent requests",
-            EARLY_RETRY, "raise the setting maxRequests, or lower requestMs"),
+            "the user with the most results loses the oldest ones early, so a late retry of that user may be applied twice",
+            "raise the setting maxRequests, or lower requestMs"),
         limit("request_bytes", used.request_bytes, Evicts, "the size of the stored results of idempotent requests",
-            EARLY_RETRY, "raise the setting maxRequestBytes, or lower requestMs"),
+            "a late retry may not get its large result, and one of the user with the most results may be applied twice",
+            "raise the setting maxRequestBytes, or lower requestMs"),
         limit("sessions", used.sessions, Evicts, "the number of client sessions",
-            "idle sessions are removed before sessionMs has passed, so a late retry may be applied twice",
+            "the user with the most sessions loses idle ones early, so a late retry of that user may be applied twice",
             "reuse clients instead of creating new ones, raise the setting maxSessions, or lower sessionMs"),
         limit("tokens", used.tokens, Evicts, "the number of token records",
             "the oldest records of logins are removed before they expire",

@@ -13,6 +13,7 @@ mod cluster;
 mod commit;
 mod documents;
 mod erasure;
+mod eviction;
 mod expiry;
 mod history;
 mod index_builds;

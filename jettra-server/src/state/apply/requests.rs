@@ -8,10 +8,9 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
-use super::run_for;
 use super::session_record::{SessionRecord, StoredRequest};
+use super::{eviction, run_for};
 use crate::document::json;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, KeyRejection};
@@ -29,11 +28,11 @@ const MAX_OUTCOME_BYTES: usize = 16 << 20;
 
 /// A document of `_requests`.
 #[derive(Serialize, Deserialize)]
-struct RequestDoc {
+struct RequestDoc<O = Outcome> {
     #[serde(rename = "_id")]
     id: String,
     hash: String,
-    outcome: Box<RawValue>,
+    outcome: O,
 }
 
 /// A record as it was before the command of its request ran.
@@ -59,16 +58,14 @@ impl Loaded {
     fn save(&self, stage: &mut Stage<'_>, queue: &Queue, body: Bytes) -> Result<(), Halt> {
         debug_assert_eq!(queue.records, self.collection);
 
+        let bytes = body.len() as u64;
         // Of all commands, only an erasure writes such records.
         if stage.stats(self.collection) == self.stats {
             stage.replace(self.collection, &self.id, self.newest.as_ref(), body)?;
         } else {
             stage.save(self.collection, &self.id, body)?;
         }
-        if self.live().is_none() {
-            stage.enqueue(queue, &self.id)?;
-        }
-        stage.sweep(queue, |record, now_ms| has_expired(record, queue.at_least_ms, now_ms))
+        eviction::after_save(stage, queue, &self.id, bytes, self.live().is_none())
     }
 }
 
@@ -132,7 +129,7 @@ pub(in crate::state) fn outcome_of(
         let Some((rev, body)) = read(system::REQUESTS, principal, key, settings.request_ms)? else { return Ok(None) };
         let doc: RequestDoc = system::parse(&body, "a request's record")?;
         match hash.check(&doc.hash) {
-            Ok(()) => replay(&doc.outcome).map(Some),
+            Ok(()) => Ok(Some(replay(doc.outcome))),
             Err(reused) => Ok(Some(Outcome::of(rev, Err(reused)))),
         }
     };
@@ -150,7 +147,7 @@ pub(in crate::state) fn outcome_of(
             return Ok(Some(Outcome::of(rev, Err(rejection))));
         }
         if let Some(known) = known.filter(|_| step.is_none()) {
-            return replay(&known.outcome).map(Some);
+            return Ok(Some(replay(known.outcome)));
         }
     }
     step.map_or(Ok(None), |key| of_key(principal, key, RequestHash::OfStep(hash)))
@@ -174,7 +171,7 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
         let doc: RequestDoc = system::parse(record.body().map_or(&[], |body| body), "a request's record")?;
         probe!(KeyReplayed);
         return match hash.check(&doc.hash) {
-            Ok(()) => replay(&doc.outcome),
+            Ok(()) => Ok(replay(doc.outcome)),
             Err(reused) => Ok(Outcome::of(stage.rev, Err(reused))),
         };
     }
@@ -184,8 +181,7 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
         return Ok(outcome);
     }
     let (RequestHash::OfKey(hash) | RequestHash::OfStep(hash)) = hash;
-    let doc =
-        RequestDoc { id: loaded.id.clone(), hash: hash.to_owned(), outcome: raw(&storable(stage, op, &outcome))? };
+    let doc = RequestDoc { id: loaded.id.clone(), hash: hash.to_owned(), outcome: storable(stage, op, &outcome) };
     loaded.save(stage, &queue, body(&doc)?)?;
     Ok(outcome)
 }
@@ -209,7 +205,7 @@ fn by_session(
     }
     if let Some(known) = known {
         probe!(SessionReplayed);
-        return replay(&known.outcome);
+        return Ok(replay(known.outcome));
     }
     if let Err(superseded) = check_number(&record, sequence, acked) {
         return Ok(Outcome::of(stage.rev, Err(superseded)));
@@ -340,38 +336,24 @@ pub(in crate::state) fn redacted(
     record: &[u8],
     mut edit: impl FnMut(&mut Outcome) -> Result<bool, Halt>,
 ) -> Result<Option<Bytes>, Halt> {
-    let mut redact = |stored: &mut Box<RawValue>| -> Result<bool, Halt> {
-        let mut outcome: Outcome = system::parse(stored.get().as_bytes(), "the outcome of a request")?;
-        let is_changed = edit(&mut outcome)?;
-        if is_changed {
-            *stored = raw(&outcome)?;
-        }
-        Ok(is_changed)
-    };
-
     if collection != system::SESSIONS {
         let mut doc: RequestDoc = system::parse(record, "a request's record")?;
-        return redact(&mut doc.outcome)?.then(|| body(&doc)).transpose();
+        return edit(&mut doc.outcome)?.then(|| body(&doc)).transpose();
     }
     let mut session = SessionRecord::parse(record)?;
-    if !session.change_outcomes(redact)? {
+    if !session.change_outcomes(edit)? {
         return Ok(None);
     }
     let id = json::member(record, "_id").and_then(json::unquote);
     session.encode(&id.ok_or_else(|| Halt::damage("a session's record has no id"))?).map(Some)
 }
 
-fn has_expired(record: &Envelope, ttl_ms: u64, now_ms: u64) -> bool {
+pub(super) fn has_expired(record: &Envelope, ttl_ms: u64, now_ms: u64) -> bool {
     record.time_ms.saturating_add(ttl_ms) <= now_ms
 }
 
-fn replay(outcome: &RawValue) -> Result<Outcome, Halt> {
-    let outcome: Outcome = system::parse(outcome.get().as_bytes(), "the outcome of a request")?;
-    Ok(Outcome { replayed: true, ..outcome })
-}
-
-fn raw(outcome: &Outcome) -> Result<Box<RawValue>, Halt> {
-    serde_json::value::to_raw_value(outcome).map_err(|error| Halt::damage(format!("an outcome: {error}")))
+fn replay(outcome: Outcome) -> Outcome {
+    Outcome { replayed: true, ..outcome }
 }
 
 fn body(doc: &impl Serialize) -> Result<Bytes, Halt> {
@@ -395,4 +377,10 @@ fn record_id(users: &Users, principal: &str, key: &str) -> Result<String, Error>
         Some(created) => format!("{length}:{principal}:{created}:{key}"),
         None => format!("{length}:{principal}:{key}"),
     })
+}
+
+/// The principal in the result of [`record_id`].
+pub(super) fn principal_of(record_id: &str) -> &str {
+    let principal = record_id.split_once(':').and_then(|(length, rest)| rest.get(..length.parse().ok()?));
+    principal.unwrap_or_default()
 }

@@ -6,10 +6,9 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use smallvec::SmallVec;
 
-use crate::document::json::{Fields, parse_u64};
+use crate::document::json::{Fields, member, parse_u64};
 use crate::document::value::compose::ArrayWriter;
 use crate::state::model::{Halt, Outcome, system};
 
@@ -34,7 +33,7 @@ pub(super) struct Numbered<H, O> {
     pub outcome: O,
 }
 
-pub(super) type StoredRequest = Numbered<String, Box<RawValue>>;
+pub(super) type StoredRequest = Numbered<String, Outcome>;
 
 impl<'a> SessionRecord<'a> {
     pub fn parse(body: &'a [u8]) -> Result<Self, Halt> {
@@ -74,8 +73,9 @@ impl<'a> SessionRecord<'a> {
         if self.requests.iter().map(|(_, json)| json.len()).sum::<usize>() <= limit {
             return Ok(false);
         }
-        let lengths = self.requests.iter().map(|(_, json)| Ok(parse_request(json)?.outcome.get().len()));
-        Ok(lengths.sum::<Result<usize, Halt>>()? > limit)
+        let lengths = self.requests.iter().map(|(_, json)| member(json, "outcome").map(<[u8]>::len));
+        let total: Option<usize> = lengths.sum();
+        Ok(total.ok_or_else(|| Halt::damage("a session's record lacks an outcome"))? > limit)
     }
 
     pub fn acknowledge(&mut self, acked: u64) {
@@ -98,7 +98,7 @@ impl<'a> SessionRecord<'a> {
     /// Passes each outcome to `change`, which returns whether it has changed it. Returns whether any has changed.
     pub fn change_outcomes(
         &mut self,
-        mut change: impl FnMut(&mut Box<RawValue>) -> Result<bool, Halt>,
+        mut change: impl FnMut(&mut Outcome) -> Result<bool, Halt>,
     ) -> Result<bool, Halt> {
         let mut is_changed = false;
         for (_, json) in &mut self.requests {

@@ -23,6 +23,7 @@ mod outcome;
 mod progress;
 mod redacted_outcome;
 pub mod system;
+mod user_queue;
 
 pub use access::audit::{Audit, AuditDoc, AuditEvent, AuditKind, FieldChange};
 pub use access::authorization::Authorization;
@@ -73,3 +74,4 @@ pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use outcome::{CommandResult, Outcome, WriteResult};
 pub use progress::{ReclaimCursors, ScrubTracker, ScrubTrackers};
 pub use redacted_outcome::result_erased;
+pub use user_queue::{QueueEntry, QueueKind, UserQueue};

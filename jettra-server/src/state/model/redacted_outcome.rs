@@ -1,4 +1,5 @@
-//! Removes erased documents from a stored outcome. The outcome remains, so a retry of its request is not applied again.
+//! Removes erased documents, or its large content, from a stored outcome. The outcome remains, so a retry of its request is
+//! not applied again.
 
 use jettra_client::wire::ErrorCode;
 use serde_json::Value;
@@ -40,10 +41,21 @@ impl Outcome {
             Err(error) if quotes_no_value(error) && ids.is_some_and(|ids| !ids.is_quoted_in(error.message())) => false,
             // Any other error may quote a value without naming its document.
             Err(error) => {
-                *error = without_texts(error.clone());
+                *error = without_texts(error.clone(), "an erasure has removed the reason");
                 true
             }
         }
+    }
+
+    /// Keeps only whether the request was applied. Returns whether that has changed the outcome.
+    pub(in crate::state) fn drop_content(&mut self) -> bool {
+        let short = match &self.result {
+            Ok(_) => result_dropped(self.rev),
+            Err(error) if error.has_cause(Cause::Erased) => return false,
+            Err(error) => without_texts(error.clone(), "the reason is no longer stored"),
+        };
+        self.result = Err(short);
+        true
     }
 }
 
@@ -81,11 +93,19 @@ pub fn result_erased(rev: u64) -> Error {
     Error::new(ErrorCode::Compacted, message).because(Cause::Erased, true)
 }
 
-/// The error with only its code and the details that callers act on.
-fn without_texts(error: Error) -> Error {
+/// Like [`result_erased`], for a result that has exceeded `maxRequestBytes`.
+fn result_dropped(rev: u64) -> Error {
+    let message = format!(
+        "this request was applied at revision {rev}, but its result is no longer stored: do not repeat it; if it writes in \
+         several steps, check whether the later ones have run"
+    );
+    Error::new(ErrorCode::Compacted, message).because(Cause::Erased, true).with("applied", true)
+}
+
+/// The error with only its code and the details that callers act on. `why` explains the missing reason.
+fn without_texts(error: Error, why: &str) -> Error {
     let mut body = error.into_body();
-    body.error.message =
-        "this request has failed before, and an erasure has removed the reason: send it as a new request".to_owned();
+    body.error.message = format!("this request has failed before, and {why}: send it as a new request");
 
     for (name, value) in std::mem::take(&mut body.error.details) {
         let kept = match (name.as_str(), value) {

@@ -21,11 +21,11 @@ pub const TOKENS: CollectionId = CollectionId(5);
 pub const TOKEN_ORDER: CollectionId = CollectionId(6);
 /// The outcomes of idempotent requests, by request key.
 pub const REQUESTS: CollectionId = CollectionId(7);
-/// The eviction queue of requests.
+/// The eviction queue of requests, below [`crate::feature::FAIR_EVICTION`].
 pub const REQUEST_ORDER: CollectionId = CollectionId(8);
 /// One document per client session.
 pub const SESSIONS: CollectionId = CollectionId(9);
-/// The eviction queue of sessions.
+/// The eviction queue of sessions, below [`crate::feature::FAIR_EVICTION`].
 pub const SESSION_ORDER: CollectionId = CollectionId(10);
 /// The cluster event log, oldest first.
 pub const EVENTS: CollectionId = CollectionId(11);
@@ -51,9 +51,13 @@ pub const AUDIT_INTENTS: CollectionId = CollectionId(19);
 pub const LEADERSHIPS: CollectionId = CollectionId(20);
 /// The requests to clean the members' files, and their progress.
 pub const CLEANUPS: CollectionId = CollectionId(21);
+/// The eviction queues of each user's requests and sessions.
+pub const USER_QUEUES: CollectionId = CollectionId(22);
+/// The entries of those queues.
+pub const USER_QUEUE_ENTRIES: CollectionId = CollectionId(23);
 
 /// All system collections.
-pub const ALL: [CollectionId; 21] = [
+pub const ALL: [CollectionId; 23] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -75,6 +79,8 @@ pub const ALL: [CollectionId; 21] = [
     AUDIT_INTENTS,
     LEADERSHIPS,
     CLEANUPS,
+    USER_QUEUES,
+    USER_QUEUE_ENTRIES,
 ];
 
 /// The name of [`CLUSTERNODES`].
@@ -118,6 +124,8 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         AUDIT_INTENTS => "_auditintents",
         LEADERSHIPS => "_leaderships",
         CLEANUPS => "_cleanups",
+        USER_QUEUES => "_userqueues",
+        USER_QUEUE_ENTRIES => "_userqueueentries",
         _ => "_unknown",
     }
 }

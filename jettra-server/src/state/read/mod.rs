@@ -24,6 +24,7 @@ mod documents;
 mod erased_indexes;
 mod erased_results;
 mod erasure;
+mod evictions;
 mod expiry;
 mod history;
 mod import;

@@ -14,7 +14,7 @@ use crate::state::command::{AuthContext, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
     CatalogVersion, ClusterIdentity, Database, Envelope, Halt, Leadership, MemberDoc, Outcome, RESTORING, RULES,
-    SETTINGS_DOC, Settings, Staging, StagingContents, User, check_source, staging_name, system,
+    Settings, Staging, StagingContents, User, check_source, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -188,30 +188,6 @@ impl State {
             let stored = self.store().get(&keys::current(collection, id))?;
             stored.map(|bytes| Envelope::decode(&bytes)).transpose()
         })
-    }
-
-    /// Whether the record of a keyed request that was applied at or after `since_ms` may have been evicted to keep the
-    /// number or size of records within the limits. `or_limits_changed` also covers limits that were lower at some time since.
-    pub fn may_have_evicted_requests(&self, since_ms: u64, or_limits_changed: bool) -> Result<bool, Halt> {
-        /// Exceeds the largest record, and so the space that an eviction can leave below the limit.
-        const MAX_RECORD_BYTES: u64 = 32 << 20;
-        let view = self.view();
-        let (settings, stats) = (&view.core.settings, view.stats.get(system::REQUESTS));
-        let max_requests = settings.max_requests.min(self.store().tunables.max_requests);
-        let is_full = stats.count >= max_requests || stats.bytes + MAX_RECORD_BYTES >= settings.max_request_bytes;
-        let stored = self.store().get(&keys::current(system::SETTINGS, SETTINGS_DOC))?;
-        let changed_ms = stored.map(|bytes| Envelope::decode(&bytes)).transpose()?.map_or(0, |doc| doc.time_ms);
-        if !(is_full || (or_limits_changed && changed_ms > since_ms)) {
-            return Ok(false);
-        }
-        // Eviction takes the oldest first: nothing after the front of the queue is gone.
-        for pair in self.store().scan_prefix(&keys::current_prefix(system::REQUEST_ORDER)) {
-            let entry = Envelope::decode(&pair?.1)?;
-            if entry.body().is_some() {
-                return Ok(entry.time_ms >= since_ms);
-            }
-        }
-        Ok(true)
     }
 
     /// The contents of a restore's staging area, or `None` if nothing has its name.

@@ -2,7 +2,7 @@
 //!
 //! A read sees the current command's writes, which can still be discarded, then the earlier writes of the run, then the
 //! store. `write` changes documents, `history` stores their previous versions, `index` changes index entries,
-//! `erasure` removes versions early, and `queue` evicts system records.
+//! `erasure` removes versions early, and `queue` and `user_queues` order system records for eviction.
 
 mod backlog;
 mod digest_cache;
@@ -14,6 +14,7 @@ mod index;
 mod memory;
 mod queue;
 mod scan_cache;
+mod user_queues;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,8 +42,9 @@ pub use expiry::{ExpirySchedule, expiry_key};
 pub use gaps::Gaps;
 pub use index::NewEntry;
 pub use memory::{EntryMemory, WRITE_BYTES};
-pub use queue::{Queue, QueueFront};
+pub use queue::{MAX_EVICTION_STEPS, MAX_SWEEP_STEPS, Queue, QueueFront};
 pub use scan_cache::ScanCache;
+pub use user_queues::UserQueueCache;
 
 /// The byte limit of the change log, per revision of `maxChangeRevisions`.
 const CHANGE_BYTES: u64 = 256;
@@ -124,6 +126,8 @@ pub struct Stage<'a> {
     scrub_before: ScrubTrackers,
     /// The known front of each queue, by the collection with its order.
     pub queue_fronts: BTreeMap<CollectionId, QueueFront>,
+    /// The users' eviction queues.
+    pub user_queues: UserQueueCache,
     /// The first entry of each expiry index that may be live. A search starts there to skip dead entries.
     pub expiry_cursors: ExpirySchedule,
     /// Stretches of indexes that are known to have no live entry.
@@ -208,6 +212,7 @@ impl<'a> Stage<'a> {
             scrub: ScrubTrackers::default(),
             scrub_before: ScrubTrackers::default(),
             queue_fronts: BTreeMap::new(),
+            user_queues: UserQueueCache::default(),
             expiry_cursors: ExpirySchedule::default(),
             gaps: Gaps::default(),
             scan_cache: ScanCache::default(),
@@ -305,6 +310,7 @@ impl<'a> Stage<'a> {
         if let Some(queue_fronts) = self.queue_fronts_before.take() {
             self.queue_fronts = queue_fronts;
         }
+        self.user_queues.discard();
     }
 
     /// Adds the staged writes of the current entry to the run.
@@ -326,6 +332,8 @@ impl<'a> Stage<'a> {
             self.entry.range(changes.0, changes.1).map(|(key, write)| key.len() + write.value().map_or(0, Bytes::len));
         self.recorded_bytes +=
             bytes.sum::<usize>() as u64 + std::mem::take(&mut self.legacy_descriptions).omitted_bytes;
+
+        self.user_queues.commit();
 
         // Both keep their memory for the next command.
         self.run.take_from(&mut self.entry);

@@ -2,6 +2,8 @@
 //!
 //! Each record has one entry in the order. If the record was used since it was queued, its entry moves from the front
 //! to the back instead of being evicted. Using a record therefore costs only one write.
+//!
+//! All users share these queues. From [`feature::FAIR_EVICTION`] on, only tokens use one.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::Stage;
 use crate::feature;
 use crate::probes::probe;
-use crate::state::model::{Envelope, Halt, parse_id, system};
+use crate::state::model::{Envelope, Halt, QueueEntry, parse_id, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
@@ -35,9 +37,9 @@ pub struct QueueFront {
 }
 
 /// The entries that one sweep examines.
-const MAX_SWEEP_STEPS: u32 = 16;
+pub const MAX_SWEEP_STEPS: u32 = 16;
 /// The entries that one sweep examines while the queue exceeds a limit.
-const MAX_EVICTION_STEPS: u32 = 256;
+pub const MAX_EVICTION_STEPS: u32 = 256;
 
 #[derive(Serialize, Deserialize)]
 struct OrderDoc {
@@ -72,14 +74,14 @@ impl Stage<'_> {
             if self.queue_fronts.get(&queue.order).and_then(|front| front.since_ms).is_some_and(must_wait) {
                 break;
             }
-            let Some((entry, since_ms, record)) = self.front(queue.order)? else { break };
+            let Some((id, QueueEntry { of: record, rev: queued_at, since_ms, .. })) = self.front(queue.order)? else {
+                break;
+            };
             if must_wait(since_ms) {
                 self.front_mut(queue.order).since_ms = Some(since_ms);
                 break;
             }
-            self.remove(queue.order, &entry)?;
-            let queued_at = entry.get(..16).and_then(parse_id).unwrap_or(u64::MAX);
-            self.advance_front(queue.order, entry);
+            self.remove_front(queue.order, id)?;
             let Some(state) = self.live(queue.records, &record)? else { continue };
             let keep = if !too_many {
                 !has_expired(&state, self.present_ms())
@@ -100,6 +102,19 @@ impl Stage<'_> {
         Ok(())
     }
 
+    /// Removes the first entry, but not its record. The entry's `bytes` are 0.
+    pub fn dequeue(&mut self, queue: &Queue) -> Result<Option<QueueEntry>, Halt> {
+        let Some((id, entry)) = self.front(queue.order)? else { return Ok(None) };
+        self.remove_front(queue.order, id)?;
+        Ok(Some(entry))
+    }
+
+    fn remove_front(&mut self, order: CollectionId, entry: String) -> Result<(), Halt> {
+        self.remove(order, &entry)?;
+        self.advance_front(order, entry);
+        Ok(())
+    }
+
     /// Records that the queue `order` is empty up to and including `entry`. Every removal must be followed by this.
     pub fn advance_front(&mut self, order: CollectionId, entry: String) {
         *self.front_mut(order) = QueueFront { removed: entry, since_ms: None };
@@ -116,8 +131,8 @@ impl Stage<'_> {
         self.queue_fronts.entry(order).or_default()
     }
 
-    /// The id, enqueue time and record id of the first entry.
-    fn front(&mut self, order: CollectionId) -> Result<Option<(String, u64, String)>, Halt> {
+    /// The first entry and its id.
+    fn front(&mut self, order: CollectionId) -> Result<Option<(String, QueueEntry)>, Halt> {
         let end = keys::current_end(order);
         loop {
             let from = self.before_front(order);
@@ -128,7 +143,8 @@ impl Stage<'_> {
             match envelope.body() {
                 Some(body) => {
                     let doc: OrderDoc = system::parse(body, "a queue's entry")?;
-                    return Ok(Some((id, envelope.time_ms, doc.of)));
+                    let rev = id.get(..16).and_then(parse_id).unwrap_or(u64::MAX);
+                    return Ok(Some((id, QueueEntry { of: doc.of, rev, since_ms: envelope.time_ms, bytes: 0 })));
                 }
                 // Skip a tombstone that is retained for a pinned view.
                 None => self.advance_front(order, id),

@@ -11,6 +11,7 @@ mod conflicts;
 mod dates;
 mod documents;
 mod erasure;
+mod eviction;
 mod expiry_schedule;
 mod feed;
 mod history;
