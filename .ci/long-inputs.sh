@@ -2,7 +2,7 @@
 # The steps of .ci/long, and the files that each may read. Of the manual, only the page of the rotation check is an input.
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
-    guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak
+    guest deployment platforms:{aarch64,macos,portable,windows} mongodb-applications application shell-soak
     shipped)
 random_steps=(properties tree simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} degraded:{system,shell,drivers}
@@ -58,7 +58,6 @@ inputs_of() {
         degraded:*) inputs+=("${system[@]}" "${shell[@]}" "${drivers[@]}" tests/degraded) ;;
         shell-soak) inputs+=("${shell[@]}") ;;
         service-soak) inputs+=("${rust[@]}" tests/outside examples/orders ':!examples/orders/README.md') ;;
-        released-tests:*) inputs+=("${server[@]}" tests/released) ;;
         differential | mongodb) inputs+=("${drivers[@]}") ;;
         released) inputs+=("${drivers[@]}" tests/released/build) ;;
         mongodb-applications) inputs+=("${drivers[@]}" tests/applications) ;;

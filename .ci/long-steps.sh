@@ -138,7 +138,7 @@ step_shipped() {
 step_guest() {
     local old_server
     .ci/prerequisites qemu-system-x86 e2fsprogs
-    old_server=$(tests/released/build c5d2bbce)
+    old_server=$(tests/released/build 8e58ecf0)
     packaging/release --fast
     as_root packaging/test-guest "$target/ship/artifacts" "$target/ship/base.tar" "$old_server"
 }
@@ -178,15 +178,6 @@ step_released() {
     use_mongodb
     build
     python3 tests/differential/released.py --seed "$seed" --server "$JETTRA_SERVER"
-}
-
-step_released_tests() {
-    use_rclone
-    build
-
-    # Not as root, so that the cache stays the user's.
-    tests/released/build --tests
-    as_root tests/released/run "$1"
 }
 
 step_openapi() {

@@ -11,13 +11,13 @@ install_package() { dpkg --force-confold --install "/mnt/$1.deb" >/dev/null; }
 running_version() { api /api/cluster | jq --raw-output .version; }
 
 check_package() {
-    say "install 0.6.0"
+    say "install 0.7.0"
     install_package old
     printf '%s\n' JETTRA_DISTRIBUTED=true JETTRA_BOOTSTRAP=true JETTRA_NODE_ID=node1 "JETTRA_ADVERTISE_URL=$url" \
         >>/etc/jettra/jettra.env
     systemctl enable --now jettra
     write_document
-    expect 0.6.0 "$(running_version)"
+    expect 0.7.0 "$(running_version)"
 
     say "an upgrade restarts the node, and keeps its data and configuration"
     install_package new

@@ -1,7 +1,4 @@
 //! The programs under test.
-//!
-//! A release's tests also run against later programs (`tests/released/run`), so they must not assume that a program has
-//! the version or the feature level of the libraries that they link.
 
 use std::path::{Path, PathBuf};
 

@@ -11,8 +11,8 @@ from control_plane import NAMESPACE, ZONE_LABEL, eventually
 from pods import run
 from release import CHART, PASSWORD, RELEASE, ROOT, helm, helm_fails
 
-LAST_RELEASE = "0.6.0"
-RELEASED_COMMITS = {"0.5.0": "b257d43f", LAST_RELEASE: "c5d2bbce"}
+LAST_RELEASE = "0.7.0"
+RELEASED_COMMITS = {"0.5.0": "b257d43f", LAST_RELEASE: "8e58ecf0"}
 FIRST_SECRET = "s" * 32
 
 

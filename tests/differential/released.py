@@ -35,6 +35,7 @@ from released_corrections import (
     SINCE_0_4,
     SINCE_0_5,
     SINCE_0_6,
+    SINCE_0_7,
     Case,
     Recognizer,
     follows_latest_beyond_a_limit,
@@ -81,6 +82,7 @@ RELEASES = {
     "0.4.0": Release("ae1c8a1e", SINCE_0_4, CommandsOf04),
     "0.5.0": Release("b257d43f", SINCE_0_5, CommandsOf04),
     "0.6.0": Release("c5d2bbce", SINCE_0_6, CommandsOf04, has_strict_mode=True),
+    "0.7.0": Release("8e58ecf0", SINCE_0_7, CommandsOf04, has_strict_mode=True),
 }
 
 

@@ -18,7 +18,7 @@ from released_rounds import Client
 Document = dict[str, Any]
 
 # The releases that have all of these operators, and this build.
-VERSIONS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "current")
+VERSIONS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "current")
 STRICT = "StrictStringConversions"
 
 

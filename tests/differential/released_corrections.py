@@ -238,6 +238,8 @@ def rejects_a_clamped_date(case: Case) -> bool:
 
 
 # These apply to every release.
+SINCE_0_7: dict[str, Recognizer] = {}
+# These apply to 0.6.0 and every earlier release.
 SINCE_0_6: dict[str, Recognizer] = {}
 # These apply to 0.5.0 and every earlier release.
 SINCE_0_5: dict[str, Recognizer] = {}
@@ -284,4 +286,4 @@ def follows_latest_beyond_a_limit(case: Case) -> bool:
     """The release fails at a limit that was lifted. This build must then agree with the latest release instead."""
     if case.latest is None or not (case.passes_limit(LIFTED_LIMIT) or case.had_false_duplicate()):
         return False
-    return case.new == case.latest or recognized(SINCE_0_6, replace(case, old=case.latest)) is not None
+    return case.new == case.latest or recognized(SINCE_0_7, replace(case, old=case.latest)) is not None

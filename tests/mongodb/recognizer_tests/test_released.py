@@ -132,7 +132,7 @@ class Released(RecordedCase):
 
     def test_a_release_inherits_only_later_corrections(self):
         releases = released.RELEASES
-        self.assertEqual(released.corrections_since(releases["0.6.0"]), releases["0.6.0"].corrections)
+        self.assertEqual(released.corrections_since(releases["0.7.0"]), releases["0.7.0"].corrections)
         self.assertEqual(
             released.corrections_since(releases["0.2.0"]).keys(),
             {name for version in releases.keys() - {"0.3.0"} for name in releases[version].corrections},

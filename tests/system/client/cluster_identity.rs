@@ -7,7 +7,7 @@ use jettra_client::{ErrorCode, JettraClient};
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, Tunnel, eventually, member_config};
-use crate::compatibility::released::{V0_1, V0_4, V0_5, V0_6};
+use crate::compatibility::released::{V0_1, V0_4, V0_5, V0_6, V0_7};
 
 const PASSWORD: &str = "the same password";
 const WRITERS: u64 = 32;
@@ -124,6 +124,14 @@ async fn soak_released_b257d43f_addresses_are_checked() {
 async fn soak_released_c5d2bbce_addresses_are_checked() {
     for has_password in [false, true] {
         take_over_an_address(Some(V0_6.server().await), has_password).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_addresses_are_checked() {
+    for has_password in [false, true] {
+        take_over_an_address(Some(V0_7.server().await), has_password).await;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::released::{Release, V0_3, V0_4, V0_5, V0_6};
+use super::released::{Release, V0_3, V0_4, V0_5, V0_6, V0_7};
 use crate::common::{LIMIT, Node, eventually, process};
 use crate::storage::archive_forks::{copy_of, reported_timeline};
 use crate::storage::archive_recovery::{Site, insert};
@@ -63,6 +63,12 @@ async fn soak_released_b257d43f_archive_continues_through_a_rollback_and_an_upgr
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
 async fn soak_released_c5d2bbce_archive_continues_through_a_rollback_and_an_upgrade() {
     assert!(!roll_back_and_upgrade(&V0_6).await.contains("before feature level 10"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_archive_continues_through_a_rollback_and_an_upgrade() {
+    assert!(!roll_back_and_upgrade(&V0_7).await.contains("before feature level 10"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,7 +7,7 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
-use super::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6};
+use super::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
 use crate::common::Node;
 
 /// Column names, and the cells of each kind of column.
@@ -161,4 +161,10 @@ async fn soak_released_b257d43f_imports_the_same_documents() {
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
 async fn soak_released_c5d2bbce_imports_the_same_documents() {
     compare_with(&V0_6, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_imports_the_same_documents() {
+    compare_with(&V0_7, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
 }

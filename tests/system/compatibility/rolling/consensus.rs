@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{make_leader, released_nodes, replace, start};
 use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, incompressible_text};
-use crate::compatibility::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6};
+use crate::compatibility::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
 
 const OLD: usize = 0;
 const NEW: usize = 1;
@@ -124,4 +124,10 @@ async fn soak_released_b257d43f_elections_transfers_and_snapshots() {
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
 async fn soak_released_c5d2bbce_elections_transfers_and_snapshots() {
     elections_transfers_and_snapshots(&V0_6).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_elections_transfers_and_snapshots() {
+    elections_transfers_and_snapshots(&V0_7).await;
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use self::load::Load;
 use self::network::{Network, Partition};
-use super::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6};
+use super::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
 use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send, supported_level};
 use crate::storage::archive_recovery::Site;
 use crate::storage::continuous::{URL, archived};
@@ -275,7 +275,19 @@ async fn soak_released_c5d2bbce_upgrade_under_load_with_a_rollback() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_upgrade_under_load_with_a_rollback() {
+    upgrade_under_load_with_a_rollback(&V0_7).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
 async fn soak_released_c5d2bbce_new_leader_with_two_old_followers() {
     new_leader_with_two_old_followers(&V0_6).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_new_leader_with_two_old_followers() {
+    new_leader_with_two_old_followers(&V0_7).await;
 }
