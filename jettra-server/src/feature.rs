@@ -301,7 +301,7 @@ pub const INDEX_WALKS: u64 = 11;
 pub const LEADERSHIP_IDS: u64 = 12;
 /// From this level on, a member's document lists the collections in which it differs from the majority.
 pub const QUARANTINE: u64 = 12;
-/// From this level on, there is the setting `manualMoves`.
+/// From this level on, the stored settings may have `manualMoves`, which has no effect.
 pub const MANUAL_MOVES: u64 = 12;
 /// From this level on, there is the setting `autopilotRebalance`, and an active voter that loses its vote to a spare becomes
 /// one.

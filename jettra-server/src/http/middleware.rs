@@ -26,6 +26,7 @@ use crate::http::queued;
 use crate::http::request::{self, Query, Request, RequestHead};
 use crate::http::response::{self, HttpResponse, Response, insert, insert_copy};
 use crate::http::route::{Access, Kind, Route};
+use crate::http::routes::cluster::REGISTER_PATH;
 use crate::http::routes::system::LIVEZ;
 use crate::http::routes::{COMMAND, health};
 use crate::http::span;
@@ -134,7 +135,7 @@ impl Exchange<'_> {
             let header = authorization.and_then(|value| value.to_str().ok());
             service.auth.recognize(header, &origin).await.unwrap_or_else(Principal::nobody)
         } else {
-            let basis = query.as_ref().map_or(Basis::Cluster, |query| basis(route, query));
+            let basis = query.as_ref().map_or(Basis::Cluster, |query| basis(self.app, route, query));
             authenticate(self.app, route.access, authorization, &origin, basis).await?
         };
         self.audit.authenticated(&principal, self.info);
@@ -292,7 +293,12 @@ pub(super) async fn is_known(app: &App, parts: &Parts) -> bool {
 }
 
 /// Decides whether the local copy of the users is enough to authenticate the request, matching the handler's consistency.
-fn basis(route: &Route, query: &Query) -> Basis {
+fn basis(app: &App, route: &Route, query: &Query) -> Basis {
+    // There may be no leader until a move is confirmed. The leader checks the permission again before it changes anything.
+    if route.path == REGISTER_PATH && !app.service.cluster.local.moves.waiting().is_empty() {
+        return Basis::ThisNode;
+    }
+
     let is_own = route.method == Method::GET
         && match query.get("consistency") {
             Some(consistency) if route.kind == Kind::Read => consistency == "local",

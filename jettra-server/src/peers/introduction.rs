@@ -55,6 +55,9 @@ pub struct Lineage {
     pub leadership: Option<u64>,
     /// The index of the last log entry.
     pub last_index: u64,
+    /// The last log entry, by which Raft compares logs. Versions before 0.8 do not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_entry: Option<EntryId>,
     /// The index of the last committed membership.
     pub membership: u64,
     /// The index of the last membership, which may be uncommitted.
@@ -126,13 +129,17 @@ impl Rejection {
 pub enum Wait {
     /// The data directory is from before a move of the member.
     Outdated,
-    /// The setting `manualMoves` requires an operator's confirmation.
-    Confirmation,
+    /// The data directory lacks log entries that the member has acknowledged.
+    Stale,
+    /// There is no majority without the member, and no operator has confirmed the URL.
+    Operator,
+    /// `Peers` confirms the URL, but a voter is absent or no leader has been elected yet.
+    Voters,
     /// The node looks like a copy, so the original gets this long to return. A confirmation does not shorten the wait.
     Original { seconds: u64 },
-    /// The original must stay silent for this long, unless an operator confirms the move.
-    Silence { seconds: u64 },
-    /// The member has given no reason, or one of a later version.
+    /// A majority without the member registers the URL if the original stays away for this long.
+    Majority { seconds: u64 },
+    /// The member has given no reason, or one of another version.
     #[serde(other)]
     Verdict,
 }
@@ -143,9 +150,14 @@ impl Wait {
         let rest = |seconds: u64| seconds.saturating_sub(elapsed.as_secs()).max(1);
         match self {
             Wait::Original { seconds } => Wait::Original { seconds: rest(seconds) },
-            Wait::Silence { seconds } => Wait::Silence { seconds: rest(seconds) },
-            Wait::Outdated | Wait::Confirmation | Wait::Verdict => self,
+            Wait::Majority { seconds } => Wait::Majority { seconds: rest(seconds) },
+            Wait::Outdated | Wait::Stale | Wait::Operator | Wait::Voters | Wait::Verdict => self,
         }
+    }
+
+    /// Whether the node is known to run on an earlier state of the member's directory, so that the member has not moved there.
+    pub fn is_old_directory(self) -> bool {
+        matches!(self, Wait::Outdated | Wait::Stale)
     }
 }
 
@@ -156,11 +168,21 @@ impl fmt::Display for Wait {
             Wait::Outdated => f.write_str(
                 "waits for an operator, because its data directory is from before the member's move to another URL",
             ),
-            Wait::Confirmation => f.write_str("waits for an operator, because of the setting manualMoves"),
+            Wait::Stale => f.write_str(
+                "waits for an operator, because its data directory lacks log entries that the member has acknowledged",
+            ),
+            Wait::Operator => {
+                f.write_str("waits for an operator or for a majority without it, because it could be an earlier copy")
+            }
+            Wait::Voters => {
+                f.write_str("waits until every voter runs, so that the one with the most recent log is elected")
+            }
             Wait::Original { seconds } => {
                 write!(f, "waits about {seconds} s more, because it looks like a copy whose original is restarting")
             }
-            Wait::Silence { seconds } => write!(f, "waits about {seconds} s more, because it could be a copy"),
+            Wait::Majority { seconds } => {
+                write!(f, "waits about {seconds} s more, until the other voters register that URL")
+            }
             Wait::Verdict => f.write_str("waits until the members accept it at that URL"),
         }
     }

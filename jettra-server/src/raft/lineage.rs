@@ -42,10 +42,12 @@ impl Consensus {
         });
 
         let applied = metrics.last_applied.map(entry_id).unwrap_or_default();
+        let history = self.leaderships.history();
         Lineage {
             applied,
-            leadership: self.leaderships.history().id_of(applied.term),
+            leadership: history.id_of(applied.term),
             last_index: metrics.last_log_index.unwrap_or(0),
+            last_entry: Some(history.last),
             membership: index_of(committed),
             latest_membership: index_of(&metrics.membership_config),
             voters: voters.collect(),

@@ -73,7 +73,6 @@ pub const SETTINGS: &[(&str, &str)] = &[
         "autopilotRebalance",
         "1 lets the autopilot [restore the spread](../operate/autopilot.md#restore-the-spread) of the voters over the zones",
     ),
-    ("manualMoves", "1 makes a member's [move to a new URL](../operate/recovery.md#moves) wait for an operator"),
 ];
 
 /// A valid value for every setting.
@@ -97,7 +96,6 @@ pub fn all_settings() -> Map<String, Value> {
         scram_verifiers: 1,
         autopilot_voters: Some(3),
         autopilot_rebalance: 1,
-        manual_moves: 1,
         ..Settings::default()
     };
     all.with_window().with_scrub_interval().with_autopilot().to_map()

@@ -56,7 +56,8 @@ pub(super) fn waiting_move(input: &HealthInput, waiting: &WaitingMove) -> Found 
         what: waiting.to_string(),
         works: works.to_owned(),
         at_risk: format!(
-            "{} neither votes nor replicates; if that node is a copy, accepting it fences the original",
+            "{} neither votes nor replicates; if that node is a copy, accepting it fences the original and can \
+             lose acknowledged writes",
             waiting.name
         ),
         next: move_advice(input, waiting),
@@ -67,5 +68,5 @@ pub(super) fn waiting_move(input: &HealthInput, waiting: &WaitingMove) -> Found 
 pub(super) fn move_advice(input: &HealthInput, waiting: &WaitingMove) -> String {
     let others = input.members.iter().filter(|member| member.heard && member.id != waiting.name);
     let via = others.min_by_key(|member| member.id != input.asked);
-    waiting.advice(via.map_or("<another member>", |member| &member.url), !is_headless(input))
+    waiting.advice(via.map_or("<another member>", |member| &member.url))
 }

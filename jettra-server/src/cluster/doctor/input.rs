@@ -6,7 +6,7 @@ use crate::cluster::health::Fault;
 use crate::cluster::local::moves::WaitingMove;
 use crate::cluster::local::split_brain::Claim;
 use crate::cluster::status::report::Report;
-use crate::peers::{Other, Wait};
+use crate::peers::Other;
 use crate::raft::Replication;
 
 /// One node's view of the cluster at one moment, from which the checks derive their findings.
@@ -96,9 +96,9 @@ pub(super) fn quorum(input: &HealthInput) -> Quorum {
     Quorum::new(voters.clone().count() as u64, voters.filter(|m| m.heard).count() as u64)
 }
 
-/// The wait of `member` at a new URL, where it responds. An outdated directory does not stand for the member.
+/// The wait of `member` at a new URL, where it responds. An old directory does not stand for the member.
 pub(super) fn move_of<'a>(input: &'a HealthInput, member: &MemberHealth) -> Option<&'a WaitingMove> {
-    input.moves.iter().find(|waiting| waiting.name == member.id && waiting.wait != Wait::Outdated)
+    input.moves.iter().find(|waiting| waiting.name == member.id && !waiting.wait.is_old_directory())
 }
 
 /// Whether the cluster has no leader, or no reachable majority of voters.

@@ -1,6 +1,7 @@
 //! This node's records of moves that are not registered yet, its own included. `membership::incumbents` decides about them.
 
 use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use tokio::time::Instant;
 
 use crate::peers::{Introduction, Wait};
 
-/// How long an operator's confirmation lasts. The node may have just been started.
-const APPROVAL_LIFETIME: Duration = Duration::from_secs(15);
+/// How long an operator's confirmation lasts. The node may have just been started, or be in a [`Wait::Original`].
+const APPROVAL_LIFETIME: Duration = Duration::from_secs(30);
 /// A waiting node repeats its handshakes more often than this.
 const CONTACT_LIFETIME: Duration = Duration::from_secs(5);
 const MAX_ENTRIES: usize = 64;
@@ -28,33 +29,27 @@ pub struct WaitingMove {
 }
 
 impl WaitingMove {
-    /// The operator's next step. `via` is the URL of a member that does not wait.
-    pub fn advice(&self, via: &str, has_leader: bool) -> String {
+    /// The operator's next step. `via` is the URL of a member that makes the node wait.
+    pub fn advice(&self, via: &str) -> String {
         let WaitingMove { name, url, wait, .. } = self;
         let register = format!("jettra-shell {via} -c \"cluster register {url}\"");
         let stop = format!("stop the node at {url}");
-
-        // A member that has had no leader since it started cannot tell whether a password is set, so it accepts no command.
-        let fallback = match has_leader {
-            true => String::new(),
-            false => format!(
-                "; if that fails with no_leader and the wait goes on, add {url} to Peers on the other members, remove \
-                 their BootstrapExpect, and restart them"
-            ),
-        };
         match wait {
-            Wait::Outdated => format!(
+            Wait::Outdated | Wait::Stale => format!(
                 "{stop}, and start {name} on its current data directory; if that is lost, deregister {name} and add it \
                  with an empty one; to accept the old directory although it lacks log entries, run {register}"
             ),
-            Wait::Confirmation => {
-                format!("{stop} if it is a copy; if {name} has moved there, run {register}{fallback}")
-            }
+            Wait::Operator => format!(
+                "{stop} if it is a copy; if {name} has moved there with its current data directory, start the other \
+                 voters, or run {register} with each running member"
+            ),
+            Wait::Voters => format!(
+                "start every voter, with the current URLs of all members as Peers; if a voter is lost, and {name} has \
+                 its current data directory, run {register} with each running member"
+            ),
             Wait::Original { .. } => format!("{stop} if it is a copy; if {name} has moved there, wait"),
-            Wait::Silence { .. } | Wait::Verdict => {
-                format!(
-                    "{stop} if it is a copy; if {name} has moved there, wait, or end the wait: {register}{fallback}"
-                )
+            Wait::Majority { .. } | Wait::Verdict => {
+                format!("{stop} if it is a copy; if {name} has moved there, wait, or end the wait: {register}")
             }
         }
     }
@@ -82,11 +77,14 @@ impl<K: Ord, V> Recent<K, V> {
         &mut self.entries
     }
 
-    /// Returns whether the entry is new.
+    /// Returns whether there was room for the entry.
     fn insert(&mut self, key: K, value: V) -> bool {
         let entries = self.current();
         let has_room = entries.len() < MAX_ENTRIES || entries.contains_key(&key);
-        has_room && entries.insert(key, (value, Instant::now())).is_none()
+        if has_room {
+            entries.insert(key, (value, Instant::now()));
+        }
+        has_room
     }
 }
 
@@ -103,6 +101,11 @@ struct Claimant {
 impl Claimant {
     fn remaining_wait(&self) -> Option<Wait> {
         self.wait.map(|(wait, since)| wait.after(since.elapsed()))
+    }
+
+    fn waiting_at(&self, url: &str) -> Option<WaitingMove> {
+        let wait = self.remaining_wait()?;
+        Some(WaitingMove { name: self.name.clone(), url: url.to_owned(), wait, waited: self.first_contact.elapsed() })
     }
 }
 
@@ -138,10 +141,11 @@ impl Moves {
         self.approved.lock().current().get(url).map(|(_, at)| at.elapsed())
     }
 
-    /// Records that `peer` is not at its registered URL. Without a `wait`, it is accepted there.
-    pub fn note_claimant(&self, peer: &Introduction, wait: Option<Wait>) {
+    /// Records that `peer` is not at its registered URL. Without a `wait`, it is accepted there. The logged remedy names `own_url`.
+    pub fn note_claimant(&self, peer: &Introduction, wait: Option<Wait>, own_url: &str) {
         let mut claimants = self.claimants.lock();
         let earlier = claimants.current().get(&peer.url).filter(|(one, _)| one.instance == peer.instance);
+        let earlier_reason = earlier.and_then(|(one, _)| one.wait).map(|(wait, _)| discriminant(&wait));
         let claimant = Claimant {
             first_contact: earlier.map_or_else(Instant::now, |(one, _)| one.first_contact),
             raft_id: peer.raft_id,
@@ -149,10 +153,12 @@ impl Moves {
             instance: peer.instance.clone(),
             wait: wait.map(|wait| (wait, Instant::now())),
         };
+
+        let waiting = claimant.waiting_at(&peer.url).filter(|now| Some(discriminant(&now.wait)) != earlier_reason);
         if claimants.insert(peer.url.clone(), claimant)
-            && let Some(wait) = wait
+            && let Some(waiting) = waiting
         {
-            tracing::warn!(node = peer.name, url = peer.url, "a member has appeared at a new URL, and {wait}");
+            tracing::warn!(next = waiting.advice(own_url), "{waiting}");
         }
     }
 
@@ -175,23 +181,24 @@ impl Moves {
         self.claimants.lock().entries.retain(|_, (claimant, _)| is_current(claimant));
     }
 
-    /// The URLs to which member `raft_id` may be moving. It is not moving to one where an outdated directory runs.
+    /// The URLs to which member `raft_id` may be moving. It is not moving to one where an old directory runs.
     pub fn urls_of(&self, raft_id: u64) -> Vec<String> {
-        let is_moving = |one: &Claimant| one.raft_id == raft_id && one.remaining_wait() != Some(Wait::Outdated);
+        let is_moving =
+            |one: &Claimant| one.raft_id == raft_id && !one.remaining_wait().is_some_and(Wait::is_old_directory);
         let mut claimants = self.claimants.lock();
         claimants.current().iter().filter(|(_, (one, _))| is_moving(one)).map(|(url, _)| url.clone()).collect()
     }
 
     /// The other nodes that this one makes wait.
     pub fn waiting(&self) -> Vec<WaitingMove> {
-        let mut waiting = Vec::new();
-        for (url, (claimant, _)) in self.claimants.lock().current().iter() {
-            if let Some(wait) = claimant.remaining_wait() {
-                let waited = claimant.first_contact.elapsed();
-                waiting.push(WaitingMove { name: claimant.name.clone(), url: url.clone(), wait, waited });
-            }
-        }
-        waiting
+        self.claimants.lock().current().iter().filter_map(|(url, (claimant, _))| claimant.waiting_at(url)).collect()
+    }
+
+    /// The URL at which member `raft_id` waits for nothing but its registration by the majority.
+    pub fn due_url(&self, raft_id: u64) -> Option<String> {
+        let is_due =
+            |one: &Claimant| one.raft_id == raft_id && matches!(one.wait, Some((Wait::Majority { seconds: 0 }, _)));
+        self.claimants.lock().current().iter().find(|(_, (one, _))| is_due(one)).map(|(url, _)| url.clone())
     }
 
     /// Records whether and why `member` makes this node wait.

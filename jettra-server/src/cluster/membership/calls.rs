@@ -30,6 +30,8 @@ use crate::sys::task;
 
 /// How long a leader waits for its log to be applied before it handles a membership call.
 const APPLY_WAIT: Duration = Duration::from_secs(2);
+/// How long the confirmation of a move waits for an election. Other members may need the same confirmation first.
+const ELECTION_WAIT: Duration = Duration::from_secs(5);
 
 /// The entry point for membership calls.
 pub struct Dispatcher {
@@ -81,7 +83,13 @@ impl Dispatcher {
             && call.principal != NODE_PRINCIPAL
             && let Ok(url) = normalize_url(url)
         {
+            let is_waiting = self.local.moves.waiting().iter().any(|waiting| waiting.url == url);
             self.local.moves.approve(&url);
+            if is_waiting && !self.finds_leader(call.left().min(ELECTION_WAIT)).await? {
+                let message = "this node accepts the member at that URL, but there is no leader yet: repeat the \
+                               command with each running member, and for each member that has moved";
+                return Ok(serde_json::json!({"status": "joining", "message": message}));
+            }
         }
 
         let (node, who) = (self.clone(), call.requester());
@@ -101,6 +109,17 @@ impl Dispatcher {
                 _ => Err(e),
             },
         }
+    }
+
+    /// Whether this node is in contact with a leader within `limit`.
+    async fn finds_leader(&self, limit: Duration) -> Result<bool> {
+        let consensus = self.local.consensus()?;
+        let has_leader = async {
+            while consensus.raft_status().live_leader.is_none() {
+                consensus.changed(Duration::from_millis(100)).await;
+            }
+        };
+        Ok(tokio::time::timeout(limit, has_leader).await.is_ok())
     }
 
     /// The Raft id of the member that `request` removes, if it is a deregistration and not a dry run.

@@ -1,4 +1,5 @@
-//! Members whose URL has changed: they announce it, prove it, and the leader registers the new URL.
+//! Members whose URL has changed: they announce it, prove it, and the leader registers the new URL. `incumbents::new_urls`
+//! decides whether such a node may speak for its member before that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -110,16 +111,18 @@ async fn send_move(local: &LocalNode, consensus: &Consensus, url: &str) -> std::
     let is_same_cluster = info.cluster_id.as_deref() == Some(consensus.cluster());
     let Some(raft_id) = info.raft_id.filter(|id| is_same_cluster && *id != consensus.id()) else { return Ok(false) };
 
-    // The member has authenticated at this URL. That is a move, unless `Peers` only has another name for it.
+    let peer = local.peers.get(&Target { url: url.to_owned(), raft_id });
+    let cluster = consensus.cluster().to_owned();
+    let call = Envelope { cluster, from: consensus.id(), to: raft_id, body: json!({"url": local.url()}) };
+    peer.call_json::<Value>("/raft/rpc/moved", &call, Duration::from_secs(5)).await?;
+
+    // A node that is still starting passes a handshake unchecked, but fails this call. So only now is it accepted at this
+    // URL. That is a move, unless `Peers` only has another name for it.
     let is_alias = info.url != url && local.peers.moved_from(raft_id, &info.url).is_none();
     if !is_alias {
         local.peers.note_moved(raft_id, url);
     }
-
-    let peer = local.peers.get(&Target { url: url.to_owned(), raft_id });
-    let cluster = consensus.cluster().to_owned();
-    let call = Envelope { cluster, from: consensus.id(), to: raft_id, body: json!({"url": local.url()}) };
-    peer.call_json::<Value>("/raft/rpc/moved", &call, Duration::from_secs(5)).await.map(|_| true)
+    Ok(true)
 }
 
 /// Handles the announcement that member `raft_id` is at `url`. The move is recorded only if the member authenticates there.
@@ -171,6 +174,18 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<boo
     Ok(true)
 }
 
+/// Whether a majority can register member `doc` at `url`, where a process waits without a session and so without a vote.
+async fn is_move_due(local: &LocalNode, consensus: &Consensus, doc: &MemberDoc, url: &str) -> bool {
+    let responds_at = async |url: &str| {
+        let found = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 }).probe().await;
+        found.is_some_and(|found| !found.is_fenced() && found.info.incarnation == doc.incarnation)
+    };
+    let (is_here, is_there) = tokio::join!(responds_at(url), responds_at(&doc.url));
+
+    // An entry that waited for a majority could be completed by the original's return.
+    is_here && !is_there && matches!(consensus.read_index(false).await, Ok(Ok(_)))
+}
+
 /// Whether `url` leads to this process.
 async fn is_own_alias(local: &LocalNode, url: &str) -> bool {
     let found = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 }).probe().await;
@@ -192,6 +207,13 @@ pub async fn follow_moves(
             // This node cannot verify its own URL: a name such as localhost leads other members to their own machines.
             if is_reached_by_others(&changes.local, consensus).await {
                 keeps_alias.insert(doc.raft_id, has_aliases && is_own_alias(&changes.local, &doc.url).await);
+                proved.push((doc, url));
+            }
+            continue;
+        }
+        if changes.local.moves.due_url(doc.raft_id).as_ref() == Some(&url) {
+            if is_move_due(&changes.local, consensus, &doc, &url).await {
+                keeps_alias.insert(doc.raft_id, false);
                 proved.push((doc, url));
             }
             continue;

@@ -148,7 +148,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
     let moves = consensus.state().members().into_iter().filter_map(|doc| {
         let me = doc.raft_id == consensus.id();
         let now = if me { Some(cx.local.url().to_owned()) } else { cx.local.peers.moved_to(doc.raft_id) };
-        let now = now.filter(|url| *url != doc.url)?;
+        let now = now.or_else(|| cx.local.moves.due_url(doc.raft_id)).filter(|url| *url != doc.url)?;
         Some((doc, now))
     });
     let moves: Vec<_> = moves.collect();

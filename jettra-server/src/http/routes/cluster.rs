@@ -17,6 +17,9 @@ use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, READ, STOP_NOD
 use crate::service::admin;
 use crate::service::admin::autopilot;
 
+/// The registration of a node, which also confirms a member's move.
+pub const REGISTER_PATH: &str = "/api/cluster/register";
+
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),
     route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], register, REGISTER),

@@ -4,7 +4,7 @@ mod activity;
 mod audit;
 mod backups;
 mod batch;
-mod cluster;
+pub(super) mod cluster;
 mod cluster_stream;
 mod collections;
 mod command_steps;

@@ -73,7 +73,7 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
     if status.live_leader.is_none()
         && let Some(waiting) = cluster.local.waiting_moves().first()
     {
-        add("move", true, Err(format!("{waiting}: {}", waiting.advice("<another member>", false))));
+        add("move", true, Err(format!("{waiting}: {}", waiting.advice("<another member>"))));
     }
     let lag = status.committed.saturating_sub(consensus.applied_index());
     let applied = format!("index {} applied, {lag} behind", consensus.applied_index());

@@ -108,7 +108,8 @@ pub async fn settings(service: &Service, context: &Context) -> Result<(Arc<Setti
 
 fn effective_settings(service: &Service) -> Result<Arc<Settings>> {
     let state = service.cluster.state()?;
-    let mut settings = Settings::clone(&state.settings());
+    // A client must be able to send back what it has read, so a removed setting is not shown.
+    let mut settings = Settings { manual_moves: 0, ..Settings::clone(&state.settings()) };
     if state.oldest_restorable().is_some() {
         settings = settings.with_window();
     }

@@ -1,17 +1,14 @@
 //! Decides whether an unknown process is a member that has restarted or moved, or a copy.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::future::join_all;
-use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::registry::{Incumbents, Verdict, registered_url};
-use super::rules::{authority, compare_memberships, predates_move};
+use super::rules::authority;
 use crate::peers::{Introduction, Lineage, Rejection, ResponderHello, Wait};
 use crate::raft::Consensus;
 use crate::sys::task;
@@ -74,7 +71,7 @@ impl Investigation {
         let holder = || self.incumbents.holders.lock().instance(*id).map(str::to_owned);
         let holder_before = holder();
 
-        let registered = registered_url(&self.consensus, *id);
+        let registered = self.registered_url();
         let (incumbent, follows_copy) = if registered.as_ref() == Some(url) {
             (timeout(RESTART_WAIT, self.find_incumbent(registered.clone())).await.ok().flatten(), false)
         } else {
@@ -91,9 +88,12 @@ impl Investigation {
             return Err(Rejection::Duplicate { url, has_leader });
         }
 
-        let has_moved = registered.is_some_and(|registered| authority(&registered) != authority(url));
-        let is_holder = holder().as_ref() == Some(instance);
-        let move_wait = if has_moved && !is_holder { self.wait_for_move(is_at_alias).await } else { None };
+        let left_url = registered.filter(|registered| authority(registered) != authority(url));
+        let has_moved = left_url.is_some();
+        let move_wait = match left_url {
+            Some(left_url) if holder().as_ref() != Some(instance) => self.wait_for_move(&left_url, is_at_alias).await,
+            _ => None,
+        };
         let holder_now = holder();
         if holder_now.as_ref() == Some(instance) {
             return Ok(());
@@ -102,12 +102,13 @@ impl Investigation {
             return Err(Rejection::Undecided);
         }
 
-        // The remaining evidence is not proof, so it only delays the claimant.
+        // The remaining evidence is not proof, so it only delays the claimant, and the majority's decision.
+        let move_wait = move_wait.filter(|wait| !(follows_copy && matches!(wait, Wait::Majority { .. })));
         let uptime = Duration::from_millis(*uptime_ms) + started.elapsed();
         let waits = [move_wait, self.wait_for_holder(uptime), follows_copy.then_some(Wait::Verdict)];
         let wait = waits.into_iter().flatten().min();
         if has_moved {
-            self.incumbents.local.moves.note_claimant(&self.claimant, wait);
+            self.incumbents.local.moves.note_claimant(&self.claimant, wait, self.incumbents.local.url());
         }
         match wait {
             Some(wait) if has_moved => Err(Rejection::Waiting { wait }),
@@ -119,59 +120,11 @@ impl Investigation {
         }
     }
 
-    /// Why the claimant may not take the member's place at its URL yet. A copy of a stopped node looks the same, and its original
-    /// may be about to start. `is_at_alias` says that the registered URL leads to the claimant too.
-    async fn wait_for_move(&self, is_at_alias: bool) -> Option<Wait> {
-        let Introduction { raft_id: id, url, uptime_ms, .. } = &self.claimant;
-        let local = &self.incumbents.local;
-        let member = self.consensus.state().members().into_iter().find(|member| member.raft_id == *id)?;
-        let registered: Vec<String> = std::iter::once(member.url).chain(member.alias).collect();
-        let is_outdated =
-            !is_at_alias && predates_move(&self.claimant, &self.lineage, &registered, &self.consensus.lineage());
-
-        // A confirmation from before an outdated directory was started concerned the move that first led to this URL.
-        let uptime = Duration::from_millis(*uptime_ms);
-        let is_approved = local.moves.approval_age(url).is_some_and(|age| !is_outdated || age < uptime);
-        if is_approved || local.peers.moved_to(*id).as_ref() == Some(url) {
-            return None;
-        }
-
-        // `Peers` keeps the URLs of former machines, so it confirms only a directory that is really moving.
-        let wait = if is_outdated {
-            Wait::Outdated
-        } else if local.options().peers.contains(url) {
-            return None;
-        } else if self.consensus.state().settings().manual_moves != 0 {
-            Wait::Confirmation
-        } else {
-            let observed = self.incumbents.running_since.get().map_or(Duration::ZERO, Instant::elapsed);
-            let remaining = self.incumbents.holders.lock().time_until_gone(*id, observed);
-            if remaining.is_zero() {
-                return None;
-            }
-            Wait::Silence { seconds: whole_seconds(remaining) }
-        };
-        if self.is_vouched_for().await { None } else { Some(wait) }
-    }
-
-    /// Whether another member has accepted the move already. This node may have been down at that time.
-    async fn is_vouched_for(&self) -> bool {
-        let Introduction { raft_id: id, url, .. } = &self.claimant;
-        let history = self.consensus.committed_history();
-        let own = self.consensus.lineage();
-        let mut members = self.consensus.state().members();
-        members.retain(|member| member.raft_id != *id && member.raft_id != self.consensus.id());
-
-        let mut probes: FuturesUnordered<_> =
-            members.iter().map(|member| self.incumbents.find_incumbent(member.raft_id, &member.url)).collect();
-        while let Some(found) = probes.next().await {
-            let Some(other) = found.as_ref().and_then(ResponderHello::lineage) else { continue };
-            let is_current = compare_memberships(&history, &own, other).is_some_and(Ordering::is_ge);
-            if is_current && other.voters.get(id) == Some(url) {
-                return true;
-            }
-        }
-        false
+    /// The member's URL. This node may have missed the registration, and then the claimant's own record shows a move.
+    fn registered_url(&self) -> Option<String> {
+        let Introduction { raft_id: id, url, known_urls, .. } = &self.claimant;
+        let own_record = known_urls.as_ref().and_then(|urls| urls.first()).filter(|registered| *registered != url);
+        registered_url(&self.consensus, *id).or_else(|| own_record.cloned())
     }
 
     /// Probes the registered URL, and accepts the process there even if the caller has stopped waiting.
@@ -229,6 +182,6 @@ impl Investigation {
     }
 }
 
-fn whole_seconds(duration: Duration) -> u64 {
+pub(super) fn whole_seconds(duration: Duration) -> u64 {
     duration.as_secs() + u64::from(duration.subsec_nanos() > 0)
 }

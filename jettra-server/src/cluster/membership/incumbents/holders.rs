@@ -9,7 +9,7 @@ use crate::peers::Tip;
 
 /// A claimant that looks like a copy waits until the holder has been silent for this long, because the holder may be restarting.
 const RESTART_GRACE: Duration = Duration::from_secs(20);
-/// Any other claimant at a new URL waits this long, because a copy of a stopped node looks like a move.
+/// A majority registers the URL of any other claimant after this time, because a copy of a stopped node looks like a move.
 const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// A call may arrive this long after its sender has exited.
 const MAX_CALL_DELAY: Duration = Duration::from_secs(1);
@@ -86,6 +86,11 @@ impl Holders {
         }
     }
 
+    /// An index that the log of member `id` is known to have reached.
+    pub fn log_index(&self, id: u64) -> u64 {
+        self.0.get(&id).map_or(0, |holder| holder.log_index)
+    }
+
     pub fn note_log_index(&mut self, id: u64, index: u64) {
         if let Some(holder) = self.0.get_mut(&id) {
             holder.log_index = index;
@@ -118,8 +123,7 @@ impl Holders {
 
     /// Whether a claimant whose log ends at `last_index` lacks entries of a holder that may still return.
     pub fn has_longer_log(&self, id: u64, last_index: u64) -> bool {
-        self.silence(id).is_some_and(|silence| silence < RESTART_GRACE)
-            && self.0.get(&id).is_some_and(|holder| holder.log_index > last_index)
+        self.silence(id).is_some_and(|silence| silence < RESTART_GRACE) && self.log_index(id) > last_index
     }
 
     fn silence(&self, id: u64) -> Option<Duration> {

@@ -1,6 +1,7 @@
 //! The background part: a node at a new URL looks for its original, and a fenced node makes itself known.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +64,15 @@ impl Incumbents {
             Err(error) => tracing::warn!(%error, "cannot read this node's former URL"),
         }
 
+        let mut logged_wait = None;
         while !self.is_fenced() {
+            let waiting = self.local.own_waiting_move();
+            let wait = waiting.as_ref().map(|waiting| discriminant(&waiting.wait));
+            if let Some(waiting) = waiting.filter(|_| wait != logged_wait) {
+                tracing::warn!(next = waiting.advice("<another member>"), "{waiting}");
+            }
+            logged_wait = wait;
+
             if let Some(url) = self.abandoned_url(consensus) {
                 self.note_membership_before_move(consensus);
                 match tokio::join!(self.find_incumbent(consensus.id(), &url), self.find_copied_peer(consensus)) {

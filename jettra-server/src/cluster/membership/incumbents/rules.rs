@@ -125,6 +125,7 @@ mod tests {
             applied: EntryId { term, index },
             leadership: None,
             last_index: index,
+            last_entry: None,
             membership,
             latest_membership: membership,
             voters: voters.iter().map(|id| (*id, String::new())).collect(),

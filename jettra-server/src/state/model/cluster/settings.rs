@@ -125,7 +125,7 @@ pub struct Settings {
     /// 1 if the autopilot swaps running voters with spares to spread the votes over the zones.
     #[serde(skip_serializing_if = "is_zero")]
     pub autopilot_rebalance: u64,
-    /// 1 if a member at a new URL is accepted only after an operator has named that URL.
+    /// A setting of 0.6 and 0.7 that has no effect. It is only stored, so that their states and log entries keep their bytes.
     #[serde(skip_serializing_if = "is_zero")]
     pub manual_moves: u64,
 }
@@ -221,7 +221,6 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     (Settings::AUTOPILOT_REMOVE_AFTER, 1_000, 365 * DAY_MS),
     (Settings::AUTOPILOT_STABLE, 1_000, DAY_MS),
     ("autopilotRebalance", 0, 1),
-    ("manualMoves", 0, 1),
 ];
 
 /// The setting that came with [`crate::feature::SCRAM`].
@@ -258,6 +257,12 @@ impl Settings {
             if name == BACKUP_TO {
                 check_bucket_url(value)?;
                 continue;
+            }
+            if name == "manualMoves" {
+                return Err(Error::bad_request(
+                    "manualMoves was removed, because a member's new URL now always needs a majority without it or an \
+                     operator: omit the setting",
+                ));
             }
             let Some((_, least, most)) = BOUNDS.iter().find(|(known, ..)| known == name) else {
                 let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();
@@ -450,7 +455,6 @@ mod tests {
             backup_remove_uploaded: 1,
             scram_verifiers: 1,
             autopilot_rebalance: 1,
-            manual_moves: 1,
             ..Settings::default().with_window().with_scrub_interval().with_autopilot()
         }
         .to_map();
@@ -459,6 +463,16 @@ mod tests {
         assert_eq!(Settings::check(&all), Ok(()));
         let defaults = Settings::default().to_map();
         assert_eq!(Settings::default().with(&defaults), Ok(Settings::default()));
+    }
+
+    #[test]
+    fn a_removed_setting_keeps_its_stored_bytes() {
+        let logged = Map::from_iter([("manualMoves".to_owned(), 1.into())]);
+        let stored = serde_json::to_string(&Settings::default().with(&logged).unwrap()).unwrap();
+        assert!(stored.ends_with(r#""digestCheckMs":300000,"manualMoves":1}"#), "{stored}");
+
+        let reopened: Settings = serde_json::from_str(&stored).unwrap();
+        assert_eq!(serde_json::to_string(&reopened.with(&Map::new()).unwrap()).unwrap(), stored);
     }
 
     #[test]
@@ -471,6 +485,7 @@ mod tests {
             (serde_json::json!({"maxVersions": "7"}), "maxVersions"),
             (serde_json::json!({"maxRequests": 1}), "from 1000 to"),
             (serde_json::json!({"maxVersions": 1e30}), "maxVersions"),
+            (serde_json::json!({"manualMoves": 0}), "was removed"),
             (serde_json::json!({"backupTo": "/mnt"}), "s3://"),
             (serde_json::json!({"backupUsers": "age1x"}), "backup key"),
             (serde_json::json!({"backupUsers": 1}), "a public key"),
