@@ -11,7 +11,6 @@ use tokio::sync::watch;
 use super::Cluster;
 use super::local::lifecycle::Stop;
 use super::local::shutdown::close;
-use super::membership::formation::candidates::{self, Candidacy};
 use super::membership::join::request_registration;
 use super::membership::moves::{announce_move, check_move};
 use super::membership::operations::stop_standalone;
@@ -188,9 +187,20 @@ impl Cluster {
         stop_standalone(&self.membership.changes, node, principal, dry_run).await
     }
 
-    /// Decides whether this node, which has `Bootstrap`, creates a cluster; `None` if the node stops first.
-    pub async fn candidacy(&self) -> Option<Candidacy> {
-        self.local.lifecycle.unless_stopped(candidates::decide(&self.membership.survey)).await
+    /// Whether this empty node, which has `Bootstrap` and no `Peers`, may create a cluster: none calls it as a member.
+    pub async fn may_bootstrap(&self) -> bool {
+        let guard = &self.local.split_brain;
+        if self.local.lifecycle.unless_stopped(guard.wait_for_claim()).await.is_none() {
+            return false;
+        }
+        let Some(claim) = guard.claim_on_empty_node() else { return true };
+        tracing::warn!(
+            cluster = claim.cluster,
+            raft_id = claim.raft_id,
+            "Bootstrap is true, but an existing cluster lists this node as a member and its data is lost: waiting to be \
+             registered instead of creating a cluster"
+        );
+        false
     }
 
     /// Asks `peers` in turn to register this node, as a voter or a read replica, until it is a member.

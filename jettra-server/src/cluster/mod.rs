@@ -33,7 +33,6 @@ pub use self::local::options::Options;
 pub use self::local::split_brain::{ClaimNotice, FIRST_RAFT_ID};
 pub use self::local::task_table::Task;
 pub use self::local::{addresses, cluster_id, identity};
-pub use self::membership::formation::candidates::Candidacy;
 pub use self::membership::formation::survey::FormationRequest;
 pub use self::membership::join::JoinRequest;
 pub use self::routing::admission::{count_rejection, missed_deadline, queue_full};
@@ -258,7 +257,7 @@ impl Cluster {
         Ok(consensus)
     }
 
-    /// Founds a cluster with the other founders of `BootstrapExpect`, or joins the one that they already have.
+    /// Founds a cluster in agreement with the `Peers`, or joins the one that they already have.
     pub async fn found(self: Arc<Self>) {
         let lifecycle = &self.local.lifecycle;
         match lifecycle.unless_stopped(founders::agree(&self.membership.survey)).await {

@@ -71,7 +71,7 @@ keys! {
     NODE_ID = "NodeID", "JETTRA_NODE_ID", Some("node-id"), Kind::Text,
         "Unique name of this node [default: generated at the first start]";
     BOOTSTRAP = "Bootstrap", "JETTRA_BOOTSTRAP", Some("bootstrap"), Kind::Switch,
-        "Create a new cluster if the data directory is empty and no reachable peer has one [default: false]";
+        "Create a new cluster if the data directory is empty, once all Peers confirm that they have none [default: false]";
     BOOTSTRAP_EXPECT = "BootstrapExpect", "JETTRA_BOOTSTRAP_EXPECT", Some("bootstrap-expect"), Kind::Number(0..=9),
         "Number of founders in Peers, which create a cluster only if all are empty; safe to leave on every node; 0 is off [default: 0]";
     VOTER = "Voter", "JETTRA_VOTER", Some("voter"), Kind::Switch,

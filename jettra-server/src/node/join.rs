@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use super::settings::expected_founders;
 use crate::cluster::identity::Membership;
-use crate::cluster::{Candidacy, Cluster, FIRST_RAFT_ID, cluster_id};
+use crate::cluster::{Cluster, FIRST_RAFT_ID, cluster_id};
 use crate::config::Config;
 use crate::peers::Secret;
 
@@ -13,18 +12,13 @@ pub(super) async fn join_or_create(cluster: &Arc<Cluster>, config: &Config) -> R
     let peers: Vec<String> = config.peers.iter().map(|p| p.as_str().to_owned()).collect();
     let identity = cluster.local.identity.get();
     if identity.membership.is_none() {
-        if expected_founders(config) > 0 {
+        if cluster.membership.survey.is_founder() {
             cluster.keep("the founding of the cluster", cluster.clone().found());
             return Ok(());
         }
 
-        let candidacy = match (config.distributed, config.bootstrap) {
-            (false, _) => Some(Candidacy::Create),
-            (true, false) => Some(Candidacy::Join(peers.clone())),
-            (true, true) => cluster.candidacy().await,
-        };
-        let Some(candidacy) = candidacy else { return Ok(()) };
-        if let Candidacy::Join(peers) = candidacy {
+        let creates_cluster = !config.distributed || (config.bootstrap && cluster.may_bootstrap().await);
+        if !creates_cluster {
             tracing::info!(url = cluster.url(), "waiting to be registered by a member of a cluster");
             if !peers.is_empty() {
                 cluster

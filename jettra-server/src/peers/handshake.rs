@@ -104,12 +104,6 @@ impl Peer {
         self.peers.hearing.note_other(self.target.raft_id, other);
     }
 
-    /// Whether the peer responds and has a cluster secret.
-    pub async fn has_secret(&self) -> bool {
-        let request = self.pool.endpoint.identity_request();
-        self.ask::<IdentityAnswer>("/raft/rpc/identity", &request).await.is_ok_and(|identity| identity.secret)
-    }
-
     /// Returns a new session and the peer's identity. A local process of the same user that has no secret gives only its
     /// identity.
     pub(super) async fn handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {

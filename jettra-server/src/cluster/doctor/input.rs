@@ -52,7 +52,7 @@ pub enum NodePhase {
     SkipsEntry,
     /// The node is waiting to be registered.
     Waits { url: String },
-    /// It waits for the other founders.
+    /// It waits for its peers before it founds a cluster.
     Founds { reason: String },
     /// It runs on a copied or diverged data directory.
     Fenced { reason: String },

@@ -22,10 +22,13 @@ pub(super) fn founds(input: &HealthInput, reason: &str) -> Found {
     Found {
         key: "founds".to_owned(),
         since: None,
-        what: format!("{} is waiting for the other founders: {reason}", input.asked),
+        what: format!("{} is empty and waits for its peers: {reason}", input.asked),
         works: "health probes and cluster status; this node stores no data yet".to_owned(),
-        at_risk: "nothing; no cluster is created until every founder confirms that it is empty".to_owned(),
-        next: "start every node in Peers with the same BootstrapExpect, Peers and ClusterSecret".to_owned(),
+        at_risk: "nothing; no cluster is created until every peer confirms that it is empty".to_owned(),
+        next:
+            "start every node in Peers with the same ClusterSecret; nodes that have Bootstrap or BootstrapExpect must \
+               agree in that key, and list each other in Peers"
+                .to_owned(),
     }
 }
 

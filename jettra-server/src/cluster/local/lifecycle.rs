@@ -118,7 +118,7 @@ impl Lifecycle {
         self.needs_restart.load(Ordering::Acquire)
     }
 
-    /// The reason why an empty node with `BootstrapExpect` has not founded a cluster.
+    /// The reason why an empty node with `Bootstrap` or `BootstrapExpect` has not founded a cluster.
     pub fn founding_status(&self) -> Option<String> {
         self.founding_status.lock().clone()
     }

@@ -180,7 +180,10 @@ impl LocalNode {
                 );
             }
             if self.lifecycle.founding_status().is_some() {
-                return Error::unavailable("this node is waiting for the other founders: see GET /api/cluster/doctor");
+                return Error::unavailable(
+                    "this node is empty, and creates no cluster until its Peers confirm that they have none: start \
+                     them, and see GET /api/cluster/doctor",
+                );
             }
             Error::unavailable(format!(
                 "this node is waiting to be registered: curl -X POST http://<a member>/api/cluster/register -d \

@@ -1,6 +1,6 @@
 //! Detects that this node is in a second cluster, and fences it: a fenced node serves no data.
 //!
-//! A node with `Bootstrap: true` that has lost its disk creates a second cluster if it reaches no member of the original. Those
+//! A node with `Bootstrap` that has lost its disk creates a second cluster if its `Peers` name no member with data. Those
 //! members keep calling its URL, and authenticate with the cluster secret or, if none is configured, as processes of the same
 //! user on this machine. Such a call is a *claim*, provided that this node is configured with that URL.
 //!

@@ -118,11 +118,7 @@ pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, vot
             if local.identity.get().membership.is_some() {
                 return;
             }
-            let request = async {
-                check_not_misdirected(&local, url, &peers, started).await?;
-                ask_peer(&local, url, voter).await
-            };
-            if let Err(e) = request.await
+            if let Err(e) = ask_to_register(&local, url, &peers, voter, started).await
                 && told.as_deref() != Some(e.message())
             {
                 tracing::info!(peer = url, error = e.message(), "not registered yet; retrying");
@@ -165,9 +161,17 @@ async fn check_not_misdirected(local: &LocalNode, url: &str, peers: &[String], s
     Err(Error::unavailable(format!("{url} leads to {}, a node of another cluster: check DNS", found.url)))
 }
 
-/// Asks the member at `url` once to register this node.
-pub async fn ask_peer(local: &LocalNode, url: &str, voter: bool) -> Result<()> {
+/// Asks the member at `url`, which is one of `peers`, once to register this node. The first such request was at `started`.
+pub async fn ask_to_register(
+    local: &LocalNode,
+    url: &str,
+    peers: &[String],
+    voter: bool,
+    started: Instant,
+) -> Result<()> {
     const PATH: &str = "/raft/rpc/register-me";
+    check_not_misdirected(local, url, peers, started).await?;
+
     let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
     let call = Envelope { cluster: String::new(), from: 0, to: 0, body: json!({"url": local.url(), "voter": voter}) };
     // Without the secret there is no session. Only a local node of the same user accepts such a request.

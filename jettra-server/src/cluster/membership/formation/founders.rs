@@ -1,6 +1,7 @@
-//! `BootstrapExpect`: a cluster is created only with the durable promise of every founder.
+//! A cluster is created only after every peer has confirmed that it is empty, and with the durable promise of every founder.
 //!
-//! Each founder surveys all others repeatedly, and takes one step per survey:
+//! With `BootstrapExpect`, all `Peers` are founders. With `Bootstrap`, only those that have it too, and the others join later.
+//! Each founder surveys its peers repeatedly, and takes one step per survey:
 //!
 //! 1. If all are empty, the first founder promises a [`FoundingPlan`] with a new cluster id. The others promise the same plan
 //!    if it lists exactly the founders that they see.
@@ -14,11 +15,13 @@
 //! - A member promises nothing, so no other plan completes while one member has its data. An acknowledged write implies that a
 //!   majority of the founders are members.
 
+use tokio::time::Instant;
+
 use super::survey::{FormationStatus, INTERVAL, Phase, Survey};
 use crate::cluster::local::cluster_id;
 use crate::cluster::local::founding::FoundingPlan;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::membership::join::{ASK_AGAIN, JoinRequest, ask_peer};
+use crate::cluster::membership::join::{ASK_AGAIN, JoinRequest, ask_to_register};
 use crate::peers::Secret;
 use crate::raft::{Envelope, Member};
 
@@ -39,6 +42,8 @@ enum Step {
 /// The promise cannot be stored.
 pub async fn agree(survey: &Survey) -> Result<Option<Envelope<JoinRequest>>, String> {
     let local = &*survey.local;
+    let started = Instant::now();
+    let mut logged_error = None;
     while !local.identity.is_member() {
         match next_step(survey).await {
             Step::Wait(reason) => {
@@ -48,8 +53,11 @@ pub async fn agree(survey: &Survey) -> Result<Option<Envelope<JoinRequest>>, Str
             Step::Register(members) => {
                 local.lifecycle.set_founding_status(None);
                 for url in &members {
-                    if let Err(error) = ask_peer(local, url, true).await {
-                        tracing::debug!(peer = url, %error, "not registered yet; retrying");
+                    if let Err(error) = ask_to_register(local, url, &local.options().peers, true, started).await
+                        && logged_error.as_deref() != Some(error.message())
+                    {
+                        tracing::info!(peer = url, error = error.message(), "a peer has a cluster; asking to join it");
+                        logged_error = Some(error.message().to_owned());
                     }
                 }
                 tokio::time::sleep(ASK_AGAIN).await;
@@ -72,7 +80,7 @@ pub async fn agree(survey: &Survey) -> Result<Option<Envelope<JoinRequest>>, Str
 
 fn report(local: &LocalNode, reason: String) {
     if local.lifecycle.founding_status().as_ref() != Some(&reason) {
-        tracing::info!(reason, "waiting for the other founders");
+        tracing::info!(reason, "waiting for the peers before a cluster is created");
         local.lifecycle.set_founding_status(Some(reason));
     }
 }
@@ -92,6 +100,7 @@ async fn next_step(survey: &Survey) -> Step {
                 }
                 _ => members.push(url.clone()),
             },
+            Ok(status) if status.phase == Phase::Waiting && survey.phase() == Phase::Candidate => {}
             Ok(status) => match check_founder(survey, url, &status).await {
                 Ok(()) => empty.push(status),
                 Err(reason) => obstacle = Some(reason),
@@ -107,6 +116,9 @@ async fn next_step(survey: &Survey) -> Step {
 
 /// Checks that the empty node at `url` is a founder, and that Raft will reach it.
 async fn check_founder(survey: &Survey, url: &str, status: &FormationStatus) -> Result<(), String> {
+    if status.phase == Phase::Joining {
+        return Err(format!("{url} is about to create or rejoin a cluster"));
+    }
     if status.phase != survey.phase() {
         return Err(format!("{url} does not have the same BootstrapExpect: set it on every founder"));
     }
@@ -128,7 +140,7 @@ fn step_among_empty(local: &LocalNode, others: &[FormationStatus]) -> Step {
         return Step::Wait(format!("two founders have the NodeID {:?}: give each its own", pair[0].name));
     }
     let expected = local.options().bootstrap_expect;
-    if founders.len() != expected {
+    if expected > 0 && founders.len() != expected {
         return Step::Wait(format!("Peers does not name {expected} different founders that include this node"));
     }
 

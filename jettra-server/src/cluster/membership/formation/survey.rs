@@ -1,7 +1,6 @@
 //! Both sides of the `formation` call. Its caller belongs to no cluster, so no feature level applies; earlier releases
 //! reject the call.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::local::founding::FoundingPlan;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::local::node_url::normalize_url;
 use crate::peers::{OwnProcess, PeerError, Target};
 use crate::raft::Member;
 
@@ -19,8 +17,6 @@ use crate::raft::Member;
 pub(super) const INTERVAL: Duration = Duration::from_millis(200);
 const PATH: &str = "/raft/rpc/formation";
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// With this many contacts, a node learns no further ones.
-const MAX_CONTACTS: usize = 32;
 
 /// A node's progress towards a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,11 +26,10 @@ pub enum Phase {
     Waiting,
     /// Empty, with this value of `BootstrapExpect`.
     Founder(usize),
-    /// Empty, with `Bootstrap`.
+    /// Empty, with `Bootstrap` and `Peers`.
     Candidate,
-    /// A candidate that creates a cluster unless its current survey finds a reason not to.
-    Creating,
-    /// A candidate that has found a cluster.
+    /// About to rejoin its cluster, or to create one without asking any peer.
+    #[serde(alias = "creating")]
     Joining,
     /// A member of a cluster, or a standalone node.
     Member,
@@ -56,18 +51,17 @@ pub struct FormationStatus {
     pub(super) feature_level: u64,
     /// An empty node's promise, or the plan by which a member's cluster was founded.
     pub(super) plan: Option<FoundingPlan>,
-    /// For a candidate: further nodes to survey.
-    pub(super) contacts: Vec<String>,
+    /// Always empty. A founder of 0.7 cannot read a response without it.
+    #[serde(skip_deserializing)]
+    contacts: [String; 0],
     /// For a founder of this node's cluster: the generated cluster secret.
     pub(super) secret: Option<String>,
 }
 
-/// This node's phase, and the nodes that it surveys.
+/// This node's phase.
 pub struct Survey {
     pub local: Arc<LocalNode>,
     phase: Mutex<Phase>,
-    /// `Peers`, and the URLs learned from and about candidates.
-    contacts: Mutex<BTreeSet<String>>,
 }
 
 impl Survey {
@@ -75,49 +69,32 @@ impl Survey {
         let options = local.options();
         let phase = match options.bootstrap_expect {
             _ if !options.distributed => Phase::Member,
+            0 if options.bootstrap && options.peers.is_empty() => Phase::Joining,
             0 if options.bootstrap => Phase::Candidate,
             0 => Phase::Waiting,
             expected => Phase::Founder(expected),
         };
-        let contacts = Mutex::new(options.peers.iter().cloned().collect());
-        Survey { local: local.clone(), phase: Mutex::new(phase), contacts }
+        Survey { local: local.clone(), phase: Mutex::new(phase) }
     }
 
     pub(super) fn phase(&self) -> Phase {
         *self.phase.lock()
     }
 
-    pub(super) fn set_phase(&self, phase: Phase) {
-        *self.phase.lock() = phase;
+    /// Whether this node, if it is empty, founds a cluster in agreement with its `Peers`.
+    pub fn is_founder(&self) -> bool {
+        matches!(self.phase(), Phase::Founder(_) | Phase::Candidate)
     }
 
     /// Shows other empty nodes that a cluster exists, so that they create none with or beside this node.
     pub fn set_joining(&self) {
-        self.set_phase(Phase::Joining);
-    }
-
-    pub(super) fn contacts(&self) -> Vec<String> {
-        self.contacts.lock().iter().cloned().collect()
-    }
-
-    pub(super) fn add_contact(&self, url: &str) {
-        let mut contacts = self.contacts.lock();
-        if contacts.len() < MAX_CONTACTS {
-            contacts.extend(normalize_url(url).ok().filter(|url| url != self.local.url()));
-        }
+        *self.phase.lock() = Phase::Joining;
     }
 
     /// Responds to a caller that has proved the secret or, if none is configured, is a process of the same user.
     pub fn respond(&self, request: &FormationRequest) -> FormationStatus {
         let local = &self.local;
         let membership = local.identity.get().membership;
-
-        let mut contacts = Vec::new();
-        if membership.is_none() && matches!(request.phase, Phase::Candidate | Phase::Creating) {
-            // Before the phase is read: either the caller sees `Creating`, or this node's last survey includes the caller.
-            self.add_contact(&request.node.url);
-            contacts = self.contacts();
-        }
 
         let (phase, plan) = match &membership {
             Some(membership) => (Phase::Member, local.promise.of_cluster(&membership.cluster_id)),
@@ -134,7 +111,7 @@ impl Survey {
             phase,
             feature_level: local.environment.feature_level,
             plan,
-            contacts,
+            contacts: [],
             secret,
         }
     }
@@ -149,7 +126,7 @@ impl Survey {
         let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
         let request = FormationRequest { node: local.member(), phase: self.phase() };
         if local.identity.secrets().is_some() {
-            // A candidate that took a slow peer for an absent one would create a second cluster.
+            // The call alone would never get through if each new connection is slow.
             peer.make_contact().await?;
             match peer.call_json(PATH, &request, TIMEOUT).await {
                 // A crash can leave a generated secret without a membership.
