@@ -104,6 +104,22 @@ impl Cluster {
         .await;
     }
 
+    /// Confirms the URL of each running node with every other one, as an operator does for moves without a majority.
+    pub async fn confirm_moves(&self) {
+        let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
+        let mut calls = Vec::new();
+        for via in &running {
+            for moved in running.iter().filter(|moved| moved.id != via.id) {
+                let body = json!({ "url": moved.peer_url() });
+                calls.push(async move {
+                    let confirm = async || via.try_post("/api/cluster/register", &body).await?.success();
+                    eventually(LIMIT, "a move can be confirmed", confirm).await
+                });
+            }
+        }
+        futures_util::future::join_all(calls).await;
+    }
+
     /// Waits until a majority of the running nodes report the same leader, and returns its index.
     pub async fn leader(&self) -> usize {
         eventually(LIMIT, "a leader is known", async || self.leader_now(None).await).await

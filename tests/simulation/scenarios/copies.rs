@@ -3,7 +3,7 @@
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::harness::{Cluster, LIMIT, Node, SECOND, Writers, eventually, send, simulate};
+use super::harness::{Cluster, LIMIT, Node, SECOND, Writers, eventually, simulate};
 use crate::network::LinkFault;
 
 /// The id of the document that only copies receive.
@@ -29,6 +29,7 @@ pub async fn diverge(original: &Cluster, copies: &Cluster) {
         }
     }
     copies.start_all().await;
+    copies.confirm_moves().await;
     for copy in &copies.nodes {
         is_registered(&copies.nodes[0], copy).await;
     }
@@ -178,7 +179,7 @@ fn a_copied_majority_that_meets_the_original_later_is_fenced() {
 }
 
 #[test]
-fn a_copy_whose_original_is_gone_becomes_the_member_and_stays_it() {
+fn a_copy_that_lacks_entries_becomes_the_member_only_by_a_registration_and_stays_it() {
     simulate(async |world| {
         let mut cluster = Cluster::start(&world, 3).await;
         let copy = copy_of(&cluster, &[2]).nodes.remove(0);
@@ -188,30 +189,18 @@ fn a_copy_whose_original_is_gone_becomes_the_member_and_stays_it() {
         let former = std::mem::replace(&mut cluster.nodes[2], copy);
         former.kill().await;
         cluster.nodes[2].start().await;
+        sleep(40 * SECOND).await;
+        for node in [&cluster.nodes[0], &cluster.nodes[2]] {
+            let next = node.advice("lacks log entries that the member has acknowledged").await;
+            assert!(next.contains("start node3 on its current data directory"), "{next}");
+        }
+
+        cluster.nodes[0].change_membership("register", &cluster.nodes[2]).await;
         is_registered(&cluster.nodes[0], &cluster.nodes[2]).await;
         cluster.nodes[2].read("after-the-snapshot").await;
 
         former.start().await;
         is_fenced(&former).await;
-        is_unharmed(&cluster, Writers::start(&cluster)).await;
-    });
-}
-
-#[test]
-fn with_manual_moves_a_member_waits_until_an_operator_registers_its_new_url() {
-    simulate(async |world| {
-        let cluster = Cluster::start(&world, 3).await;
-        let [leader, _, mover] = &cluster.nodes[..] else { unreachable!() };
-        send(leader.request("PUT", "/api/cluster/settings").json(&json!({ "manualMoves": 1 }))).await.unwrap().ok();
-        mover.catch_up().await;
-
-        mover.move_port();
-        mover.restart().await;
-        sleep(25 * SECOND).await;
-        assert_eq!(mover.get("/readyz").await.status, 503);
-        responds_with(leader, "/api/cluster/doctor", &format!("cluster register {}", mover.url())).await;
-
-        leader.change_membership("register", mover).await;
         is_unharmed(&cluster, Writers::start(&cluster)).await;
     });
 }

@@ -1,17 +1,19 @@
 //! Nodes that have lost their data, and clusters that meet each other.
 
 use serde_json::json;
+use tokio::time::sleep;
 
-use super::harness::{Cluster, simulate};
+use super::harness::{Cluster, SECOND, simulate};
 
 #[test]
 fn the_doctor_reports_another_cluster_among_the_peers() {
     simulate(async |world| {
-        let cluster = Cluster::of_peers(&world, 2, json!({ "Bootstrap": true}));
+        let cluster = Cluster::unstarted(&world, 2, json!({ "Bootstrap": true}));
         for node in &cluster.nodes {
             node.start().await;
             node.write("alone").await;
             node.kill().await;
+            node.configure("Peers", cluster.urls());
         }
         cluster.start_all().await;
         for (node, other) in cluster.nodes.iter().zip(cluster.nodes.iter().rev()) {
@@ -22,9 +24,37 @@ fn the_doctor_reports_another_cluster_among_the_peers() {
 }
 
 #[test]
+fn an_emptied_bootstrap_node_founds_nothing_while_one_of_its_peers_is_down() {
+    for founders in 1..=3 {
+        simulate(async move |world| {
+            let cluster = Cluster::of_peers(&world, 3, json!({}));
+            cluster.nodes[..founders].iter().for_each(|node| node.configure("Bootstrap", true));
+            cluster.start_all().await;
+            cluster.settled().await;
+            cluster.nodes[0].write("old").await;
+            cluster.kill_all().await;
+
+            for node in &cluster.nodes[..2] {
+                node.wipe();
+                node.start().await;
+            }
+            sleep(60 * SECOND).await;
+            cluster.nodes[0].advice(&format!("{} has not confirmed that it is empty", cluster.nodes[2].url())).await;
+
+            cluster.nodes[2].start().await;
+            for node in &cluster.nodes[..2] {
+                node.advice("counts it as the member").await;
+                assert_eq!(node.get("/api/doc?db=shop&col=orders&id=old").await.status, 503);
+            }
+        });
+    }
+}
+
+#[test]
 fn a_second_cluster_does_not_stop_the_original() {
     simulate(async |world| {
-        let cluster = Cluster::of_peers(&world, 2, json!({}));
+        let cluster = Cluster::unstarted(&world, 2, json!({}));
+        cluster.nodes[1].configure("Peers", cluster.urls());
         cluster.nodes[0].configure("Bootstrap", true);
         cluster.nodes[0].start().await;
         cluster.nodes[0].write("old").await;

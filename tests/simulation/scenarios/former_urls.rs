@@ -4,19 +4,16 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::copies::{STAGED, is_fenced, is_registered, is_unharmed, rejects_writes};
-use super::harness::{Cluster, Node, SECOND, Writers, send, simulate};
+use super::harness::{Cluster, Node, SECOND, Writers, simulate};
 use crate::network::LinkFault;
 use crate::world::World;
 
 const OUTDATED: &str = "from before the member's move";
 
-async fn founders(world: &World, manual_moves: u64) -> Cluster {
+async fn founders(world: &World) -> Cluster {
     let cluster = Cluster::of_peers(world, 3, json!({ "BootstrapExpect": 3 }));
     cluster.start_all().await;
     cluster.settled().await;
-
-    let settings = cluster.nodes[0].request("PUT", "/api/cluster/settings");
-    send(settings.json(&json!({ "manualMoves": manual_moves }))).await.unwrap().ok();
     cluster
 }
 
@@ -73,9 +70,9 @@ async fn is_not_accepted(cluster: &Cluster, old: &Node) {
 
 #[test]
 fn an_old_machine_does_not_displace_its_stopped_successor() {
-    for (manual_moves, has_clients) in [(0, false), (0, true), (1, false), (1, true)] {
+    for has_clients in [false, true] {
         simulate(async move |world| {
-            let mut cluster = founders(&world, manual_moves).await;
+            let mut cluster = founders(&world).await;
             let writers = has_clients.then(|| Writers::start(&cluster));
             let old = move_to_new_machine(&mut cluster, 2, writers.as_ref()).await;
             is_not_accepted(&cluster, &old).await;
@@ -90,24 +87,22 @@ fn an_old_machine_does_not_displace_its_stopped_successor() {
 
 #[test]
 fn an_old_directory_is_not_accepted_at_a_third_url() {
-    for manual_moves in [0, 1] {
-        simulate(async move |world| {
-            let mut cluster = founders(&world, manual_moves).await;
-            let old = move_to_new_machine(&mut cluster, 2, None).await;
-            old.move_port();
-            is_not_accepted(&cluster, &old).await;
+    simulate(async |world| {
+        let mut cluster = founders(&world).await;
+        let old = move_to_new_machine(&mut cluster, 2, None).await;
+        old.move_port();
+        is_not_accepted(&cluster, &old).await;
 
-            cluster.nodes[2].start().await;
-            is_fenced(&old).await;
-            is_unharmed(&cluster, Writers::start(&cluster)).await;
-        });
-    }
+        cluster.nodes[2].start().await;
+        is_fenced(&old).await;
+        is_unharmed(&cluster, Writers::start(&cluster)).await;
+    });
 }
 
 #[test]
 fn a_directory_from_between_two_moves_is_not_accepted_at_a_url_in_peers() {
     simulate(async |world| {
-        let mut cluster = founders(&world, 1).await;
+        let mut cluster = founders(&world).await;
         let first = move_to_new_machine(&mut cluster, 2, None).await;
         let second = move_to_new_machine(&mut cluster, 2, None).await;
         first.machine.disk().restore(&second.machine.disk().image());
@@ -118,7 +113,7 @@ fn a_directory_from_between_two_moves_is_not_accepted_at_a_url_in_peers() {
 #[test]
 fn a_directory_that_stopped_right_after_its_move_is_outdated_by_the_next_one() {
     simulate(async |world| {
-        let mut cluster = founders(&world, 1).await;
+        let mut cluster = founders(&world).await;
         let successor = Node::new(&world, "node3", &json!({ "Peers": cluster.urls() }));
         move_to(&mut cluster, 2, successor).await;
         cluster.nodes[0].change_membership("register", &cluster.nodes[2]).await;
@@ -132,7 +127,7 @@ fn a_directory_that_stopped_right_after_its_move_is_outdated_by_the_next_one() {
 #[test]
 fn an_old_machine_is_stopped_by_its_url() {
     simulate(async |world| {
-        let mut cluster = founders(&world, 0).await;
+        let mut cluster = founders(&world).await;
         let old = move_to_new_machine(&mut cluster, 2, None).await;
         is_not_accepted(&cluster, &old).await;
 
@@ -150,7 +145,7 @@ fn an_old_machine_is_stopped_by_its_url() {
 #[test]
 fn a_current_directory_that_has_missed_its_own_move_moves_on() {
     simulate(async |world| {
-        let cluster = founders(&world, 0).await;
+        let cluster = founders(&world).await;
         let mover = &cluster.nodes[2];
         mover.machine.stop().await;
         mover.move_port();
@@ -170,10 +165,10 @@ fn a_current_directory_that_has_missed_its_own_move_moves_on() {
 #[test]
 fn a_current_directory_moves_back_and_outdates_the_one_that_it_leaves() {
     simulate(async |world| {
-        let mut cluster = founders(&world, 1).await;
+        let mut cluster = founders(&world).await;
         let first = move_to_new_machine(&mut cluster, 2, None).await;
 
-        // `Peers` confirms this move.
+        // The other two register this move.
         let second = move_to(&mut cluster, 2, first).await;
         wait_for_move(&cluster, 2).await;
         cluster.nodes[0].write("kept").await;
@@ -192,7 +187,7 @@ fn a_current_directory_moves_back_and_outdates_the_one_that_it_leaves() {
 fn the_old_machines_of_two_successive_moves_are_fenced() {
     for (is_confirmed, has_clients) in [(false, false), (false, true), (true, false), (true, true)] {
         simulate(async move |world| {
-            let mut cluster = founders(&world, 0).await;
+            let mut cluster = founders(&world).await;
             let writers = has_clients.then(|| Writers::start(&cluster));
             let first = move_to_new_machine(&mut cluster, 0, writers.as_ref()).await;
             let second = move_to_new_machine(&mut cluster, 1, writers.as_ref()).await;

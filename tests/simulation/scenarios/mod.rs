@@ -27,6 +27,7 @@ mod reservations;
 mod skipping_reads;
 mod slow_setup;
 mod snapshots;
+mod stale_copies;
 mod stale_names;
 mod stale_reads;
 mod waiting_moves;

@@ -4,7 +4,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::copies::is_registered;
-use super::harness::{Cluster, Node, SECOND, Writers, send, simulate};
+use super::harness::{Cluster, Node, SECOND, Writers, simulate};
 use crate::network::LinkFault;
 
 /// Checks each way in which `node` explains the wait of `mover`.
@@ -14,7 +14,8 @@ async fn explains_wait(node: &Node, mover: &Node) {
     assert!(next.contains(&register), "{next}");
 
     let diagnosis = node.get("/api/cluster/doctor").await.body;
-    assert!(diagnosis.contains("s more"), "{diagnosis}");
+    let has_majority = node.get("/api/cluster").await.ok()["quorum"]["voters"] != 2;
+    assert!(diagnosis.contains(if has_majority { "s more" } else { "waits for an operator" }), "{diagnosis}");
     for wrong in ["recover", "unreachable", "deregister", "systemctl", "unable to call"] {
         assert!(!diagnosis.contains(wrong), "{}: {diagnosis}", node.id);
     }
@@ -81,59 +82,63 @@ fn the_wait_is_explained_although_the_old_machine_is_silent() {
 
 #[test]
 fn a_waiting_member_is_stopped_and_removed_by_its_new_url() {
-    simulate(async |world| {
-        let cluster = Cluster::start(&world, 3).await;
-        let [leader, follower, mover] = &cluster.nodes[..] else { unreachable!() };
-        send(leader.request("PUT", "/api/cluster/settings").json(&json!({ "manualMoves": 1 }))).await.unwrap().ok();
-        let registered = mover.url();
-        mover.kill().await;
-        mover.move_port();
+    for by_name in [false, true] {
+        simulate(async move |world| {
+            let cluster = Cluster::start(&world, 3).await;
+            let [leader, follower, mover] = &cluster.nodes[..] else { unreachable!() };
+            sleep(2 * SECOND).await;
+            let registered = mover.url();
+            mover.kill().await;
+            mover.move_port();
 
-        for target in [json!({ "url": mover.url() }), json!({ "node": mover.id })] {
             mover.start().await;
             sleep(3 * SECOND).await;
+            let target = if by_name { json!({ "node": mover.id }) } else { json!({ "url": mover.url() }) };
             assert_eq!(follower.post("/api/cluster/stop", &target).await.ok()["status"], "stop_sent");
             mover.ends_well().await;
 
-            // Only a stop by name concerns the member, which the autopilot then does not replace.
+            // Only a stop by name concerns the member, which the autopilot then does not replace. The node may be a copy,
+            // so neither confirms its move.
             let member = leader.get("/api/doc?db=_system&col=_clusternodes&id=node3").await.ok();
-            assert_eq!(member["placement"]["stopped"] == true, target["node"] == mover.id, "{member}");
-        }
+            assert_eq!(member["placement"]["stopped"] == true, by_name, "{member}");
+            assert_eq!(member["url"], registered);
 
-        // The node may be a copy, so a stop does not confirm its move.
-        let member = leader.get("/api/doc?db=_system&col=_clusternodes&id=node3").await.ok();
-        assert_eq!(member["url"], registered);
-
-        mover.start().await;
-        sleep(3 * SECOND).await;
-        follower.post("/api/cluster/deregister", json!({ "url": mover.url() })).await.ok();
-        mover.advice("was removed").await;
-    });
+            mover.start().await;
+            sleep(2 * SECOND).await;
+            follower.post("/api/cluster/deregister", json!({ "url": mover.url() })).await.ok();
+            mover.advice("was removed").await;
+        });
+    }
 }
 
 #[test]
-fn without_a_leader_the_advice_includes_peers_which_ends_the_wait() {
-    simulate(async |world| {
-        let cluster = Cluster::start(&world, 3).await;
-        let [lost, survivor, mover] = &cluster.nodes[..] else { unreachable!() };
-        send(lost.request("PUT", "/api/cluster/settings").json(&json!({ "manualMoves": 1 }))).await.unwrap().ok();
-        sleep(5 * SECOND).await;
-        cluster.kill_all().await;
-        mover.move_port();
-        survivor.start().await;
-        mover.start().await;
+fn without_a_majority_only_a_registration_or_the_return_of_a_voter_ends_the_wait() {
+    for returns in [false, true] {
+        simulate(async move |world| {
+            let cluster = Cluster::start(&world, 3).await;
+            let [absent, survivor, mover] = &cluster.nodes[..] else { unreachable!() };
+            sleep(5 * SECOND).await;
+            cluster.kill_all().await;
+            mover.move_port();
+            survivor.start().await;
+            mover.start().await;
+            sleep(60 * SECOND).await;
 
-        for node in [survivor, mover] {
-            let next = node.advice("manualMoves").await;
-            assert!(next.contains(&format!("add {} to Peers", mover.url())), "{next}");
-        }
-        let rejected = mover.post("/api/doc?db=shop&col=orders&timeout=2", "{}").await;
-        assert!(rejected.status == 503 && rejected.body.contains("waits to be accepted"), "{}", rejected.body);
+            for node in [survivor, mover] {
+                let next = node.advice("waits for an operator or for a majority").await;
+                assert!(next.contains(&format!("cluster register {}", mover.url())), "{next}");
+            }
+            let rejected = mover.post("/api/doc?db=shop&col=orders&timeout=2", "{}").await;
+            assert!(rejected.status == 503 && rejected.body.contains("waits to be accepted"), "{}", rejected.body);
 
-        survivor.configure("Peers", json!([mover.url()]));
-        survivor.restart().await;
-        mover.write("served").await;
-    });
+            if returns {
+                absent.start().await;
+            } else {
+                survivor.post("/api/cluster/register", json!({ "url": mover.url() })).await.ok();
+            }
+            mover.write("served").await;
+        });
+    }
 }
 
 #[test]

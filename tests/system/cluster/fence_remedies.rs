@@ -68,6 +68,10 @@ async fn a_fenced_copy_becomes_the_member_after_a_second_copy() {
         process::copy(&original.dir().join("data"), &copy.dir().join("data"));
         copy.start().await;
         cluster.nodes.push(copy);
+        // The other of two voters is no majority.
+        if voters == 2 {
+            cluster.register(1).await;
+        }
         is_unharmed(&cluster.nodes).await;
     }
 }

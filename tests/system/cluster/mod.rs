@@ -8,6 +8,7 @@ mod fence_remedies;
 mod formation;
 mod health;
 mod limit_notices;
+mod moves;
 mod network;
 mod partial_failures;
 mod product_example;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::common::{Cluster, Node, run_to_end};
 use crate::recorded::{self, Variables};
@@ -27,13 +27,35 @@ struct Exchange {
     response: Value,
 }
 
+/// Follows the upgrade step for the removed setting `manualMoves` in `docs/operate/upgrade.md`, after checking that a request
+/// which still names it is rejected.
+async fn omit_manual_moves(node: &Node, exchange: &mut Exchange) {
+    const NAME: &str = "manualMoves";
+    if exchange.request != "PUT /api/cluster/settings" {
+        return;
+    }
+    if let Some(settings) = exchange.response.as_object_mut() {
+        settings.shift_remove(NAME);
+    }
+
+    if exchange.body.contains(NAME) {
+        let error = node.put("/api/cluster/settings", &exchange.body).await.error("bad_request");
+        assert!(error.to_string().contains("manualMoves was removed"), "{error}");
+
+        let mut changes: Map<String, Value> = serde_json::from_str(&exchange.body).unwrap();
+        changes.shift_remove(NAME);
+        exchange.body = Value::Object(changes).to_string();
+    }
+}
+
 async fn replay(release: &str) {
     let cluster = Cluster::start(1).await;
     let node = &cluster.nodes[0];
     let mut variables = Variables::new(&node.url());
     let mut differences = Vec::new();
     for line in recorded::lines(release, "requests.ndjson") {
-        let exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
+        let mut exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
+        omit_manual_moves(node, &mut exchange).await;
         let (method, path) = exchange.request.split_once(' ').unwrap();
         let request = node.request(method, path).body(exchange.body);
         let response = node.send(exchange.headers.iter().fold(request, |request, (k, v)| request.header(k, v))).await;

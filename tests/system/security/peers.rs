@@ -314,8 +314,10 @@ async fn what_nodes_refuse_each_other_is_never_the_clients_error() {
     cluster.nodes[0].post("/api/doc?db=shop&col=users", r#"{"n":0}"#).await.ok();
     // Rotate the ports among the nodes, and write before the nodes have found each other again.
     let ports: Vec<u16> = cluster.nodes.iter().map(|node| node.port).collect();
+    let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     cluster.nodes.iter_mut().for_each(Node::kill);
     for (place, node) in cluster.nodes.iter_mut().enumerate() {
+        node.configure("Peers", urls.clone());
         node.port = ports[(place + 1) % 3];
         node.configure("Port", node.port);
     }

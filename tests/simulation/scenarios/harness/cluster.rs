@@ -61,6 +61,13 @@ impl Cluster {
         join_all(self.nodes.iter().map(Node::kill)).await;
     }
 
+    /// Confirms the URL of each running node with every other one, as an operator does for moves without a majority.
+    pub async fn confirm_moves(&self) {
+        let pairs = self.running().flat_map(|via| self.running().map(move |moved| (via, moved)));
+        let others = pairs.filter(|(via, moved)| via.id != moved.id);
+        join_all(others.map(|(via, moved)| via.change_membership("register", moved))).await;
+    }
+
     /// Starts `fault` on the links from the nodes at the positions `from` to those at `to`.
     pub fn impair(&self, from: &[usize], to: &[usize], fault: LinkFault) {
         let host = |position: &usize| self.nodes[*position].machine.name();

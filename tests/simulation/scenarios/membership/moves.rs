@@ -112,6 +112,7 @@ fn of_two_either_may_move() {
             node.kill().await;
             node.move_port();
             node.start().await;
+            story.cluster.confirm_moves().await;
             story.writers.know(&story.cluster);
             story.all_are_found().await;
             story.stands(&["node1 ACTIVE", "node2 ACTIVE"]).await;
@@ -158,6 +159,7 @@ fn two_members_change_places() {
         for id in ["node2", "node3"] {
             story.node(id).start().await;
         }
+        story.cluster.confirm_moves().await;
         story.writers.know(&story.cluster);
         story.all_are_found().await;
         story.stands(&["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE"]).await;
@@ -183,6 +185,21 @@ fn all_are_killed_and_started_again() {
             .await;
             story.stands(&["node1 ACTIVE", "node2 ACTIVE", "node3 ACTIVE"]).await;
         }
+        story.ends().await;
+    });
+}
+
+#[test]
+fn two_moved_members_of_five_are_registered_by_the_other_three() {
+    simulate(async |world| {
+        let story = Story::of(&world, 5).await;
+        for node in &story.cluster.nodes[3..] {
+            node.kill().await;
+            node.move_port();
+            node.start().await;
+        }
+        story.writers.know(&story.cluster);
+        story.all_are_found().await;
         story.ends().await;
     });
 }

@@ -19,6 +19,9 @@ async fn every_node_of_a_second_cluster_stops_serving_on_both_ports() {
     cluster.nodes.iter_mut().for_each(Node::kill);
     cluster.nodes[1..].iter_mut().for_each(Node::wipe);
 
+    // Without `Peers`, the emptied node cannot ask the original.
+    cluster.nodes[1].configure("Peers", json!([]));
+
     // The original never calls the fourth node.
     let mut config = member_config("node4", false);
     (config["ClusterSecret"], config["Peers"]) = (json!(SECRET), json!([cluster.nodes[1].url()]));

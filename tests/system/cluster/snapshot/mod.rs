@@ -354,6 +354,8 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
         cluster.nodes[place].configure("Peers", json!(peers));
         cluster.nodes[place].start().await;
     }
+    cluster.confirm_moves().await;
+    cluster.nodes[2].configure("Peers", json!(peers));
     eventually(2 * LIMIT, "Raft has the leader where it is", async || {
         let asked = |node: &Node| {
             send(node.request("PUT", "/api/doc?db=shop&col=marks&id=x&forward=false&timeout=1").body("{}"))
