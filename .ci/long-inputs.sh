@@ -19,7 +19,7 @@ inputs_of() {
     local unit_tests=(jettra-server/{tests,proptest-regressions} fuzz/seeds packaging/jettra.env)
 
     # The optimized server, and each suite with the files that it includes.
-    local server=(tests/{build,run,curl} jettra-server/examples/next_level.rs)
+    local server=(tests/{build,run,curl} jettra-server/examples/{next_level,fatal_entries}.rs)
     local python=("${server[@]}" tests/common/launcher.py)
     local rust=("${server[@]}" 'tests/common/*.rs')
     local simulation=("${server[@]}" tests/{simulation,workload} tests/common/{http,wait}.rs)

@@ -80,6 +80,9 @@ pub use jettra_client as client;
 
 pub use self::cli::run as program;
 pub use self::node::{Node, NodeBuilder, NodeError};
+#[cfg(debug_assertions)]
+#[doc(hidden)]
+pub use self::state::set_apply_hook;
 pub use self::sys::checksummed as sealed;
 
 /// The interfaces through which a node uses its machine. They serve the project's simulator and are not part of the stable

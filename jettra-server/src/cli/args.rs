@@ -11,6 +11,7 @@ use crate::config::{Flags, KEYS, Key, Kind};
 use crate::offline::recover::backup::{BackupTask, RestoreArgs};
 use crate::offline::recover::{CloneArgs, RecoverArgs};
 use crate::offline::repair::RepairArgs;
+use crate::offline::replay::worker::{self, WorkerArgs};
 use crate::offline::salvage::SalvageArgs;
 use crate::tls::certs::CertsArgs;
 
@@ -63,10 +64,13 @@ pub enum Task {
     },
     /// Print the manual page
     Man,
-    /// Recover a cluster that has permanently lost its majority
+    /// Recover a cluster that has permanently lost its majority, or whose nodes all die on one log entry
     Recover(RecoverArgs),
     /// Turn a copy of a data directory into an independent single-node cluster without a backup schedule
     Clone(CloneArgs),
+    /// Apply a log for recover, clone or salvage
+    #[command(name = worker::COMMAND, hide = true)]
+    ReplayWorker(WorkerArgs),
 }
 
 /// The arguments of `run`.

@@ -14,7 +14,7 @@ use crate::cli::reload::Reloader;
 use crate::cli::{demo, import_legacy, telemetry};
 use crate::cluster::identity;
 use crate::config::{Config, ConfigError, Loaded};
-use crate::offline::{recover, repair, salvage};
+use crate::offline::{recover, repair, replay, salvage};
 use crate::raft::SystemBackend;
 use crate::sys::environment::Environment;
 use crate::sys::signals::Signals;
@@ -59,6 +59,7 @@ pub fn main() -> ExitCode {
         Task::Salvage(args) => salvage::run(&args),
         Task::Recover(args) => recover::run(&args),
         Task::Clone(args) => recover::run_clone(&args),
+        Task::ReplayWorker(args) => replay::worker::run(args),
         Task::ImportOld(args) => on_runtime(import_legacy::run(args)).unwrap_or_else(|failed| failed),
         Task::Backup(task) => recover::backup::run(&task),
         Task::Completions { shell } => {

@@ -6,4 +6,5 @@ mod data_dir;
 mod quarantine;
 pub mod recover;
 pub mod repair;
+pub mod replay;
 pub mod salvage;

@@ -16,7 +16,9 @@ use crate::cluster::addresses::{self, Addresses};
 use crate::cluster::identity::{self, Identity};
 use crate::offline::data_dir::DataDir;
 use crate::offline::recover::RESTORE_ADVICE;
-use crate::raft::{LogStore, StateStore, Survey, mark_is_whole, mark_path, offline, state_engine, state_in_use};
+use crate::raft::{
+    LogStore, StateStore, Survey, Suspect, mark_is_whole, mark_path, offline, state_engine, state_in_use,
+};
 use crate::storage::{self, EngineKind, Options};
 use crate::sys::checksummed;
 use crate::sys::environment::{Disk, Environment, SystemDisk};
@@ -30,7 +32,8 @@ pub struct RepairArgs {
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
     /// Set the state aside even if it is intact, so that the node rebuilds or fetches it; use this if the member's
-    /// data differs from that of the other members
+    /// data differs from that of the other members. A node that has died on a log entry keeps its state until it has
+    /// fetched one that includes the entry
     #[arg(long)]
     pub refetch: bool,
 }
@@ -186,10 +189,20 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     let state = of("state");
     let is_kept = !report.promises_are_lost;
     let first = survey.first_index();
+    let suspect = Suspect::of(&log, &SystemDisk).filter(|suspect| is_kept && suspect.index >= first);
+    if let Some(Suspect { index, .. }) = suspect {
+        let steps = fatal::fatal_entry_steps(dir.path(), who.other.is_some());
+        crate::sys::stdio::say!("this node ended while it applied log entry {index}. {steps}");
+    }
+
     if refetch && !(is_kept && who.other.is_some()) {
         report
             .left
             .push("the state was not set aside: --refetch requires an intact log and another known member".to_owned());
+    } else if refetch && let Some(suspect) = suspect {
+        // Without a state, the node would rebuild one from its log, and a recovery would have nothing to begin with.
+        suspect.request_fetch(&log, &SystemDisk).map_err(|e| format!("failed to request the fetch: {e}"))?;
+        report.whole("state", format!("kept until the next start has fetched one with log entry {}", suspect.index));
     } else if refetch && state.is_dir() {
         report.whole("state", "not checked");
         set_aside(&mut report, dir, first, &who)?;

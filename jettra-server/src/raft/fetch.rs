@@ -10,7 +10,7 @@ use futures_util::Stream;
 
 use super::consensus::Consensus;
 use super::log::{LogId, LogStore, Position, Vote};
-use super::machine::apply_entries;
+use super::machine::apply_entry;
 use super::position::log_id;
 use super::snapshot::{Reader, Writer};
 use super::snapshot_producer::{self, Producer};
@@ -23,7 +23,7 @@ use crate::sys::task;
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Bytes of entries that [`rebuild`] applies in one batch.
+/// Bytes of entries that [`rebuild`] reads at once.
 const REPLAY_BYTES: usize = 1 << 20;
 
 /// The pinned state as a stream of sealed chunks, for the member with Raft id `to`.
@@ -74,7 +74,8 @@ where
     swapped.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
 }
 
-/// Applies the committed entries of a log that was never purged to a new store, verifies it and installs it.
+/// Applies the committed entries of a log that was never purged to a new store, verifies it and installs it. It stops before
+/// an entry on which an earlier process has died, so that the node can still avoid that one.
 ///
 /// # Errors
 /// I/O errors, and corruption of the log or the new store. The state in use is then untouched.
@@ -89,6 +90,7 @@ pub async fn rebuild(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fata
 
     // A leader may still replace the entries after the last commit record.
     let end = log.committed().map_or(0, |id| id.index + 1);
+    let end = log.trace().and_then(|trace| trace.suspect()).map_or(end, |suspect| end.min(suspect.index));
     let mut next = 0;
     while next < end {
         let entries = log.read(next, end, REPLAY_BYTES).await;
@@ -99,8 +101,9 @@ pub async fn rebuild(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fata
         next += entries.len() as u64;
 
         let state = state.clone();
-        let batch: Vec<_> = entries.into_iter().map(|entry| (entry, None)).collect();
-        write(store, move |_| apply_entries(&state, &batch)).await?;
+        let trace = log.trace().cloned();
+        write(store, move |_| entries.into_iter().try_for_each(|entry| apply_entry(&state, entry, trace.as_deref())))
+            .await?;
     }
 
     write(store, move |store| {

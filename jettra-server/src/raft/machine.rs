@@ -20,11 +20,13 @@ use tokio::time::Instant;
 use super::log::{Entry, LogId, LogStore, Member, json};
 use super::position::{log_id, position};
 use super::store::{Fresh, StateStore};
+use super::trace::Trace;
 use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
 use super::{deferred, leaderships, prefetch};
 use crate::document::NodeName;
 use crate::planted::inject;
 use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, State, UNMETERED_STEPS};
+use crate::sys::blocking::off_runtime;
 use crate::sys::environment::Blocking;
 use crate::sys::supervise::panic_text;
 
@@ -127,6 +129,8 @@ impl Machine {
     async fn apply_batch(&mut self, batch: Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>) -> io::Result<()> {
         let Some(last) = batch.last().map(|(entry, _)| entry.log_id) else { return Ok(()) };
         self.store.set_applying_index(last.index);
+        let first = batch[0].0.log_id.index;
+        let trace = self.log.as_ref().and_then(LogStore::trace).filter(|trace| trace.covers(first)).cloned();
 
         let bytes: usize = batch.iter().map(|(entry, _)| size(entry)).sum();
         let started = Instant::now();
@@ -139,13 +143,17 @@ impl Machine {
         let cold_reads = state.store().cold_reads();
         let cold_before = cold_reads.count();
         let is_cold = self.was_cold || cold_reads.are_likely();
-        if is_cold {
+        // A prefetch decodes the whole batch, so the trace can blame only its first entry. The next start finds the right one.
+        if is_cold && trace.as_ref().is_none_or(|trace| trace.suspect().is_none()) {
+            if let Some(trace) = &trace {
+                off_runtime(|| trace.enter(first));
+            }
             let commands = batch.iter().filter_map(|(entry, _)| command(entry)).collect();
             prefetch::warm(&state, commands, blocking).boxed().await;
         }
 
         // A small batch runs on this thread, because applying it takes less time than waking another thread.
-        let is_inline = bytes <= MAX_INLINE_BYTES && !is_cold && !state.may_delay_writes();
+        let is_inline = bytes <= MAX_INLINE_BYTES && !is_cold && trace.is_none() && !state.may_delay_writes();
         let work = ApplyBatch {
             state: state.clone(),
             is_limited: is_inline || (bytes <= MAX_INLINE_BYTES && batch.len() > 1),
@@ -153,6 +161,7 @@ impl Machine {
             applied: self.applied.clone(),
             blocking: blocking.clone(),
             is_inline,
+            trace,
             #[cfg(test)]
             dies: self.dies,
         };
@@ -167,7 +176,8 @@ impl Machine {
             } else {
                 blocking.spawn(move || work.run()).await.map_err(|e| e.to_string())
             };
-            next = applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
+            let applied = applied.unwrap_or_else(|panic| Err(Halt::Misuse { what: panic }));
+            next = applied.map_err(|halt| self.store.ending(halt))?;
         }
 
         self.was_cold = cold_reads.count() - cold_before >= MIN_COLD_WAITS;
@@ -187,6 +197,8 @@ struct ApplyBatch {
     is_inline: bool,
     /// Whether the next run ends before an expensive entry, so that the cheap ones do not wait for it.
     is_limited: bool,
+    /// Set if each entry is noted before it is applied.
+    trace: Option<Arc<Trace>>,
     #[cfg(test)]
     dies: bool,
 }
@@ -218,18 +230,32 @@ impl ApplyBatch {
     fn apply_run(&mut self) -> Result<(), Halt> {
         let started = Instant::now();
         let mut staged_after = Vec::with_capacity(self.batch.len());
+        let enter = |position: usize| {
+            if let (Some(trace), Some((entry, _))) = (&self.trace, self.batch.get(position)) {
+                trace.enter(entry.log_id.index);
+            }
+        };
         let mut continues = || {
             let elapsed = started.elapsed();
             staged_after.push(elapsed);
-            elapsed < MAX_RUN_TIME
+            let continues = elapsed < MAX_RUN_TIME;
+            if continues {
+                enter(staged_after.len());
+            }
+            continues
         };
 
         let is_limited = std::mem::take(&mut self.is_limited);
         debug_assert!(is_limited || !self.is_inline);
         let allowance = if is_limited { MAX_INLINE_STEPS } else { u64::MAX };
+        enter(0);
         let outcomes = apply_with(&self.batch, |entries| {
             self.state.apply_while(entries, allowance, !self.is_inline, &mut continues)
-        })?;
+        });
+        if let Some(trace) = &self.trace {
+            trace.leave(&outcomes, self.state.applied().index);
+        }
+        let outcomes = outcomes?;
         debug_assert_eq!(outcomes.len(), staged_after.len());
 
         let Some(staged) = staged_after.last() else { return Ok(()) };
@@ -274,14 +300,33 @@ fn size(entry: &Entry) -> usize {
     }
 }
 
-pub(super) fn apply_entries(
+/// Applies one entry outside Raft. Blocks.
+pub(super) fn apply_entry(state: &State, entry: Entry, trace: Option<&Trace>) -> Result<(), Halt> {
+    traced(state, entry.log_id.index, trace, || {
+        apply_with(&[(entry, None)], |entries| state.apply_within(entries, u64::MAX))
+    })
+}
+
+/// Records an entry as failed instead of applying it. Its retries get an error only if it `may_decode` the command. Blocks.
+pub(super) fn skip_entry(state: &State, entry: &Entry, may_decode: bool, trace: Option<&Trace>) -> Result<(), Halt> {
+    let index = entry.log_id.index;
+    let command = command(entry).filter(|_| may_decode);
+    let skipped = LogEntry { index, position: &position(entry.log_id), payload: Payload::Skipped(command.as_ref()) };
+    traced(state, index, trace, || state.apply_within(&[skipped], u64::MAX))
+}
+
+/// Runs `apply` for the entry at `index`, and notes that in the trace.
+fn traced(
     state: &State,
-    mut batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
+    index: u64,
+    trace: Option<&Trace>,
+    apply: impl FnOnce() -> Result<Vec<Outcome>, Halt>,
 ) -> Result<(), Halt> {
-    while !batch.is_empty() {
-        batch = &batch[apply_with(batch, |entries| state.apply_within(entries, u64::MAX))?.len()..];
-    }
-    Ok(())
+    let Some(trace) = trace else { return apply().map(drop) };
+    trace.enter(index);
+    let result = apply();
+    trace.leave(&result, state.applied().index);
+    result.map(drop)
 }
 
 /// Converts the entries for `apply`, which applies a prefix of them.

@@ -34,7 +34,7 @@
 //! - `snapshot`, `transfers`: the format and the accounting of snapshots
 //! - `snapshot_producer`, `snapshot_sender`, `snapshot_receiver`: the stages of their transfer
 //! - `retention`: how much of the log is kept
-//! - [`fetch`]: replaces a corrupt or lost state
+//! - [`fetch`]: replaces a corrupt or lost state; `trace`: finds the entry on which the process dies
 //! - `leaderships`, `history`, `lineage`: the id of each term, the comparison of logs by these ids, and its use
 //! - `voting`: a voter's side of elections; `cold_start`: the first election after all nodes have started
 //! - `contact`, `candidates`, `succession`, `lease`: leader contact, tie-breaking, fast failover and read leases
@@ -79,6 +79,7 @@ mod store;
 mod succession;
 #[cfg(test)]
 mod suite;
+mod trace;
 mod transfers;
 mod types;
 mod unapplied;
@@ -98,5 +99,6 @@ pub use state_dir::{
 };
 pub use store::StateStore;
 pub use succession::refuses;
+pub use trace::{Suspect, Trace, trace_path};
 pub use unapplied::Verdict;
 pub use wire::Envelope;

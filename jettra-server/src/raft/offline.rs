@@ -7,15 +7,19 @@ use bytes::Bytes;
 use openraft::{EntryPayload, Membership};
 
 use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from, is_leadership, json};
-use super::machine::{apply_entries, members};
+use super::machine::{apply_entry, members, skip_entry};
 use super::position::{log_id, position};
+use super::trace::Trace;
 use super::types::StoredMembership;
 use crate::state::State;
 
-/// The maximum number of entries applied in one batch.
-const BATCH_ENTRIES: usize = 256;
-/// The approximate size limit of one batch.
-const BATCH_BYTES: usize = 1 << 20;
+/// The entries that a replay records as failed instead of applying them, by index.
+#[derive(Debug, Default)]
+pub(crate) struct Skips {
+    pub entries: BTreeSet<u64>,
+    /// Those of them that are not even decoded.
+    pub undecoded: BTreeSet<u64>,
+}
 
 /// Applies all readable entries of the log in `dir` that `state` lacks, committed or not, and returns their number. The
 /// entries are loaded into memory, which takes up to about `LogRetainBytes`.
@@ -23,24 +27,27 @@ const BATCH_BYTES: usize = 1 << 20;
 /// # Errors
 /// I/O errors; an entry cannot be applied; the log has a gap after the state's last entry.
 pub fn replay(state: &State, dir: &Path) -> Result<u64, String> {
+    replay_traced(state, dir, None, &Skips::default())
+}
+
+/// Like [`replay`], but notes each entry in `trace`, and skips some.
+pub(crate) fn replay_traced(state: &State, dir: &Path, trace: Option<&Trace>, skips: &Skips) -> Result<u64, String> {
     let first = state.applied().index.map_or(0, |index| index + 1);
     let entries = entries_from(dir, first).map_err(|e| format!("{} cannot be read: {e}", dir.display()))?;
     let count = entries.len() as u64;
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+
     for (expected, (index, entry)) in (first..).zip(entries) {
         if index != expected {
             return Err(format!("the log in {} has no entry {expected}, which the state needs next", dir.display()));
         }
-        if let EntryPayload::Normal(command) = &entry.payload {
-            bytes += command.0.len();
-        }
-        batch.push((entry, None));
-        if batch.len() >= BATCH_ENTRIES || bytes >= BATCH_BYTES {
-            apply_entries(state, &std::mem::take(&mut batch)).map_err(|e| e.to_string())?;
-            bytes = 0;
+        if skips.entries.contains(&index) {
+            skip_entry(state, &entry, !skips.undecoded.contains(&index), trace).map_err(|e| e.to_string())?;
+            // Further fatal entries are likely, and the next attempt can then begin here.
+            state.durable_point().map_err(|e| e.to_string())?;
+        } else {
+            apply_entry(state, entry, trace).map_err(|e| e.to_string())?;
         }
     }
-    apply_entries(state, &batch).map_err(|e| e.to_string())?;
     Ok(count)
 }
 

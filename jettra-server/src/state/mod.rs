@@ -68,6 +68,8 @@ mod vectors;
 mod versions;
 mod view;
 
+#[cfg(debug_assertions)]
+pub use apply::set_apply_hook;
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::ErasureStep;
 pub use command::{

@@ -164,6 +164,21 @@ pub fn salvage_steps(data_dir: &Path) -> String {
     )
 }
 
+/// The remedies for a log entry during which the node on `data_dir` has died. `has_peers` says whether there are other members.
+pub fn fatal_entry_steps(data_dir: &Path, has_peers: bool) -> String {
+    let steps = if has_peers {
+        "If it keeps dying there, keep starting it: it fetches the state of any running member that has applied the \
+         entry. If no member has, stop all of them and plan a recovery, adding their data directories to this command"
+    } else {
+        "If it keeps dying there, stop it and plan a recovery, which keeps every write that can be applied"
+    };
+    format!(
+        "If the node was killed from outside or lost power, no action is needed. See \"A log entry stops the nodes\" in \
+         docs/operate/runbook.md. {steps}: `jettra-server recover --plan {}`",
+        shell_word(&data_dir.display().to_string())
+    )
+}
+
 /// Quotes `text`, if necessary, so that a POSIX shell reads it as one word.
 pub fn shell_word(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-:".contains(c);

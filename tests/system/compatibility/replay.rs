@@ -27,7 +27,7 @@ struct Exchange {
     response: Value,
 }
 
-/// Follows the upgrade step for the removed setting `manualMoves` in `docs/operate/upgrade.md`, after checking that a request
+/// Follows the upgrade step for the removed setting `manualMoves` in `CHANGELOG.md`, after checking that a request
 /// which still names it is rejected.
 async fn omit_manual_moves(node: &Node, exchange: &mut Exchange) {
     const NAME: &str = "manualMoves";

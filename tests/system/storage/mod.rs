@@ -19,6 +19,7 @@ mod disk_space;
 mod encryption;
 mod erase_documents;
 mod failing_tasks;
+mod fatal_entries;
 mod garbage;
 mod history;
 mod past_definitions;

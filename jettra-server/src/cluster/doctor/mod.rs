@@ -203,7 +203,7 @@ impl Doctor {
             return match local.lifecycle.repair() {
                 Some(Repair::Corruption) => NodePhase::Repairs,
                 Some(Repair::OversizedEntry) => NodePhase::SkipsEntry,
-                None => NodePhase::Starts,
+                Some(Repair::FatalEntry { .. }) | None => NodePhase::Starts,
             };
         }
 

@@ -13,7 +13,7 @@ const LOCATION_PREFIX: &str = "DataDir/";
 /// The directories that a working member has replaced with sound data, and the work of interrupted offline commands.
 const OBSOLETE: [&str; 4] = [retired::PREFIX, "state.damaged-", "recovering", ".restoring"];
 /// The directories that may be the only record of writes that a recovery or a salvage has lost.
-const IRREPLACEABLE: [&str; 2] = ["before-recovery-", "salvage"];
+const IRREPLACEABLE: [&str; 3] = ["before-recovery-", "salvage", "skipped"];
 /// Bounds the size of a member's report.
 const MAX_NAMED: usize = 32;
 

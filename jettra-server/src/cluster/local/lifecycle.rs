@@ -31,6 +31,8 @@ pub enum Repair {
     Corruption,
     /// The state is intact, but the node lacks the memory to apply the next entry.
     OversizedEntry,
+    /// The state is intact, but the process keeps dying on the entry at `index`.
+    FatalEntry { index: u64 },
 }
 
 /// Coordinates the last upload of the continuous backup with a graceful stop.

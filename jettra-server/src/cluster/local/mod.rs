@@ -5,7 +5,7 @@
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `leftovers`: the copies of data that repairs and recoveries leave behind
-//! - `oversized`: gets past an entry for which this node lacks the memory
+//! - `oversized`: gets past an entry for which this node lacks the memory; `fatal_entry`: past one that kills it
 //! - `liveness`: which other members are known to be down
 //! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
@@ -26,6 +26,7 @@ pub mod copies;
 pub mod data_dir;
 pub mod disk_guard;
 pub mod disk_pressure;
+pub mod fatal_entry;
 pub mod founding;
 pub mod garbage_monitor;
 pub mod identity;

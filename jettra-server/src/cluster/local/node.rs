@@ -171,6 +171,7 @@ impl LocalNode {
                     Some(Repair::OversizedEntry) => {
                         "this node lacks the memory for a log entry, and is fetching a state that includes it: use another node"
                     }
+                    Some(Repair::FatalEntry { index }) => return dies_on(index),
                     None => "this node is starting: try again in a moment",
                 });
             }
@@ -321,4 +322,11 @@ fn is_corrupt(consensus: &Consensus) -> bool {
 
 fn corrupt() -> Error {
     Error::unavailable("this node has found corruption in its copy of the data: use another node, or try again")
+}
+
+fn dies_on(index: u64) -> Error {
+    Error::unavailable(format!(
+        "this node keeps dying on log entry {index}, and is looking for a state that includes it: use another node; \
+         its log has the remedy"
+    ))
 }

@@ -19,7 +19,7 @@ use crate::raft::StateStore;
 use crate::sys::fatal::FatalError;
 
 /// How long a start looks for a member that has applied the entry. A transfer that has begun may take longer.
-const SEARCH_TIME: Duration = Duration::from_secs(10);
+pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
 
 /// The content of `oversized.json`.
 #[derive(Serialize, Deserialize)]

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::node::LocalNode;
-use super::oversized;
 use super::repair::{blocking, fetch_state, replace_state};
+use super::{fatal_entry, oversized};
 use crate::raft::{LogStore, StateStore, fetch, mark_path};
 use crate::state::Halt;
 use crate::sys::environment::Disk;
@@ -39,6 +39,7 @@ pub async fn open_log(local: &LocalNode) -> Result<LogStore, FatalError> {
         if log.is_pristine() && has_promised {
             return Err(FatalError::new(Kind::Damage, log_is_lost(&options.data_dir)));
         }
+        log.open_trace();
         Ok(log)
     })
     .await
@@ -99,6 +100,7 @@ pub async fn open_state(
     }
 
     oversized::skip(local, membership, &store, &others).await?;
+    fatal_entry::avoid(local, membership, log, &store, &others).await?;
 
     // A fetched state may contain entries of a term that is later than this node's vote.
     if store.has_arrived() {

@@ -2,7 +2,8 @@
 //!
 //! **Preserved.** Every entry of the directory's log is applied, even if it is not known to be committed: a lost node may
 //! have acknowledged it to a client, and no other leader can overwrite it any more. Users, settings, previous versions and
-//! the stored outcomes of idempotent requests remain.
+//! the stored outcomes of idempotent requests remain. The only exception is an entry that kills `apply`, if the operator
+//! names it.
 //!
 //! **Replaced.** The cluster id changes, so a lost node that returns is rejected. The token key and the generated cluster
 //! secret change, so the credentials on the old members give no access to the new cluster. The membership changes too.
@@ -16,11 +17,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::plan::{Candidate, best, check_quarantine, read_all};
-use super::{RecoverArgs, switch};
+use super::witnesses::{Witness, check_unacknowledged, check_unapplied};
+use super::{CloneArgs, RecoverArgs, switch};
 use crate::cluster::addresses::{self, Address, Addresses};
 use crate::cluster::identity::{Identity, Membership};
 use crate::offline::data_dir::DataDir;
-use crate::offline::quarantine::Override;
+use crate::offline::replay::{Replay, Replayed, SkipArgs};
 use crate::peers::Secret;
 use crate::raft::offline::{self, Beginning};
 use crate::raft::{Member, Position, point_state_to, state_engine};
@@ -37,20 +39,23 @@ const MAX_FIRST_INDEX: u64 = 1 << 47;
 const CACHE_BYTES: usize = 64 << 20;
 
 /// Whether the new cluster succeeds the old one or runs beside it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Purpose {
-    Recovery,
+#[derive(Clone, Copy)]
+enum Purpose<'a> {
+    /// It must keep the writes that these members may have acknowledged.
+    Recovery(&'a [Witness]),
     Clone,
 }
 
-/// Makes the copied directory `dir` an independent cluster.
-pub(super) fn run_clone(dir: &Path, quarantine: Override) -> Result<(), String> {
+/// Makes a copied directory an independent cluster.
+pub(super) fn run_clone(args: &CloneArgs) -> Result<(), String> {
+    let dir = args.dir.as_path();
+
     // The interrupted command may have been a recovery, which keeps the schedule, so its result is cloned too.
     if super::unfinished(dir, &SystemDisk).is_some() {
         switch::finish(&DataDir::take(dir)?).map_err(|e| format!("failed to finish an interrupted run: {e}"))?;
     }
 
-    let copy = read_all(&[dir.to_owned()], quarantine)?.swap_remove(0);
+    let copy = read_all(&[dir.to_owned()], args.quarantine)?.swap_remove(0);
     check_quarantine(&copy, &[])?;
     crate::sys::permissions::directory(copy.dir.path())?;
     if let Some(damage) = copy.damage() {
@@ -60,7 +65,7 @@ pub(super) fn run_clone(dir: &Path, quarantine: Override) -> Result<(), String> 
         ));
     }
 
-    convert(copy, Purpose::Clone)?;
+    convert(copy, Purpose::Clone, &args.skip)?;
     crate::sys::stdio::say!(
         "The new cluster has no backup schedule and no archive. Give it its own AdvertiseUrl, Peers, BackupDir and \
          ClusterSecret, if the configuration sets them."
@@ -92,6 +97,9 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
             best.last().map_or_else(String::new, |at| at.to_string())
         ));
     }
+    let witnesses: Vec<Witness> = candidates.iter().map(Witness::of).collect();
+    args.skip.skip_entry.iter().try_for_each(|index| check_unapplied(&witnesses, *index))?;
+
     let chosen = candidates.swap_remove(0);
     drop(candidates);
     crate::sys::permissions::directory(chosen.dir.path())?;
@@ -108,12 +116,12 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
             ));
         }
     }
-    convert(chosen, Purpose::Recovery)
+    convert(chosen, Purpose::Recovery(&witnesses), &args.skip)
 }
 
 /// Builds the new cluster and puts it in place of the old content.
-fn convert(chosen: Candidate, purpose: Purpose) -> Result<(), String> {
-    make(&chosen, purpose)?;
+fn convert(chosen: Candidate, purpose: Purpose<'_>, consent: &SkipArgs) -> Result<(), String> {
+    make(&chosen, purpose, consent)?;
     let Candidate { dir, state, .. } = chosen;
     drop(state);
     switch::begin(&dir).map_err(|e| format!("failed to start the switch to the recovered data: {e}"))?;
@@ -147,7 +155,7 @@ fn finish_switch(dir: &DataDir) -> Result<(), String> {
 }
 
 /// Builds the new contents of the directory in its staging directory.
-fn make(chosen: &Candidate, purpose: Purpose) -> Result<(), String> {
+fn make(chosen: &Candidate, purpose: Purpose<'_>, consent: &SkipArgs) -> Result<(), String> {
     let workshop = switch::workshop(chosen.dir.path());
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
     if workshop.exists() {
@@ -173,18 +181,26 @@ fn make(chosen: &Candidate, purpose: Purpose) -> Result<(), String> {
         Err(_) => None,
     };
     let is_copy = copy.is_some();
-    let state = match copy {
+    let mut state = match copy {
         Some(state) => state,
         None => State::open(fresh()?).map_err(|e| e.to_string())?,
     };
     if !(is_copy && chosen.contradicts) {
-        offline::replay(&state, &chosen.dir.join("log"))?;
+        let replay = Replay { workshop: &workshop, options, log: &chosen.dir.join("log"), consent };
+        let replayed = replay.run(state, |index| match purpose {
+            Purpose::Recovery(witnesses) => check_unacknowledged(witnesses, index),
+            Purpose::Clone => Ok(()),
+        });
+        state = match replayed? {
+            Replayed { problem: Some(problem), .. } => return Err(problem),
+            Replayed { state, problem: None, .. } => state,
+        };
     }
 
     let doc = state.members().into_iter().find(|doc| doc.raft_id == chosen.membership.raft_id);
     let url = doc.map(|doc| doc.url).unwrap_or_default();
     let identity = chosen.identity.clone();
-    if purpose == Purpose::Clone {
+    if matches!(purpose, Purpose::Clone) {
         state.clear_backup_schedule().map_err(|e| e.to_string())?;
     }
 

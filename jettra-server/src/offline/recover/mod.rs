@@ -8,6 +8,7 @@
 //! - `protection`: the keys with which a restored cluster continues its backups
 //! - `timelines`: shows and removes the clusters in a folder
 //! - `verify`: `jettra-server backup verify`
+//! - `witnesses`: whether an entry that kills `apply` may have been acknowledged
 //! - `switch`: replaces the old contents of the directory with the new, in crash-safe steps
 
 mod apply;
@@ -18,12 +19,14 @@ mod protection;
 mod switch;
 mod timelines;
 mod verify;
+mod witnesses;
 
 use std::path::PathBuf;
 
 use clap::Args;
 
 use super::quarantine::Override;
+use super::replay::SkipArgs;
 
 pub use apply::{NewCluster, begin_in, behind};
 pub use switch::unfinished;
@@ -51,6 +54,8 @@ pub struct RecoverArgs {
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
     #[command(flatten)]
+    pub skip: SkipArgs,
+    #[command(flatten)]
     pub quarantine: Override,
 }
 
@@ -61,17 +66,20 @@ pub struct CloneArgs {
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
     #[command(flatten)]
+    pub skip: SkipArgs,
+    #[command(flatten)]
     pub quarantine: Override,
 }
 
 /// Makes a copy independent. Returns the program's exit code, like [`run`].
 pub fn run_clone(args: &CloneArgs) -> u8 {
-    exit_code(apply::run_clone(&args.dir, args.quarantine))
+    exit_code(apply::run_clone(args))
 }
 
 /// Prints the recovery plan, or applies it. Returns the program's exit code: 0, or 2 after printing an error.
 pub fn run(args: &RecoverArgs) -> u8 {
     exit_code(match &args.apply {
+        None if !args.skip.skip_entry.is_empty() => Err("--skip-entry needs --apply <DIR>".to_owned()),
         None => plan::show(&args.dirs, args.quarantine),
         Some(chosen) => apply::run(chosen, args),
     })

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use super::witnesses::{self, Witness};
 use crate::cluster::identity::{Identity, Membership, path};
 use crate::document::extended::id::for_report;
 use crate::offline::data_dir::DataDir;
 use crate::offline::quarantine::{self, Override};
-use crate::raft::{Position, StateStore, Survey, offline};
+use crate::raft::{Position, StateStore, Survey, Suspect, offline};
 use crate::state::{Command, Op, State, Write, check_source};
 use crate::storage::Options;
 use crate::sys::environment::{Environment, SystemDisk};
@@ -87,6 +88,16 @@ impl Candidate {
     /// The last position of the log, or the committed position if that is later, as after a snapshot was installed.
     pub fn last(&self) -> Option<Position> {
         self.survey.last_position().max(self.committed)
+    }
+
+    /// The index of the last entry in its state.
+    pub fn applied(&self) -> Option<u64> {
+        self.state.as_ref().ok()?.state().applied().index
+    }
+
+    /// The entry that its node was applying when it died.
+    pub fn suspect(&self) -> Option<Suspect> {
+        Suspect::of(&self.dir.join("log"), &SystemDisk).filter(|suspect| Some(suspect.index) > self.applied())
     }
 
     /// The reason why the directory is unusable without data loss; `None` if it is usable.
@@ -201,12 +212,12 @@ fn mark_quarantined(candidates: &mut [Candidate]) -> Result<(), String> {
 }
 
 /// The intact candidate with the most up-to-date log: the highest last term, and then the highest last index. Among
-/// equals, one that is not in quarantine.
+/// equals, one that is not in quarantine, and then one that has applied the entries on which others die.
 pub(super) fn best(candidates: &[Candidate]) -> Option<&Candidate> {
-    candidates
-        .iter()
-        .filter(|c| c.damage().is_none())
-        .max_by_key(|c| (c.last(), c.quarantine.is_none(), std::cmp::Reverse(c.membership.raft_id)))
+    let fatal = candidates.iter().filter_map(Candidate::suspect).map(|suspect| suspect.index).max();
+    candidates.iter().filter(|c| c.damage().is_none()).max_by_key(|c| {
+        (c.last(), c.quarantine.is_none(), c.applied() >= fatal, std::cmp::Reverse(c.membership.raft_id))
+    })
 }
 
 /// Fails if `chosen` is in quarantine. Its log is as good as any other, and `salvage` can apply it to a sound state.
@@ -269,6 +280,8 @@ pub(super) fn show(dirs: &[PathBuf], quarantine: Override) -> Result<(), String>
             crate::sys::stdio::say!("  and {} more", documents.len() - MAX_LISTED_DOCUMENTS);
         }
     }
+    witnesses::report(&candidates.iter().map(Witness::of).collect::<Vec<_>>());
+
     let Some(best) = best(&candidates) else {
         return Err(
             "none of these directories is intact: jettra-server repair --data-dir <DIR> corrects single flipped \

@@ -11,11 +11,12 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::offline::data_dir::DataDir;
+use crate::offline::replay::SKIPPED;
 use crate::sys::environment::Disk;
 use crate::sys::{checksummed, fatal};
 
 /// The files and directories that are replaced, in this order.
-pub(super) const NAMES: [&str; 6] = ["state", "log", "log.acked", "secret", "members.json", "node.json"];
+pub(super) const NAMES: [&str; 7] = ["state", "log", "log.acked", SKIPPED, "secret", "members.json", "node.json"];
 
 /// The contents of the intent file.
 #[derive(Serialize, Deserialize)]

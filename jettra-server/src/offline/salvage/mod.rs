@@ -12,6 +12,7 @@ use super::data_dir::DataDir;
 use super::quarantine::{self, Override};
 use super::recover::backup::{check_is_empty, create_workshop, move_in};
 use super::recover::{NewCluster, RESTORE_ADVICE, begin_in, behind};
+use super::replay::{Replay, SkipArgs};
 use crate::cluster::identity::{self, Identity};
 use crate::raft::{Position, Survey, offline, state_in_use};
 use crate::state::{MemberDoc, SalvagedLog, State, check_source, members_in, salvage};
@@ -28,6 +29,8 @@ pub struct SalvageArgs {
     /// The new data directory, for a node with the NodeID of the first DIR; it must be empty or not exist
     #[arg(long, value_name = "NEW")]
     pub into: PathBuf,
+    #[command(flatten)]
+    pub skip: SkipArgs,
     #[command(flatten)]
     pub quarantine: Override,
 }
@@ -105,7 +108,7 @@ fn create(args: &SalvageArgs) -> Result<Report, String> {
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
     let mut report = Report::new(&workshop).map_err(failed)?;
     let state = salvage_state(&replicas, args.quarantine, &workshop, &mut report)?;
-    replay_logs(&replicas, &state, &mut report);
+    let state = replay_logs(&replicas, state, &workshop, &args.skip, &mut report)?;
     state.finish_salvage().map_err(|e| e.to_string())?;
     report.finish(&state).map_err(failed)?;
 
@@ -208,9 +211,7 @@ fn salvage_state(
     skip_quarantined(&mut stores, &log, quarantine, report)?;
     let remains = stores.into_iter().map(|store| store.remains).collect();
 
-    let mut options = Options::default();
-    let engine = replicas.iter().flat_map(Replica::stores).find_map(|store| detect_engine(&store));
-    options.engine = engine.unwrap_or(options.engine);
+    let options = store_options(replicas);
     let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
     let level = replicas.iter().map(|replica| replica.identity.feature_level).max().unwrap_or(1);
     let salvaged = salvage(remains, &log, store, level, |collection, body| report.add_orphan(collection, body));
@@ -222,19 +223,41 @@ fn salvage_state(
 }
 
 /// Applies the newest log, which has every acknowledged entry of the others.
-fn replay_logs(replicas: &[Replica], state: &State, report: &mut Report) {
+fn replay_logs(
+    replicas: &[Replica],
+    mut state: State,
+    workshop: &Path,
+    consent: &SkipArgs,
+    report: &mut Report,
+) -> Result<State, String> {
     let checkpoint = state.applied().index.unwrap_or(0);
     report.log_problems.extend(replicas.iter().filter_map(|replica| replica.log.damage()));
-    let Some(newest) = replicas.iter().max_by_key(|replica| replica.log.last_position()) else { return };
+    let Some(newest) = replicas.iter().max_by_key(|replica| replica.log.last_position()) else { return Ok(state) };
+
     let log = newest.dir.join("log");
-    let replayed = match offline::contradiction(state, &log) {
-        Ok(None) => offline::replay(state, &log),
-        Ok(Some(why)) | Err(why) => Err(why),
-    };
+    match offline::contradiction(&state, &log) {
+        Ok(None) => {
+            // Corrupt members cannot start, so there is no way to learn whether one has applied a fatal entry.
+            let replay = Replay { workshop, options: store_options(replicas), log: &log, consent };
+            let replayed = replay.run(state, |_| Ok(()))?;
+            state = replayed.state;
+            report.log_problems.extend(replayed.problem);
+            report.log_problems.extend(replayed.skipped.iter().map(|index| format!("log entry {index} was skipped")));
+        }
+        Ok(Some(why)) | Err(why) => report.log_problems.push(why),
+    }
+
     let applied = state.applied().index.unwrap_or(0);
     report.replayed_entries = applied - checkpoint;
-    report.log_problems.extend(replayed.err());
     if applied + 1 < newest.log.first_index() {
         report.log_problems.push(format!("the writes from index {} on are lost", applied + 1));
     }
+    Ok(state)
+}
+
+/// The options of the new store, which keeps the engine of the old ones.
+fn store_options(replicas: &[Replica]) -> Options {
+    let defaults = Options::default();
+    let engine = replicas.iter().flat_map(Replica::stores).find_map(|store| detect_engine(&store));
+    Options { engine: engine.unwrap_or(defaults.engine), ..defaults }
 }

@@ -315,6 +315,16 @@ impl Consensus {
             Ok(Err(e)) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
             Err(e) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
         }
+        self.mark_clean_stop().await;
+    }
+
+    /// Spares the next start the tracing of `apply`, unless `apply` has failed.
+    async fn mark_clean_stop(&self) {
+        let Some(trace) = self.log.trace().filter(|_| self.store.fault().is_none()).cloned() else { return };
+        let applied = self.state().applied().index;
+        if let Ok(Err(error)) = self.environment().blocking.spawn_write(move || trace.close(applied)).await {
+            tracing::debug!(%error, "failed to mark the clean stop");
+        }
     }
 }
 

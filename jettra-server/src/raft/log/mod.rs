@@ -56,6 +56,7 @@ pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
 use self::sync_counts::SyncCounts;
 pub use self::wal::{SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
+use super::trace::Trace;
 use crate::planted::inject;
 use crate::probes::probe;
 use crate::sys::blocking::off_runtime;
@@ -115,6 +116,8 @@ struct Shared {
     unread: OnceLock<FatalError>,
     /// Notified when `fault` is set.
     failed: Notify,
+    /// See [`LogStore::trace`].
+    trace: OnceLock<Arc<Trace>>,
     /// Makes the completion of the next flush panic.
     #[cfg(test)]
     dies: AtomicBool,
@@ -212,10 +215,26 @@ impl LogStore {
                 fault: OnceLock::new(),
                 unread: OnceLock::new(),
                 failed: Notify::new(),
+                trace: OnceLock::new(),
                 #[cfg(test)]
                 dies: Default::default(),
             }),
         })
+    }
+
+    /// Opens the trace, before a node applies this log. The node also runs without one, as on a full disk. Blocks.
+    pub(crate) fn open_trace(&self) {
+        match Trace::open(&self.shared.dir, self.bounds().1, &self.shared.environment.disk) {
+            Ok(trace) => drop(self.shared.trace.set(Arc::new(trace))),
+            Err(error) => {
+                tracing::warn!(%error, "cannot open log.applying, so a log entry that kills this node is not found")
+            }
+        }
+    }
+
+    /// The record of the entry that is being applied.
+    pub(crate) fn trace(&self) -> Option<&Arc<Trace>> {
+        self.shared.trace.get()
     }
 
     /// Blocks for up to 30 s, until all entries appended before the call are durable. Any thread may call this.

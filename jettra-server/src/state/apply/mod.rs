@@ -38,12 +38,15 @@ mod schema_events;
 mod sequence;
 mod session_record;
 mod size_limits;
+mod skip;
+#[cfg(debug_assertions)]
+mod tripwire;
 mod users;
 mod window_lock;
 
 use bytes::Bytes;
 
-use super::command::{Command, Head, Op};
+use super::command::{Command, CommandError, Head, Op};
 use super::model::{ApplyError, CommandResult, Envelope, Halt, Issued, Outcome, Payload, system};
 use super::stage::Stage;
 use crate::error::{Cause, Error};
@@ -56,6 +59,8 @@ pub use modify::upsert_conflict;
 pub(super) use requests::{outcome_of, redacted};
 pub use sequence::is_operation_error;
 pub(super) use size_limits::{MAX_DEFINITION_BYTES, rule_sizes};
+#[cfg(debug_assertions)]
+pub use tripwire::set_apply_hook;
 pub(super) use users::{check_caller, take_users};
 
 /// A longer command is not a small write, however few documents it has.
@@ -77,6 +82,7 @@ pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) ->
             Outcome::of(stage.rev, Ok(CommandResult::None))
         }
         Payload::Command(bytes) => command(stage, index, bytes)?,
+        Payload::Skipped(command) => skip::entry(stage, index, *command)?,
         Payload::Membership { members, raw } => {
             membership::follow(stage, members)?;
             stage.meta.membership = Some(Bytes::copy_from_slice(raw));
@@ -87,7 +93,7 @@ pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) ->
 
 fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, Halt> {
     let refuse = |what: String| Halt::Command { index, what };
-    let (command, head) = Command::decode(bytes).map_err(|error| refuse(error.to_string()))?;
+    let (command, head) = decode(bytes).map_err(|error| refuse(error.to_string()))?;
     let time_ms = head.time_ms.ok_or_else(|| refuse("it has no time".to_owned()))?;
     if let Err(deferred) = stage.budget.charge(base_steps(&command.op)) {
         return Ok(Outcome::of(stage.rev, Err(deferred)));
@@ -110,6 +116,12 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
     }?;
     clock::record(stage)?;
     Ok(outcome)
+}
+
+fn decode(bytes: &Bytes) -> Result<(Command, Head), CommandError> {
+    #[cfg(debug_assertions)]
+    tripwire::pass("decode", bytes);
+    Command::decode(bytes)
 }
 
 /// Runs a command, unless its request key has an outcome already.
@@ -145,6 +157,12 @@ fn charge_read(stage: &Stage<'_>, document: Option<&Envelope>) -> Result<(), Err
 /// Runs an operation if the caller's credentials and value models are still valid. Also returns whether the outcome is
 /// final, and so must be stored for retries.
 fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool), Halt> {
+    if stage.is_skipped {
+        return Ok((Outcome::of(stage.rev, Err(skip::error())), true));
+    }
+    #[cfg(debug_assertions)]
+    tripwire::pass("execute", op);
+
     let by = head.by.as_ref();
     if let Some(by) = by
         && let Err(error) = users::check_caller(&stage.core.users, by, |token| stage.live(system::TOKENS, token))?

@@ -23,6 +23,8 @@ pub enum Payload<'a> {
     Leadership(Leadership),
     /// An encoded [`Command`](crate::state::Command).
     Command(&'a Bytes),
+    /// An entry that an offline recovery records as failed, with its command if that is safe to decode.
+    Skipped(Option<&'a Bytes>),
     /// A Raft membership.
     Membership {
         /// The voters and learners, ordered by Raft id.

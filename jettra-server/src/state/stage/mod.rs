@@ -89,6 +89,8 @@ pub struct Stage<'a> {
     pub bypasses_validation: bool,
     /// Whether this entry fills the staging area of a restore, and so may exceed limits.
     pub is_restore: bool,
+    /// Whether the commands of this entry fail instead of running, because an offline recovery skips it.
+    pub is_skipped: bool,
     /// The tag of the transaction that this entry commits.
     pub transaction_tag: Option<Arc<str>>,
     /// The steps that this entry has taken.
@@ -191,6 +193,7 @@ impl<'a> Stage<'a> {
             default_model: ValueModel::Json,
             bypasses_validation: false,
             is_restore: false,
+            is_skipped: false,
             transaction_tag: None,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),

@@ -75,6 +75,11 @@ pub trait InPlaceFile: std::fmt::Debug + Send + Sync {
 
     /// Writes `bytes` at `offset` and syncs them.
     fn write_durably_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
+
+    /// Writes `bytes` at `offset`. They survive the end of the process, but need not survive a power loss.
+    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.write_durably_at(bytes, offset)
+    }
 }
 
 /// The operating system's file system.
@@ -180,5 +185,9 @@ impl InPlaceFile for File {
     fn write_durably_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.write_all_at(bytes, offset)?;
         self.sync_data()
+    }
+
+    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.write_all_at(bytes, offset)
     }
 }

@@ -5,12 +5,16 @@
 use std::io;
 use std::path::Path;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use jettra_client::wire::MachineMetrics;
 
 use crate::sys::fd_limit;
 use crate::sys::host_metrics::{self, HostMetrics};
-use crate::sys::platform;
+use crate::sys::{platform, stdio};
+
+/// A reader of the log that has stalled must not keep the node from starting.
+const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The resources of a machine, and their usage.
 pub trait Host: Send + Sync {
@@ -39,6 +43,9 @@ pub trait Host: Send + Sync {
 
     /// The usage of the machine and of the disk that holds `data_dir`, which must be the same in every call. Blocks.
     fn metrics(&self, data_dir: &Path) -> MachineMetrics;
+
+    /// Blocks briefly until the queued log lines are written, before work that may kill the process.
+    fn flush_log(&self) {}
 }
 
 /// The machine on which this process runs.
@@ -87,5 +94,11 @@ impl Host for SystemHost {
 
     fn metrics(&self, data_dir: &Path) -> MachineMetrics {
         self.sampler.get_or_init(|| HostMetrics::new(data_dir)).sample()
+    }
+
+    fn flush_log(&self) {
+        if !self.is_process_shared {
+            stdio::flush(LOG_FLUSH_TIMEOUT);
+        }
     }
 }
