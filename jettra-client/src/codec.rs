@@ -4,9 +4,9 @@ use std::fmt;
 
 use serde::de::{DeserializeOwned, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserializer as _, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
 
 use crate::error::{Error, Result, TYPE_MISMATCH};
+use crate::json::{self, JsonSlice, JsonText};
 
 const ID: &str = "_id";
 /// A name that no type has. It is as long as [`ID`], so positions in error messages stay the same.
@@ -21,9 +21,9 @@ pub(crate) enum Codec {
 }
 
 impl Codec {
-    pub(crate) fn encode<T: Serialize>(self, document: &T) -> Result<Box<RawValue>> {
+    pub(crate) fn encode<T: Serialize>(self, document: &T) -> Result<JsonText> {
         match self {
-            Codec::Json => to_raw_value(document)
+            Codec::Json => JsonText::of(document)
                 .map_err(|error| Error::invalid(format!("cannot serialize the document as JSON: {error}"))),
             #[cfg(feature = "bson")]
             Codec::Bson => match crate::extended::encode(document) {
@@ -54,7 +54,7 @@ impl Codec {
 
     fn decode_exactly<T: DeserializeOwned>(self, json: &[u8]) -> std::result::Result<T, String> {
         match self {
-            Codec::Json => serde_json::from_slice(json).map_err(|error| error.to_string()),
+            Codec::Json => json::from_slice(json).map_err(|error| error.to_string()),
             #[cfg(feature = "bson")]
             Codec::Bson => crate::extended::decode(json).map_err(|error| error.to_string()),
         }
@@ -78,7 +78,7 @@ impl Codec {
 /// An object, or an array of objects, in which each top-level `_id` has another name or is removed.
 fn rename_ids(json: &[u8], name: Option<&str>) -> Option<String> {
     let rename = |json: &[u8]| serde_json::Deserializer::from_slice(json).deserialize_map(RenameId(name)).ok();
-    let Ok(documents) = serde_json::from_slice::<Vec<&RawValue>>(json) else { return rename(json) };
+    let Ok(documents) = serde_json::from_slice::<Vec<JsonSlice<'_>>>(json) else { return rename(json) };
 
     let renamed: Option<Vec<String>> = documents.iter().map(|document| rename(document.get().as_bytes())).collect();
     Some(format!("[{}]", renamed?.join(",")))
@@ -95,7 +95,7 @@ impl<'de> Visitor<'de> for RenameId<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> std::result::Result<String, A::Error> {
         let mut members = Vec::new();
-        while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
+        while let Some((name, value)) = map.next_entry::<JsonSlice<'_>, JsonSlice<'_>>()? {
             if name.get().trim_matches('"') != ID {
                 members.push(format!("{name}:{value}"));
             } else if let Some(other) = self.0 {

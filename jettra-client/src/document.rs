@@ -1,7 +1,6 @@
 //! Documents as unparsed JSON.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::OnceLock;
 
@@ -13,6 +12,7 @@ use serde_json::value::RawValue;
 use crate::bare_id::is_bare_id;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
+use crate::json::{self, JsonText};
 
 /// A document as unparsed JSON text, exactly as the node returned it.
 ///
@@ -29,10 +29,12 @@ use crate::error::{Error, Result};
 /// ```
 #[derive(Clone)]
 pub struct Document {
-    json: Box<RawValue>,
+    json: JsonText,
     /// Parsed on first use, which most rows of a long result never need.
     id: OnceLock<Option<String>>,
     rev: Option<u64>,
+    /// The result of `as_raw` if a `RawValue` cannot hold `json`.
+    quoted: OnceLock<Box<RawValue>>,
 }
 
 /// Deserializes only the `_id` of a document.
@@ -43,8 +45,8 @@ struct Head<'a> {
 }
 
 impl Document {
-    pub(crate) fn from_raw(json: Box<RawValue>, rev: Option<u64>) -> Document {
-        Document { json, id: OnceLock::new(), rev }
+    pub(crate) fn from_raw(json: JsonText, rev: Option<u64>) -> Document {
+        Document { json, id: OnceLock::new(), rev, quoted: OnceLock::new() }
     }
 
     /// The document's `_id`, if it is a string and the query's `fields` included it.
@@ -66,8 +68,8 @@ impl Document {
     /// ```
     pub fn bson_id(&self) -> Option<&str> {
         self.id().filter(|id| is_bare_id(id)).or_else(|| {
-            let fields: HashMap<String, &RawValue> = serde_json::from_str(self.json.get()).ok()?;
-            fields.get("_id").map(|id| id.get())
+            let fields = json::members(self.json.get()).ok()?;
+            fields.into_iter().find(|(name, _)| name == "_id").map(|(_, id)| id)
         })
     }
 
@@ -82,15 +84,28 @@ impl Document {
         self.json.get()
     }
 
-    /// The JSON text as a [`RawValue`], which `serde_json` serializes unchanged.
+    /// The JSON text as a [`RawValue`], which `serde_json` serializes unchanged. So does the document itself.
+    ///
+    /// A `RawValue` cannot hold an object that begins with the reserved key `$serde_json::private::RawValue`. For such a
+    /// document, the result is a JSON string that contains its text.
     pub fn as_raw(&self) -> &RawValue {
-        &self.json
+        let quoted = || &**self.quoted.get_or_init(|| json::raw_or_quoted(self.as_str()));
+        serde_json::from_str(self.as_str()).unwrap_or_else(|_| quoted())
+    }
+
+    /// The document as a tree. Unlike [`parse`](Document::parse), this also reads the keys that `serde_json` reserves.
+    ///
+    /// # Errors
+    /// [`Error::InvalidInput`] if a `Value` cannot hold the document, as with the number `1e999`.
+    pub fn to_value(&self) -> Result<serde_json::Value> {
+        json::to_value(self.as_str()).map_err(|error| Error::invalid(format!("cannot convert the document: {error}")))
     }
 
     /// Deserializes the document into a `T`.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if the document does not match `T`; the message locates the mismatch.
+    /// [`Error::InvalidInput`] if the document does not match `T`; the message locates the mismatch. Also if `T` would
+    /// read a key that `serde_json` reserves, which [`to_value`](Document::to_value) can.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         self.decode(Codec::Json)
     }
@@ -118,7 +133,7 @@ impl std::str::FromStr for Document {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Document> {
-        let json: Box<RawValue> =
+        let json: JsonText =
             serde_json::from_str(text).map_err(|error| Error::invalid(format!("the document is not JSON: {error}")))?;
         Ok(Document::from_raw(json, None))
     }
@@ -145,7 +160,7 @@ impl Serialize for Document {
 /// Like [`RawValue`], a document can be deserialized only by `serde_json`.
 impl<'de> Deserialize<'de> for Document {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Document, D::Error> {
-        Ok(Document::from_raw(Box::<RawValue>::deserialize(deserializer)?, None))
+        Ok(Document::from_raw(JsonText::deserialize(deserializer)?, None))
     }
 }
 

@@ -11,12 +11,13 @@
 //! ```
 
 use bson::Bson;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::bare_id::is_bare_id;
 use crate::error::{Error, Result};
+use crate::json::private_keys;
 
 /// Converts a filter, a patch or any other value to Extended JSON that preserves its types.
 ///
@@ -67,6 +68,10 @@ pub(crate) fn decode<T: DeserializeOwned>(json: &[u8]) -> bson::error::Result<T>
 }
 
 fn parse(json: &[u8]) -> bson::error::Result<Bson> {
+    // The bson crate also passes parts of the tree through serde, and the caller's type may contain a `Value`.
+    if let Some(key) = private_keys(json).next() {
+        return Err(serde_json::Error::custom(key.unreadable()).into());
+    }
     serde_json::from_slice::<Value>(json)?.try_into()
 }
 

@@ -96,7 +96,7 @@
 // A call builds a `request`, which `exchange` runs until its deadline: `pool` limits the
 // requests in flight, `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides what follows a failure,
 // `session` numbers the writes, and `span` traces the call. `task` has the work that outlasts a canceled future.
-// `codec` converts documents, and `events` parses Server-Sent Events. `syntax`, `nearest`, `spreadsheet` and
+// `codec` converts documents, and `events` parses Server-Sent Events. `json`, `syntax`, `nearest`, `spreadsheet` and
 // `tls_failure` are shared with the server and the shell. `discovery` learns the other members, and `connector` opens
 // connections to them only after an `address_check`.
 
@@ -106,6 +106,8 @@ pub mod import;
 pub mod spreadsheet;
 pub mod wire;
 
+#[doc(hidden)]
+pub mod json;
 mod nearest;
 #[doc(hidden)]
 pub mod syntax;

@@ -2,13 +2,13 @@
 
 use reqwest::Method;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 use super::collection::Collection;
 use super::find::json;
 use crate::client::JettraClient;
 use crate::document::DocumentBody;
 use crate::error::{Error, Result};
+use crate::json::JsonText;
 use crate::lock_state::LockCheck;
 use crate::options::Condition;
 use crate::request::Request;
@@ -23,7 +23,7 @@ pub struct BatchOperation {
     collection: String,
     id: Option<String>,
     /// An error is reported by `write_batch`, so that building an operation cannot fail.
-    document: Option<Result<Box<RawValue>>>,
+    document: Option<Result<JsonText>>,
     condition: Option<Condition>,
     /// The lock that this operation checks.
     lock: Option<LockCheck>,
@@ -42,7 +42,7 @@ impl BatchOperation {
 
     /// Applies a JSON merge patch (RFC 7396) to an existing document.
     pub fn patch<T>(collection: &Collection<T>, id: &str, patch: impl ToString) -> Self {
-        let patch = json("the patch", &patch.to_string()).map(RawValue::to_owned);
+        let patch = json("the patch", &patch.to_string()).map(JsonText::from);
         Self { document: Some(patch), ..Self::new("patch", collection, Some(id)) }
     }
 
@@ -115,7 +115,7 @@ struct WireOperation {
     #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    doc: Option<Box<RawValue>>,
+    doc: Option<JsonText>,
     #[serde(skip_serializing_if = "Option::is_none")]
     if_rev: Option<u64>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

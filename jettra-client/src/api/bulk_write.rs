@@ -3,12 +3,12 @@
 use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 use super::collection::Collection;
 use super::find_and_modify::member;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
+use crate::json::JsonText;
 use crate::lossless::find_loss;
 use crate::wire::BulkWriteResult;
 
@@ -20,7 +20,7 @@ pub struct BulkOperation<T> {
     /// The arguments that may contain operators, by name.
     arguments: Vec<(&'static str, String)>,
     /// A document and the name of its argument. It is sent as a parameter.
-    document: Option<(&'static str, Result<Box<RawValue>>)>,
+    document: Option<(&'static str, Result<JsonText>)>,
     /// The codec of `document`.
     codec: Codec,
     /// A lossy value in `document`. Only the client that sends the operation knows whether that is an error.
@@ -104,7 +104,7 @@ impl<T> BulkOperation<T> {
     }
 
     /// The operation as mongosh text. Its document is added to `params`.
-    fn into_text(self, collection: &Collection<T>, params: &mut Vec<Box<RawValue>>) -> Result<String> {
+    fn into_text(self, collection: &Collection<T>, params: &mut Vec<JsonText>) -> Result<String> {
         let mut members = self.arguments.iter().map(|(name, value)| member(name, value)).collect::<Result<Vec<_>>>()?;
         if let Some(collation) = collection.collation.as_deref().filter(|_| self.method != "insertOne") {
             members.push(member("collation", collation)?);
@@ -177,7 +177,7 @@ impl<T> Collection<T> {
             operation.into_text(self, &mut params).map_err(|error| Error::invalid(format!("operation {n}: {error}")))
         });
         let arguments = format!("[{}],{{ordered:{is_ordered}}}", texts.collect::<Result<Vec<_>>>()?.join(","));
-        let params: Vec<&RawValue> = params.iter().map(AsRef::as_ref).collect();
+        let params: Vec<&JsonText> = params.iter().collect();
         Ok(self.write_with("bulkWrite", &arguments, &params).await?.parse::<Response>()?.result)
     }
 }

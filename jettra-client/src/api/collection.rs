@@ -6,7 +6,6 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 
 use super::aggregate::pipeline_request;
 use super::command::CommandOutput;
@@ -18,6 +17,7 @@ use crate::client::JettraClient;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
 use crate::import::ImportReport;
+use crate::json::JsonText;
 use crate::options::{IndexOptions, QueryOptions, ReadOptions, WatchOptions, WriteOptions};
 use crate::spec::{ExportOptions, ImportOptions, IndexSpec};
 use crate::wire::{BulkSaved, CommandAnswer, IndexDetails, IndexReport, IndexView, Position, Saved, StatusAnswer};
@@ -325,7 +325,7 @@ impl<T> Collection<T> {
         &self,
         method: &'static str,
         arguments: &str,
-        params: &[&RawValue],
+        params: &[&JsonText],
     ) -> Result<CommandOutput> {
         self.client.method_with(self.place(), (method, arguments), params, &ReadOptions::new()).await
     }
@@ -429,16 +429,16 @@ impl<T: Serialize> Collection<T> {
         self.write_with("insertMany", "?", &[&documents]).await?.parse()
     }
 
-    pub(super) fn encode(&self, document: &T) -> Result<Box<RawValue>> {
+    pub(super) fn encode(&self, document: &T) -> Result<JsonText> {
         self.client.check_lossless(document, self.codec)?;
         self.codec.encode(document)
     }
 
     pub(super) fn body(&self, document: &T) -> Result<String> {
-        Ok(Box::<str>::from(self.encode(document)?).into())
+        Ok(self.encode(document)?.into_inner().into())
     }
 
-    fn encode_all(&self, documents: &[T]) -> Result<Vec<Box<RawValue>>> {
+    fn encode_all(&self, documents: &[T]) -> Result<Vec<JsonText>> {
         documents.iter().map(|document| self.encode(document)).collect()
     }
 }

@@ -4,13 +4,13 @@ use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::find::json as checked;
 use crate::client::{JettraClient, decode};
 use crate::codec::Codec;
 use crate::document::DocumentBody;
 use crate::error::Result;
+use crate::json::{self, JsonText};
 use crate::options::ReadOptions;
 use crate::request::Request;
 use crate::retry::Safety;
@@ -46,7 +46,7 @@ pub struct ResultColumn {
 /// The result of a command: rows, a single document, or a summary such as the number of updated documents.
 #[derive(Debug, Clone)]
 pub struct CommandOutput {
-    json: Box<RawValue>,
+    json: JsonText,
     /// Whether the command was sent as a write. A decoding error reports this as its `written`.
     written: bool,
     warning: Option<String>,
@@ -93,8 +93,8 @@ impl CommandOutput {
     /// Returns the summary of a command such as an update or a count, or `None` if the result is rows or a document.
     pub fn answer(&self) -> Option<CommandAnswer> {
         // A stored document can also have a `message` field; its `_id` distinguishes it from a summary.
-        let object: serde_json::Map<String, Value> = serde_json::from_str(self.json.get()).ok()?;
-        if object.contains_key("_id") { None } else { serde_json::from_value(Value::Object(object)).ok() }
+        let has_id = json::members(self.as_str()).ok()?.iter().any(|(name, _)| name == "_id");
+        if has_id { None } else { json::from_slice(self.as_str().as_bytes()).ok() }
     }
 }
 
@@ -188,7 +188,7 @@ impl JettraClient {
         &self,
         (database, collection): (&str, &str),
         (method, arguments): (&'static str, &str),
-        params: &[&RawValue],
+        params: &[&JsonText],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
         let request = command_request(database, &method_call(collection, method, arguments), params, options)?;
@@ -199,7 +199,7 @@ impl JettraClient {
 /// The list of a method's arguments, each of which must be one JSON value.
 pub(super) fn json_arguments(method: &str, arguments: &[impl AsRef<str>]) -> Result<String> {
     let what = format!("an argument of {method}");
-    let checked = arguments.iter().map(|argument| Ok(checked(&what, argument.as_ref())?.get()));
+    let checked = arguments.iter().map(|argument| Ok(checked(&what, argument.as_ref())?.into_inner()));
     Ok(checked.collect::<Result<Vec<&str>>>()?.join(", "))
 }
 

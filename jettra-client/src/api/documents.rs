@@ -1,7 +1,6 @@
 //! Documents as JSON text.
 
 use reqwest::Method;
-use serde_json::value::RawValue;
 
 use super::cluster::found;
 use super::find::json;
@@ -9,6 +8,7 @@ use crate::client::{JettraClient, decode};
 use crate::codec::Codec;
 use crate::document::{Document, DocumentBody};
 use crate::error::Result;
+use crate::json::JsonText;
 use crate::options::{ReadOptions, WriteOptions};
 use crate::request::{Request, place};
 use crate::wire::{CountAnswer, StatusAnswer};
@@ -187,7 +187,7 @@ impl JettraClient {
     pub(super) async fn document(&self, request: Request) -> Result<Option<Document>> {
         let name = request.name();
         let Some(answer) = found(self.call(request).await)? else { return Ok(None) };
-        let json: Box<RawValue> = decode(&name, false, &answer.body)?;
+        let json: JsonText = decode(&name, false, &answer.body)?;
         Ok(Some(Document::from_raw(json, answer.rev)))
     }
 

@@ -2,11 +2,11 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 
 use super::collection::Collection;
 use super::find::json;
 use crate::error::Result;
+use crate::json::JsonText;
 
 /// The options of [`Collection::find_one_and_update`], [`Collection::find_one_and_replace`] and
 /// [`Collection::find_one_and_delete`]. An option that does not apply to the method is rejected.
@@ -136,7 +136,7 @@ impl<T: DeserializeOwned> Collection<T> {
         &self,
         method: &'static str,
         filter: &str,
-        (change, params): (&str, &[&RawValue]),
+        (change, params): (&str, &[&JsonText]),
         options: &FindAndModifyOptions,
     ) -> Result<Option<T>> {
         let arguments =

@@ -1,7 +1,6 @@
 //! Updates and deletes of any size, with one request for each step.
 
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
 
 use super::collection::Collection;
 use super::command::{command_request, json_arguments, method_call};
@@ -9,6 +8,7 @@ use super::database::Database;
 use super::find::json;
 use crate::client::{JettraClient, decode};
 use crate::error::{Error, Result};
+use crate::json::JsonText;
 use crate::options::ReadOptions;
 use crate::request::Request;
 use crate::retry::Safety;
@@ -42,7 +42,7 @@ pub struct Steps {
     options: ReadOptions,
     /// An invalid argument is reported by the first step.
     statement: Result<String>,
-    params: Result<Vec<Box<RawValue>>>,
+    params: Result<Vec<JsonText>>,
     state: State,
     /// The totals in the latest response.
     totals: CommandAnswer,
@@ -80,7 +80,7 @@ impl Steps {
 
     /// Sets the values of `?`, or of `$1`, `$2` and so on.
     pub fn params<P: Serialize>(mut self, params: &[P]) -> Steps {
-        let encode = |param| to_raw_value(param).map_err(|error| Error::invalid(format!("invalid parameter: {error}")));
+        let encode = |param| JsonText::of(param).map_err(|error| Error::invalid(format!("invalid parameter: {error}")));
         self.params = params.iter().map(encode).collect();
         self
     }

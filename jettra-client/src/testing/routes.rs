@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::call::{Call, Reply};
 use super::store::{Member, Store, merge, with_id};
 use super::{collections, queries};
+use crate::json::private_keys;
 use crate::wire::{ChangeData, ChangeOp, ErrorCode, MemberPlacement, Position, Quorum};
 
 /// Authenticates and serves a request. `place` is the receiving node's position among the members.
@@ -14,6 +15,11 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
     }
     if !store.knows(call.authorization.as_deref()) {
         return Reply::error(ErrorCode::Unauthorized, "user or password are wrong; log in");
+    }
+    let command = crate::json::to_value(&call.body).unwrap_or_default();
+    let inputs = [call.body.as_str(), call.param("filter"), command["command"].as_str().unwrap_or_default()];
+    if let Some(key) = inputs.into_iter().find_map(|json| private_keys(json.as_bytes()).next()) {
+        return Reply::error(ErrorCode::BadRequest, &format!("the reserved key \"{}\" is not allowed", key.name));
     }
     match call.method.as_str() {
         _ if call.path == "/api/index" => queries::index(store, call),

@@ -15,6 +15,7 @@ pub struct CollectionInfo {
     pub kind: String,
     /// The options as a JSON object, under MongoDB's names.
     #[cfg_attr(feature = "schemars", schemars(with = "serde_json::Map<String, serde_json::Value>"))]
+    #[serde(deserialize_with = "crate::json::deserialize_raw")]
     pub options: Box<RawValue>,
 }
 

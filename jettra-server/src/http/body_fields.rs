@@ -6,8 +6,8 @@ use std::fmt;
 
 use bytes::Bytes;
 use jettra_client::edit_distance;
+use jettra_client::json::JsonSlice;
 use serde::de::{self, DeserializeOwned, Deserializer, IgnoredAny, MapAccess, Visitor};
-use serde_json::value::RawValue;
 
 use super::request::Query;
 use crate::document::json::push_string;
@@ -101,7 +101,7 @@ impl BodyKind {
 }
 
 /// Returns whether the parameter is new. `null` stands for an absent one.
-fn set_parameter(query: &mut Query, name: String, value: &RawValue) -> Result<bool> {
+fn set_parameter(query: &mut Query, name: String, value: JsonSlice<'_>) -> Result<bool> {
     let invalid = || Error::bad_request(format!("{name} must be a string, a number or a boolean"));
     let text = match value.get().as_bytes() {
         b"null" => return Ok(false),
@@ -138,7 +138,7 @@ fn check_spelling(body: &[u8], unknown: &[String], absent: &[&str]) -> Result<()
 
     // Serialized request objects have empty optional fields. A value that cannot be read does not count as empty.
     let names: HashSet<&str> = misses.iter().map(|(name, _)| *name).collect();
-    let mut excuse = |name: String, value: Option<&RawValue>| {
+    let mut excuse = |name: String, value: Option<JsonSlice<'_>>| {
         if let Some(value) = value
             && let Some(position) = misses.iter().position(|(given, _)| *given == name)
             && is_empty(value, misses[position].1)
@@ -154,7 +154,7 @@ fn check_spelling(body: &[u8], unknown: &[String], absent: &[&str]) -> Result<()
 }
 
 /// Whether the value means the same as omitting the parameter or field `name`.
-fn is_empty(value: &RawValue, name: &str) -> bool {
+fn is_empty(value: JsonSlice<'_>, name: &str) -> bool {
     match value.get().as_bytes() {
         b"null" | b"\"\"" => true,
         b"false" => !TRUE_BY_DEFAULT.contains(&name),
@@ -196,7 +196,7 @@ fn without(object: &[u8], names: &[&str]) -> Result<Vec<u8>> {
     Ok(rest)
 }
 
-type Visit<'a> = &'a mut dyn FnMut(String, Option<&RawValue>) -> Result<()>;
+type Visit<'a> = &'a mut dyn FnMut(String, Option<JsonSlice<'_>>) -> Result<()>;
 
 /// Visits the fields of an object. Values that are not needed are skipped as a handler skips them, so this reads every body
 /// that a handler accepts.
@@ -214,7 +214,7 @@ fn for_each_field<'a>(object: &[u8], needs_value: &'a dyn Fn(&str) -> bool, visi
             let Walk(needs_value, visit) = self;
             while let Some(name) = fields.next_key::<String>()? {
                 let value = match needs_value(&name) {
-                    true => Some(fields.next_value::<&RawValue>()?),
+                    true => Some(fields.next_value::<JsonSlice<'_>>()?),
                     false => fields.next_value::<IgnoredAny>().map(|_| None)?,
                 };
                 visit(name, value).map_err(|error| <A::Error as de::Error>::custom(error.message()))?;

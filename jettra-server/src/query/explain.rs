@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
+use jettra_client::json::JsonText;
 use parking_lot::Mutex;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::advice::{Advice, is_wasteful};
@@ -45,7 +45,7 @@ pub struct Preparation {
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report {
-    plan: Box<RawValue>,
+    plan: JsonText,
     candidates: Vec<Value>,
     keys_examined: u64,
     documents_examined: u64,
@@ -86,7 +86,7 @@ impl Report {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct RejectedPlan {
-    plan: Box<RawValue>,
+    plan: JsonText,
     keys_examined: u64,
     documents_examined: u64,
     sort_in_memory: bool,
@@ -95,7 +95,7 @@ struct RejectedPlan {
 #[derive(Serialize)]
 struct OtherScan {
     collection: String,
-    plan: Box<RawValue>,
+    plan: JsonText,
 }
 
 #[derive(Serialize)]
@@ -109,7 +109,7 @@ struct VectorStage<'a> {
     cached_vectors_examined: Option<u64>,
     /// The plan of the filter.
     #[serde(skip_serializing_if = "Option::is_none")]
-    input: Option<Box<RawValue>>,
+    input: Option<JsonText>,
 }
 
 /// Collections that record their scans.
@@ -194,8 +194,7 @@ fn record(
     let ((running, ended), scans) = (&mut *recorder.work.lock(), recorder.scans.lock());
     let (keys_examined, documents_examined) = running.drain(..).fold(*ended, plus);
     let Some(((scan, choice), others)) = scans.split_first() else {
-        let plan = RawValue::from_string(r#"{"stage":"computed"}"#.to_owned())
-            .map_err(|error| Error::internal(error.to_string()))?;
+        let plan = JsonText::of(&json!({ "stage": "computed" })).map_err(|error| Error::internal(error.to_string()))?;
         return Ok(Report { plan, returned, ms, revision, ..Report::default() });
     };
     let winner = chosen_plan(choice, scan)?;
@@ -325,7 +324,7 @@ fn join_access(join: &Join<Plan>, executor: &Executor) -> Result<Option<Value>> 
     Ok(Some(json!({ "collection": collection.name.as_str(), "field": field, "access": access })))
 }
 
-fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<Box<RawValue>> {
+fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<JsonText> {
     let Some(query) = scan.filter.vector_query() else { return plan(&choice.path, scan) };
     let prefilter = scan::prefilter(scan, query);
     let stage = VectorStage {
@@ -336,10 +335,10 @@ fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<Box<RawValue>> {
         cached_vectors_examined: Some(choice.work.vectors()).filter(|count| *count > 0),
         input: if prefilter.filter.is_all() { None } else { Some(plan(&choice.path, &prefilter)?) },
     };
-    serde_json::value::to_raw_value(&stage).map_err(|error| Error::internal(error.to_string()))
+    JsonText::of(&stage).map_err(|error| Error::internal(error.to_string()))
 }
 
-fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
+fn plan(path: &Access, scan: &Scan) -> Result<JsonText> {
     let mut input = input(path);
     if path.natural_direction(&scan.sort).is_some() {
         input["index"] = "$natural".into();
@@ -348,12 +347,12 @@ fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
 }
 
 /// The filter stays text, so that its numbers keep their digits.
-fn with_filter(input: &Value, path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
+fn with_filter(input: &Value, path: &Access, scan: &Scan) -> Result<JsonText> {
     let (filter, mut json) = (path.as_index().map_or(&*scan.filter, |access| &access.residual), input.to_string());
     if !filter.is_all() {
         json = format!(r#"{{"stage":"fetch","filter":{},"input":{json}}}"#, String::from_utf8_lossy(&filter.to_json()));
     }
-    RawValue::from_string(json).map_err(|error| Error::internal(error.to_string()))
+    serde_json::from_str(&json).map_err(|error| Error::internal(error.to_string()))
 }
 
 fn input(path: &Access) -> Value {

@@ -1,7 +1,7 @@
 //! The operators of a plan for `EXPLAIN`, as a tree and as indented lines.
 
+use jettra_client::json::JsonText;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 use super::logical::{Computed, Extension, Foreign, Input, Join, JoinKind, Operator, Plan};
 
@@ -22,7 +22,7 @@ pub(super) struct Step {
     collection: Option<String>,
     /// The access path to the collection.
     #[serde(skip_serializing_if = "Option::is_none")]
-    plan: Option<Box<RawValue>>,
+    plan: Option<JsonText>,
     /// Whether the documents of the collection are sorted, because the access path does not give their order.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     sort_in_memory: bool,
@@ -35,7 +35,7 @@ pub(super) struct Step {
 /// How a run has first read a collection.
 pub(super) struct FirstScan {
     pub collection: String,
-    pub plan: Box<RawValue>,
+    pub plan: JsonText,
     pub sort_in_memory: bool,
 }
 
@@ -69,7 +69,7 @@ fn truncate(steps: &mut Steps, depth: usize) {
 fn find_readers<'s>(
     steps: &'s mut Steps,
     collection: &str,
-    readers: &mut Vec<(&'s mut Option<Box<RawValue>>, &'s mut bool)>,
+    readers: &mut Vec<(&'s mut Option<JsonText>, &'s mut bool)>,
 ) {
     for step in steps {
         if step.collection.as_deref() == Some(collection) {

@@ -4,8 +4,6 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use serde::Deserialize;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
 
 /// A JSON string, borrowed unless it has escapes.
 #[derive(Deserialize)]
@@ -21,25 +19,7 @@ pub fn string(json: &str) -> Option<Cow<'_, str>> {
 
 /// The names and values of a JSON text that is an object. Values stay text, because numbers may be of any size.
 pub fn members(json: &str) -> Option<Vec<(Cow<'_, str>, &str)>> {
-    struct Members;
-
-    impl<'de> Visitor<'de> for Members {
-        type Value = Vec<(Cow<'de, str>, &'de str)>;
-
-        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.write_str("an object")
-        }
-
-        fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-            let mut members = Vec::new();
-            while let Some((Text(name), value)) = map.next_entry::<_, &RawValue>()? {
-                members.push((name, value.get()));
-            }
-            Ok(members)
-        }
-    }
-
-    serde_json::Deserializer::from_str(json).deserialize_map(Members).ok()
+    jettra_client::json::members(json).ok()
 }
 
 /// The field names of a result, in the order of their first occurrence.

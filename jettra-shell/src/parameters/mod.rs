@@ -16,8 +16,8 @@ mod warnings;
 
 use std::collections::BTreeMap;
 
+use jettra_client::json::JsonText;
 use jettra_client::syntax::{Kind, Token};
-use serde_json::value::RawValue;
 
 pub use arguments::IdForm;
 pub use query::BoundQuery;
@@ -32,7 +32,7 @@ pub struct Parameters(BTreeMap<String, Parameter>);
 struct Parameter {
     /// With its `$`.
     name: String,
-    json: Box<RawValue>,
+    json: JsonText,
     /// The value, if it is a string.
     text: Option<String>,
 }
@@ -54,7 +54,7 @@ impl Parameters {
         if !is_name(name) {
             return Err(format!("invalid parameter name {name:?}; use a letter or '_', then letters, digits and '_'"));
         }
-        let json: Box<RawValue> = serde_json::from_str(json)
+        let json: JsonText = serde_json::from_str(json)
             .map_err(|error| format!("--argjson {name} is not JSON ({error}); use --arg for text"))?;
 
         let parameter = Parameter { name: format!("${name}"), text: serde_json::from_str(json.get()).ok(), json };

@@ -1,8 +1,8 @@
 //! Binds the parameters of a query. Those of SQL travel beside its text.
 
 use jettra_client::Error;
+use jettra_client::json::JsonText;
 use jettra_client::syntax::{Language, Token};
-use serde_json::value::RawValue;
 
 use super::Parameters;
 use crate::failure::Failure;
@@ -14,7 +14,7 @@ use crate::language::tokens;
 pub struct BoundQuery<'a> {
     pub text: String,
     /// The values of `$1`, `$2` and so on.
-    pub values: Vec<Box<RawValue>>,
+    pub values: Vec<JsonText>,
     typed: &'a str,
 }
 

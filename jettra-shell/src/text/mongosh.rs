@@ -1,5 +1,6 @@
 //! The values of a `bson` database as mongosh text, such as `ObjectId('…')`. The text reads back as the same value.
 
+use jettra_client::json::{JsonSlice, to_value};
 use jettra_client::syntax::{self, Language};
 use serde_json::Value;
 
@@ -31,8 +32,8 @@ pub fn with_constructors(json: &str) -> String {
 /// The constructor for the wrapped value that a text starts with, and the length of that value.
 pub fn wrapper(json: &str) -> Option<(String, usize)> {
     json.strip_prefix('{')?.trim_start().strip_prefix("\"$")?;
-    let mut values = serde_json::Deserializer::from_str(json).into_iter::<Value>();
-    let value = values.next()?.ok()?;
+    let mut values = serde_json::Deserializer::from_str(json).into_iter::<JsonSlice<'_>>();
+    let value = to_value(values.next()?.ok()?.get()).ok()?;
     let (key, operand) = value.as_object().filter(|members| members.len() == 1)?.iter().next()?;
     Some((constructor(key, operand)?, values.byte_offset()))
 }
@@ -102,7 +103,9 @@ mod tests {
 
     #[test]
     fn only_wrappers_become_constructors() {
+        const PRIVATE: &str = r#"{"$serde_json::private::RawValue":"{\"$minKey\":1}"}"#;
         for (json, text) in [
+            (PRIVATE, PRIVATE),
             (r#"[1.0,{"$numberDecimal":"12.50"}]"#, "[1.0,Decimal128('12.50')]"),
             (r#"{"$date":{"$numberLong":"-1"}}"#, "ISODate('1969-12-31T23:59:59.999Z')"),
             (

@@ -6,12 +6,12 @@ use std::marker::PhantomData;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 
 use crate::client::{JettraClient, decode};
 use crate::codec::Codec;
 use crate::document::Document;
 use crate::error::{Error, Result};
+use crate::json::JsonSlice;
 use crate::options::QueryOptions;
 use crate::request::{Request, place};
 use crate::retry::Safety;
@@ -304,7 +304,7 @@ impl JettraClient {
 struct Body<'a> {
     db: &'a str,
     col: &'a str,
-    filter: &'a RawValue,
+    filter: JsonSlice<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     sort: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -318,7 +318,7 @@ struct Body<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    collation: Option<&'a RawValue>,
+    collation: Option<JsonSlice<'a>>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     explain: bool,
 }
@@ -381,7 +381,7 @@ pub(super) fn is_everything(filter: &str) -> bool {
 }
 
 /// Validates `text` as JSON. `what` names the value in the error message.
-pub(super) fn json<'a>(what: &str, text: &'a str) -> Result<&'a RawValue> {
+pub(super) fn json<'a>(what: &str, text: &'a str) -> Result<JsonSlice<'a>> {
     serde_json::from_str(text).map_err(|error| Error::invalid(format!("{what} is not JSON: {error}")))
 }
 

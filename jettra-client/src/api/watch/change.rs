@@ -1,10 +1,10 @@
 //! A committed change, and its forms in the event stream.
 
 use serde::Deserialize;
-use serde_json::value::RawValue;
 
 use crate::document::Document;
-use crate::wire::{ChangeData, ChangeOp, CollectionPath, Position};
+use crate::json::JsonText;
+use crate::wire::{ChangeOp, CollectionPath, Position};
 
 /// A committed change. The database and the collection have the names that they had at its revision.
 #[derive(Debug, Clone)]
@@ -47,7 +47,20 @@ impl Change {
 
     /// Parses an ordinary event. Returns `None` for a kind of change that only a later version knows.
     pub(super) fn parse(position: Position, event: &str) -> serde_json::Result<Option<Change>> {
-        let data = match serde_json::from_str::<ChangeData>(event) {
+        /// Unlike [`ChangeData`](crate::wire::ChangeData), this holds any stored document.
+        #[derive(Deserialize)]
+        struct Event {
+            op: ChangeOp,
+            db: String,
+            col: String,
+            id: Option<String>,
+            rev: u64,
+            to: Option<CollectionPath>,
+            doc: Option<JsonText>,
+            before: Option<Box<Document>>,
+        }
+
+        let data = match serde_json::from_str::<Event>(event) {
             Err(_) if has_unknown_op(event) => return Ok(None),
             data => data?,
         };
@@ -59,7 +72,7 @@ impl Change {
             collection: data.col,
             id: data.id,
             document: data.doc.map(|doc| Document::from_raw(doc, Some(data.rev))),
-            before: pre_image(event).map(Box::new),
+            before: data.before,
             renamed_to: data.to,
             undecided: None,
         }))
@@ -87,14 +100,6 @@ impl Change {
             undecided: Some(data.message),
         })
     }
-}
-
-fn pre_image(event: &str) -> Option<Document> {
-    #[derive(Deserialize)]
-    struct Fields {
-        before: Option<Box<RawValue>>,
-    }
-    Some(Document::from_raw(serde_json::from_str::<Fields>(event).ok()?.before?, None))
 }
 
 /// Whether an event is well-formed JSON with an `op` that only a later version knows.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use jettra_client::json::{JsonSlice, JsonText};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::value::RawValue;
 
 use super::cluster_call::ClusterRequest;
 use super::leases::{Claims, LeaseId};
@@ -49,14 +49,14 @@ impl EncodedCommand {
 
 impl Serialize for EncodedCommand {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let json = off_runtime_if(self.0.len() > MAX_WORKER_BYTES, || serde_json::from_slice::<&RawValue>(&self.0));
+        let json = off_runtime_if(self.0.len() > MAX_WORKER_BYTES, || serde_json::from_slice::<JsonSlice<'_>>(&self.0));
         json.map_err(serde::ser::Error::custom)?.serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for EncodedCommand {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let json: Box<str> = Box::<RawValue>::deserialize(deserializer)?.into();
+        let json = JsonText::deserialize(deserializer)?.into_inner();
         Ok(EncodedCommand(json.into_boxed_bytes().into()))
     }
 }
@@ -123,6 +123,13 @@ pub fn wrong_answer() -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_forwarded_command_may_have_private_keys() {
+        let message = r#"{"command":{"doc":{"\u0024serde_json::private::RawValue":"1"}}}"#;
+        let work: Work = serde_json::from_str(message).unwrap();
+        assert_eq!(serde_json::to_string(&work).unwrap(), message);
+    }
 
     #[test]
     fn a_forwarded_command_keeps_its_text_and_is_copied_only_by_the_receiver() {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jettra_client::json::JsonText;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use tokio::time::Instant;
 
 use super::queries::find_spec;
@@ -28,7 +28,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/tail", Access::Role(READ), Read, ["db", "col", "filter?", "limit?", "after?", "wait_ms?"], tail),
 ];
 
-fn raw(json: &[u8]) -> Result<Box<RawValue>> {
+fn raw(json: &[u8]) -> Result<JsonText> {
     serde_json::from_slice(json).map_err(|error| Error::internal(error.to_string()))
 }
 
@@ -56,7 +56,7 @@ async fn describe(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 #[derive(Serialize)]
 struct TailResponse {
-    documents: Vec<Box<RawValue>>,
+    documents: Vec<JsonText>,
     position: String,
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jettra_client::json::JsonSlice;
 use jettra_client::wire::{BulkSaved, Saved};
 
 use crate::document::names::quote_truncated;
@@ -138,7 +139,7 @@ fn bulk_documents(
     let pieces: Vec<Bytes> = if is_array {
         // A vector of `IgnoredAny` counts the elements without allocating.
         check_count(serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(body).map_err(invalid)?.len())?;
-        let raws: Vec<&serde_json::value::RawValue> = serde_json::from_slice(body).map_err(invalid)?;
+        let raws: Vec<JsonSlice<'_>> = serde_json::from_slice(body).map_err(invalid)?;
         raws.into_iter().map(|raw| body.slice_ref(raw.get().as_bytes())).collect()
     } else {
         check_count(lines().count())?;

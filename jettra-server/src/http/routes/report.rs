@@ -104,8 +104,8 @@ fn text(response: Result<Response>) -> Result<String> {
 }
 
 fn json(response: Result<Response>) -> Result<Value> {
-    let mut value: Value =
-        serde_json::from_str(&text(response)?).map_err(|error| Error::internal(error.to_string()))?;
+    let mut value =
+        jettra_client::json::to_value(&text(response)?).map_err(|error| Error::internal(error.to_string()))?;
     remove_document_ids(&mut value);
     Ok(value)
 }

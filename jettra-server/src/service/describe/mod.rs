@@ -3,6 +3,7 @@
 mod fields;
 mod sample;
 
+use jettra_client::json::raw_or_quoted;
 use jettra_client::wire::{self, CollectionDescription, StoredSize};
 use serde::de::DeserializeOwned;
 
@@ -89,7 +90,7 @@ fn add_options(description: &mut CollectionDescription, options: &CollectionOpti
     let mut object = ObjectWriter::new(&mut others);
     for (name, value) in ValueModel::Json.value(options.json().as_bytes()).members() {
         if name == "validator" {
-            description.validator = parsed(&value)?;
+            description.validator = Some(raw_or_quoted(&String::from_utf8_lossy(&value)));
         } else {
             object.key(&name).extend_from_slice(&value);
         }
@@ -97,7 +98,7 @@ fn add_options(description: &mut CollectionDescription, options: &CollectionOpti
     object.end();
 
     if others != b"{}" {
-        description.options = parsed(&others)?;
+        description.options = Some(raw_or_quoted(&String::from_utf8_lossy(&others)));
     }
     Ok(())
 }

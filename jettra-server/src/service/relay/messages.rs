@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use jettra_client::json::JsonText;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::time::Instant;
@@ -146,7 +147,7 @@ pub enum Operation {
         id: String,
     },
     /// A write or a batch, encoded as in the log.
-    Write(Box<RawValue>),
+    Write(JsonText),
     Find {
         db: String,
         col: String,
@@ -211,18 +212,18 @@ impl Operation {
 pub struct RelayedDocument {
     pub index: u64,
     /// The revision and the document.
-    pub document: Option<(u64, Box<RawValue>)>,
+    pub document: Option<(u64, JsonText)>,
 }
 
 /// Embeds JSON text in a message without changing its bytes.
-pub(super) fn json_of(text: &[u8]) -> Result<Box<RawValue>> {
+pub(super) fn json_of(text: &[u8]) -> Result<JsonText> {
     serde_json::from_slice(text).map_err(internal)
 }
 
-pub fn bytes_of(json: Box<RawValue>) -> Bytes {
-    Box::<str>::from(json).into_string().into()
+pub fn bytes_of(json: JsonText) -> Bytes {
+    json.into_inner().into_string().into()
 }
 
-pub fn output_of(json: Box<RawValue>) -> Output {
+pub fn output_of(json: JsonText) -> Output {
     Output::Complete(bytes_of(json))
 }

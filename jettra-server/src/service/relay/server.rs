@@ -1,8 +1,8 @@
 //! The receiving side: runs a relayed operation on the node that owns the transaction.
 
 use futures_util::StreamExt as _;
+use jettra_client::json::JsonText;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 use super::collect::Collector;
 use super::messages::{Caller, Operation, RelayedDocument, Request, bytes_of, json_of};
@@ -123,7 +123,7 @@ async fn collect(
     service: &Service,
     result: QueryResult<Output>,
     collector: &mut Collector,
-) -> Result<QueryResult<Box<RawValue>>> {
+) -> Result<QueryResult<JsonText>> {
     let QueryResult { value, position, next } = result;
     match value {
         Output::Complete(bytes) => collector.push(service, &bytes).await?,

@@ -1,7 +1,7 @@
 //! The response to a relayed statement.
 
+use jettra_client::json::JsonText;
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 
 use crate::service::execute::WriteSummary;
 use crate::service::query::QueryResult;
@@ -10,9 +10,9 @@ use crate::service::query::QueryResult;
 #[derive(Default, Serialize, Deserialize)]
 pub struct RelayedStatement {
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub rows: Option<QueryResult<Box<RawValue>>>,
+    pub rows: Option<QueryResult<JsonText>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub value: Option<QueryResult<Box<RawValue>>>,
+    pub value: Option<QueryResult<JsonText>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub count: Option<QueryResult<u64>>,
     #[serde(skip_serializing_if = "Option::is_none")]

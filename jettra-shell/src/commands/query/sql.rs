@@ -118,7 +118,7 @@ async fn said(shell: &Shell, answer: &CommandAnswer) -> String {
 /// Asks for the value of each `passwordPrompt()`, and replaces the call with a parameter of the same length.
 fn bind_prompted_passwords(query: &mut BoundQuery<'_>) -> Result<(), Failure> {
     for call in inspect::password_prompts(&query.text) {
-        let password = serde_json::value::to_raw_value(&new_password("the user")?).map_err(std::io::Error::other)?;
+        let password = jettra_client::json::JsonText::of(&new_password("the user")?).map_err(std::io::Error::other)?;
         query.values.push(password);
         query.text.replace_range(call.clone(), &format!("?{}", " ".repeat(call.len() - 1)));
     }

@@ -1,7 +1,5 @@
 //! A value with its type and its printable text.
 
-use serde_json::value::RawValue;
-
 use crate::output::fields;
 use crate::text::{self, mongosh};
 
@@ -82,9 +80,9 @@ fn parse(json: &str, is_typed: bool, depth: usize) -> Value {
     }
     if kind == "array"
         && depth < MAX_DEPTH
-        && let Ok(elements) = serde_json::from_str::<Vec<&RawValue>>(json)
+        && let Ok(elements) = jettra_client::json::elements(json)
     {
-        return Value::Array(elements.into_iter().map(|element| child(element.get())).collect());
+        return Value::Array(elements.into_iter().map(child).collect());
     }
 
     let literal = text::compact(json);

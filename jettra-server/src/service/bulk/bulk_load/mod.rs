@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jettra_client::json::raw_or_quoted;
 use jettra_client::wire::ErrorCode;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -272,7 +273,7 @@ impl Loader {
             )?;
         }
         if trial.sample.len() < MAX_SAMPLE_DOCUMENTS && json.len() <= MAX_SAMPLE_DOCUMENT_BYTES {
-            trial.sample.extend(serde_json::from_slice::<Box<RawValue>>(&json));
+            trial.sample.push(raw_or_quoted(&String::from_utf8_lossy(&json)));
         }
         if trial.id_hashes.len() < MAX_DRY_RUN_IDS {
             trial.id_hashes.insert(id_hash);
