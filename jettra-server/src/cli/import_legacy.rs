@@ -6,16 +6,17 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use jettra_client::json::{self, JsonSlice, JsonText};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use crate::auth::UserChange;
 use crate::config::{Config, FileText, Flags};
 use crate::document::ValueModel;
-use crate::document::json::{check_for_tree, compact};
+use crate::document::json::compact;
 use crate::document::validation::rule::Rules;
+use crate::document::value::private_keys;
 use crate::legacy::walk::{self, OldCollection};
 use crate::node;
 use crate::state::RULES;
@@ -73,7 +74,7 @@ impl Report {
 /// The body of an error response.
 #[derive(Deserialize)]
 struct ErrorResponse {
-    error: Box<RawValue>,
+    error: JsonText,
 }
 
 struct Importer<'a> {
@@ -200,7 +201,7 @@ fn print_report(args: &ImportArgs, report: &Report) -> u8 {
 
 impl Importer<'_> {
     /// Sends a request. An error response is returned as the text `code: message`. A response that has documents must not
-    /// be parsed into a `Value`: see `check_for_tree`.
+    /// be parsed into a `Value`: see [`json`].
     async fn ask<T: DeserializeOwned>(&self, method: &str, path: &str, body: Option<Vec<u8>>) -> Result<T, String> {
         let method = reqwest::Method::from_bytes(method.as_bytes()).map_err(|e| e.to_string())?;
         let mut request = self.http.request(method, format!("{}{path}", self.args.url.trim_end_matches('/')));
@@ -371,8 +372,13 @@ impl Importer<'_> {
                     }
                     None => &versions[..],
                 };
+                // Checked before its versions are written, one of which would otherwise become the document.
+                if let Err(why) = check_keys(&document) {
+                    self.report.problem(path.display(), why);
+                    continue;
+                }
                 for (n, path) in missing.iter().enumerate() {
-                    match read_document(col, id, path) {
+                    match read_document(col, id, path).and_then(|version| check_keys(&version).map(|()| version)) {
                         Ok(version) => {
                             older.resize_with(older.len().max(n + 1), Vec::new);
                             older[n].push(version);
@@ -396,9 +402,9 @@ impl Importer<'_> {
     }
 
     /// Fetches the documents with these ids that already exist in the cluster.
-    async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, Box<RawValue>>, String> {
+    async fn known(&self, db: &str, col: &str, ids: &[&str]) -> Result<BTreeMap<String, JsonText>, String> {
         let body = json!({ "db": db, "col": col, "filter": { "_id": { "$in": ids } }, "limit": 0 });
-        let found: Vec<Box<RawValue>> = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
+        let found: Vec<JsonText> = self.ask("POST", "/api/query", Some(body.to_string().into_bytes())).await?;
         Ok(found
             .into_iter()
             .filter_map(|document| Some((string_member(document.get().as_bytes(), "_id")?, document)))
@@ -528,14 +534,19 @@ fn read_document(col: &str, id: &str, path: &Path) -> Result<Vec<u8>, String> {
     document.map_err(|e| e.message().to_owned())
 }
 
+/// Rejects the keys that a node accepts only from a backup.
+fn check_keys(document: &[u8]) -> Result<(), String> {
+    private_keys::check(document)
+        .map_err(|error| format!("{}, or restore a JettraDBVM backup, which keeps it", error.message()))
+}
+
 /// Parses JSON that a user may have written.
-fn parse_tree(json: &[u8]) -> Result<Value, String> {
-    check_for_tree(json).map_err(|e| e.to_string())?;
-    serde_json::from_slice(json).map_err(|e| e.to_string())
+fn parse_tree(text: &[u8]) -> Result<Value, String> {
+    json::to_value(&String::from_utf8_lossy(text)).map_err(|e| e.to_string())
 }
 
 /// Splits an object into its members, without parsing their values.
-fn members(object: &[u8]) -> Result<BTreeMap<String, &RawValue>, String> {
+fn members(object: &[u8]) -> Result<BTreeMap<String, JsonSlice<'_>>, String> {
     serde_json::from_slice(object).map_err(|e| e.to_string())
 }
 
@@ -548,7 +559,9 @@ fn parse_user(json: &[u8]) -> Result<Value, String> {
     let mut user = Map::new();
     for (name, value) in members(json)? {
         if name == "_id" || name == "username" || USER_FIELDS.contains(&name.as_str()) {
-            let value = parse_tree(value.get().as_bytes()).map_err(|why| format!("{name}: {why}"))?;
+            let value = value.get().as_bytes();
+            private_keys::check(value).map_err(|error| format!("{name}: {}", error.message()))?;
+            let value = parse_tree(value).map_err(|why| format!("{name}: {why}"))?;
             user.insert(name, value);
         }
     }
@@ -556,7 +569,7 @@ fn parse_user(json: &[u8]) -> Result<Value, String> {
 }
 
 /// Whether a document would be stored as another is. The order of members counts only if they cannot be parsed into trees.
-fn same(stored: &RawValue, document: &[u8], model: ValueModel) -> bool {
+fn same(stored: &JsonText, document: &[u8], model: ValueModel) -> bool {
     let (Ok(one), Ok(other)) = (compact(stored.get().as_bytes(), model), compact(document, model)) else {
         return false;
     };

@@ -4,6 +4,7 @@ use super::scalar::Scalar;
 use crate::document::path::Path;
 use crate::document::update::Update;
 use crate::document::value::compose::ObjectWriter;
+use crate::document::value::private_keys;
 use crate::document::value::{Kind, Value};
 use crate::document::{ParseMode, ValueModel};
 use crate::error::{Error, Result};
@@ -59,7 +60,10 @@ impl Change {
             Change::Operators(json) | Change::Replacement(json) => Update::parse(json, mode),
             Change::Filtered { operators, array_filters } => Update::parse_filtered(operators, array_filters, mode),
             Change::Assignments(assignments) => Ok(assignments.update().clone()),
-            Change::Pipeline(json) => Ok(Update::pipeline(Pipeline::parse_update(json, mode)?, mode.model)),
+            Change::Pipeline(json) => {
+                private_keys::check(json)?;
+                Ok(Update::pipeline(Pipeline::parse_update(json, mode)?, mode.model))
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use super::names::{quote_for_model, quote_truncated};
 use super::parsing::context::quoted;
 use super::parsing::semantics::Semantics;
 use super::value::compose::ObjectWriter;
-use super::value::zero_names;
+use super::value::{private_keys, zero_names};
 use super::{DocumentId, json};
 use crate::error::{Error, Result};
 
@@ -28,6 +28,7 @@ pub struct Document {
     model: ValueModel,
     /// Selects the wording of errors, which `apply` stores.
     semantics: Semantics,
+    has_private_key: bool,
 }
 
 /// A checked document together with its id, which corresponds to its field `_id`.
@@ -42,7 +43,8 @@ impl Document {
     /// Validates `body` as a single JSON object and removes its whitespace.
     ///
     /// # Errors
-    /// `bad_request` if it is not a JSON object; a syntax error has the byte offset. `too_large` if it exceeds `max_bytes`.
+    /// `bad_request` if it is not a JSON object or has a private key; a syntax error has the byte offset. `too_large` if it
+    /// exceeds `max_bytes`.
     pub fn parse(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<Document> {
         if body.len() > max_bytes {
             return Err(too_large(body.len(), max_bytes));
@@ -54,19 +56,31 @@ impl Document {
         Ok(document)
     }
 
-    /// Like [`Document::parse`], for a caller that checks the size and the field names itself.
+    /// Like [`Document::parse`], for a caller that checks the size and zero bytes in names itself.
     pub fn parse_unlimited(body: &Bytes, model: ValueModel) -> Result<Document> {
+        let document = Document::parse_stored(body, model)?;
+        document.check_private_keys(b"")?;
+        Ok(document)
+    }
+
+    /// Like [`Document::parse_unlimited`] for a document that comes from stored data, and so may have private keys.
+    pub fn parse_stored(body: &Bytes, model: ValueModel) -> Result<Document> {
         Document::parse_with(body, model, Semantics::Latest)
     }
 
-    /// Like [`Document::parse_unlimited`] inside `apply`.
+    /// Rejects private keys beyond those of `old`, which is the previous version or empty.
+    pub fn check_private_keys(&self, old: &[u8]) -> Result<()> {
+        if self.has_private_key { private_keys::check_added(&self.json, old) } else { Ok(()) }
+    }
+
+    /// Like [`Document::parse_stored`] inside `apply`.
     pub(crate) fn parse_at_level(body: &Bytes, model: ValueModel, level: u64) -> Result<Document> {
         Document::parse_with(body, model, Semantics::Level(level))
     }
 
     fn parse_with(body: &Bytes, model: ValueModel, semantics: Semantics) -> Result<Document> {
-        let json = checked_object(body, "the document", model, semantics)?;
-        let mut document = Document { json, id_value: None, plain_id_value: None, model, semantics };
+        let CheckedObject { json, has_private_key } = checked_object(body, "the document", model, semantics)?;
+        let mut document = Document { json, id_value: None, plain_id_value: None, model, semantics, has_private_key };
         for field in Fields::of_object(&document.json).map_err(not_json)? {
             let field = field.map_err(not_json)?;
             let value = field.offset..field.offset + field.value.len();
@@ -218,17 +232,28 @@ pub(super) fn with_id_first(id: &[u8], object: &[u8]) -> Vec<u8> {
     out
 }
 
+pub(super) struct CheckedObject {
+    pub json: Bytes,
+    pub has_private_key: bool,
+}
+
 /// Validates `body` as a single JSON object and returns it in compact form. Compact input is not copied.
-pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel, semantics: Semantics) -> Result<Bytes> {
-    let compact = json::compact_data(body, model, semantics)
+pub(super) fn checked_object(
+    body: &Bytes,
+    what: &str,
+    model: ValueModel,
+    semantics: Semantics,
+) -> Result<CheckedObject> {
+    let scanned = json::scan_data(body, model, semantics)
         .map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
-    if !model.value(&compact).is_object() {
+    if !model.value(&scanned.json).is_object() {
         return Err(Error::bad_request(format!("{what} is not a JSON object; enclose its fields in braces")));
     }
-    Ok(match compact {
+    let json = match scanned.json {
         Cow::Borrowed(_) => body.clone(),
         Cow::Owned(compact) => compact.into(),
-    })
+    };
+    Ok(CheckedObject { json, has_private_key: scanned.has_private_key })
 }
 
 /// `apply` stores the error that begins with this text, so the text identifies it and no detail can be added.

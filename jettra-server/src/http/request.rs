@@ -20,6 +20,7 @@ use super::header_names::{FORWARD, IDEMPOTENCY_KEY, SESSION};
 use crate::auth::{Origin, Principal};
 use crate::cluster::{AssumedModels, Call};
 use crate::document::names::quote_truncated;
+use crate::document::value::private_keys;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -228,7 +229,7 @@ impl Request {
         if self.body.trim_ascii_start().starts_with(b"[") {
             return Err(Error::bad_request("the body is an array: send a JSON object"));
         }
-        crate::document::json::check_for_tree(&self.body).map_err(|e| Error::bad_request(format!("the body: {e}")))?;
+        private_keys::check(&self.body)?;
         serde_json::from_slice(&self.body).map_err(|e| Error::bad_request(format!("the body: {}", without_value(&e))))
     }
 

@@ -154,7 +154,7 @@ pub fn read(path: &Path) -> Result<Vec<u8>, String> {
 /// # Errors
 /// `bad_request` if the JSON is not an object, or has a different `_id`.
 pub fn document(id: &str, json: Vec<u8>) -> crate::error::Result<IdentifiedDocument> {
-    Document::parse(&json.into(), usize::MAX, ValueModel::Json)?.with_id(DocumentId::of_string(id)?)
+    Document::parse_stored(&json.into(), ValueModel::Json)?.with_id(DocumentId::of_string(id)?)
 }
 
 /// Parses the decoded JSON of an `_indexes.jdb` file.

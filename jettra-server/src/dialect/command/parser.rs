@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::arguments::{Argument, Arguments, Usage};
 use crate::document::value::Kind;
+use crate::document::value::private_keys;
 use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{CommandTime, FindProjection, Variables};
@@ -70,6 +71,7 @@ impl Parser {
 
 fn evaluate_let(command: &dyn Arguments, mode: ParseMode, time: CommandTime) -> Result<Variables> {
     let json = command.to_object("let", Usage::Query(mode.model))?;
+    private_keys::check(&json)?;
     let definitions = mode.model.value(&json);
     let evaluate = || Variables::parse(definitions, time, mode.notations);
 

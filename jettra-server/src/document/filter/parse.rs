@@ -22,6 +22,7 @@ use crate::document::path::Path;
 use crate::document::pattern::{literal_parts, regex};
 use crate::document::text::TextQuery;
 use crate::document::validation::json_schema::JsonSchema;
+use crate::document::value::private_keys;
 use crate::document::value::{Kind, Value};
 use crate::document::{ParseMode, ValueModel, json};
 use crate::error::{Error, Result};
@@ -199,6 +200,7 @@ impl Filter {
     /// # Errors
     /// `bad_request` with the position of the invalid part in the detail `at`.
     pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Filter> {
+        private_keys::check(text)?;
         Filter::parse_in_context(text, &ParseContext::query(mode))
     }
 

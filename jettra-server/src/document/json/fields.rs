@@ -5,6 +5,8 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use jettra_client::json::{RAW_VALUE_KEY, private_keys};
+
 use super::JsonError;
 use super::blocks::{BLOCK_BYTES, KeySearch, find_key};
 use super::skip::{skip_string, skip_value, string_end};
@@ -196,20 +198,11 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// Rejects JSON that is unsafe to parse into a `serde_json::Value`. Under one private key, serde_json parses a string as
-/// nested JSON and resets its depth counter, so it would produce a different value or overflow the stack.
+/// Rejects JSON that a `serde_json::Value` would misread. `apply` stores this error, so its text and its cases are fixed;
+/// new input is checked by [`private_keys`](crate::document::value::private_keys).
 pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
-    const KEY: &str = "$serde_json::private::RawValue";
-    let mut at = 0;
-    while let Some(start) = json[at..].iter().position(|byte| *byte == b'"').map(|quote| at + quote) {
-        let Some(end) = skip_string(json, start) else { break };
-        let is_key = end - start > KEY.len() && json[end..].trim_ascii_start().starts_with(b":");
-        if is_key && unquote(&json[start..end]).is_some_and(|key| key == KEY) {
-            return Err(JsonError::new(format!("give another name to the reserved key \"{KEY}\""), start));
-        }
-        at = end;
-    }
-    Ok(())
+    let Some(key) = private_keys(json).find(|key| key.name == RAW_VALUE_KEY) else { return Ok(()) };
+    Err(JsonError::new(format!("give another name to the reserved key \"{RAW_VALUE_KEY}\""), key.span.start))
 }
 
 /// Parses a number that consists only of digits. Returns `None` for any other value, and on overflow.

@@ -14,7 +14,7 @@ mod structure;
 mod text;
 
 pub(crate) use fields::{Fields, RawField, check_for_tree, is_same_key, member, names, parse_u64, plain_field};
-pub(crate) use scan::{MAX_DEPTH, compact, compact_data, compact_plain};
+pub(crate) use scan::{MAX_DEPTH, compact, compact_data, compact_plain, scan_data};
 pub(crate) use skip::{skip_string, skip_value, string_end};
 pub(crate) use structure::Structure;
 pub(crate) use text::{compare_plain, is_plain, push_string, unquote};

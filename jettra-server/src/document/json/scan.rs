@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::HashSet;
 
+use jettra_client::json::is_private_key;
+
 use super::JsonError;
 use super::skip::plain_text_end;
 use super::text::unescape;
@@ -27,35 +29,48 @@ const MAX_UNHASHED_KEYS: usize = 16;
 ///
 /// In a `bson` database, numbers and wrapped values are also rewritten in their stored form.
 pub(crate) fn compact(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
-    normalized(input, model, false)
+    normalized(input, model, false).map(|scanned| scanned.json)
 }
 
 /// Like [`compact`] for values that are stored or returned, in which a decimal NaN keeps its sign and signaling bit.
 pub(crate) fn compact_data(input: &[u8], model: ValueModel, semantics: Semantics) -> Result<Cow<'_, [u8]>, JsonError> {
+    scan_data(input, model, semantics).map(|scanned| scanned.json)
+}
+
+/// Checked, compact JSON.
+pub(crate) struct Scanned<'a> {
+    pub json: Cow<'a, [u8]>,
+    /// Whether it has one of serde_json's private keys.
+    pub has_private_key: bool,
+}
+
+/// Like [`compact_data`], and also returns what the scan has noticed.
+pub(crate) fn scan_data(input: &[u8], model: ValueModel, semantics: Semantics) -> Result<Scanned<'_>, JsonError> {
     normalized(input, model, semantics.has(feature::SIGNED_NAN))
 }
 
-fn normalized(input: &[u8], model: ValueModel, keeps_nans: bool) -> Result<Cow<'_, [u8]>, JsonError> {
-    let json = scan(input, model)?;
+fn normalized(input: &[u8], model: ValueModel, keeps_nans: bool) -> Result<Scanned<'_>, JsonError> {
+    let scanned = scan(input, model)?;
     if model.is_bson()
-        && let Cow::Owned(stored) = normalize(&json, keeps_nans)?
+        && let Cow::Owned(stored) = normalize(&scanned.json, keeps_nans)?
     {
         // A wrapper may have gained a level.
-        return scan(&stored, model).map(|json| Cow::Owned(json.into_owned()));
+        let Scanned { json, has_private_key } = scan(&stored, model)?;
+        return Ok(Scanned { json: Cow::Owned(json.into_owned()), has_private_key });
     }
-    Ok(json)
+    Ok(scanned)
 }
 
 /// Like [`compact`], whatever the value model.
 pub(crate) fn compact_plain(input: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
-    scan(input, ValueModel::Json)
+    scan(input, ValueModel::Json).map(|scanned| scanned.json)
 }
 
-fn scan(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
+fn scan(input: &[u8], model: ValueModel) -> Result<Scanned<'_>, JsonError> {
     let text =
         std::str::from_utf8(input).map_err(|error| JsonError::new("the text is not UTF-8", error.valid_up_to()))?;
     let (keys, open) = (Vec::with_capacity((input.len() / 8).min(2 * MAX_UNHASHED_KEYS)), Vec::new());
-    Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys, open, model }.run()
+    Scanner { text, bytes: input, at: 0, copied: 0, out: Vec::new(), keys, open, model, has_private_key: false }.run()
 }
 
 struct Scanner<'a> {
@@ -70,6 +85,7 @@ struct Scanner<'a> {
     open: Vec<Frame<'a>>,
     /// Affects only how a message shows a key.
     model: ValueModel,
+    has_private_key: bool,
 }
 
 enum Frame<'a> {
@@ -82,7 +98,7 @@ enum Frame<'a> {
 }
 
 impl<'a> Scanner<'a> {
-    fn run(mut self) -> Result<Cow<'a, [u8]>, JsonError> {
+    fn run(mut self) -> Result<Scanned<'a>, JsonError> {
         self.skip_white_space();
         'value: loop {
             // A value starts here.
@@ -139,15 +155,17 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    fn finish(mut self) -> Result<Cow<'a, [u8]>, JsonError> {
+    fn finish(mut self) -> Result<Scanned<'a>, JsonError> {
         if self.at < self.bytes.len() {
             return Err(JsonError::new("unexpected text after the value", self.at));
         }
-        if self.out.is_empty() && self.copied == 0 {
-            return Ok(Cow::Borrowed(self.bytes));
-        }
-        self.out.extend_from_slice(&self.bytes[self.copied..]);
-        Ok(Cow::Owned(self.out))
+        let json = if self.out.is_empty() && self.copied == 0 {
+            Cow::Borrowed(self.bytes)
+        } else {
+            self.out.extend_from_slice(&self.bytes[self.copied..]);
+            Cow::Owned(self.out)
+        };
+        Ok(Scanned { json, has_private_key: self.has_private_key })
     }
 
     fn peek(&self) -> Option<u8> {
@@ -209,6 +227,7 @@ impl<'a> Scanner<'a> {
         }
         let start = self.at;
         let key = self.string()?;
+        self.has_private_key |= is_private_key(&key);
         let Some(Frame::Object { from, hashed }) = self.open.last_mut() else {
             return Err(JsonError::new("a key outside an object", start));
         };

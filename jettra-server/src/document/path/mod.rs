@@ -79,8 +79,13 @@ impl Path {
         if text.split('.').enumerate().any(|(n, name)| name.starts_with('$') && !is_data(n, name)) {
             return wrong("a name in it starts with $");
         }
+        Ok(Path::unchecked(text))
+    }
+
+    /// A path that the caller has validated.
+    pub(in crate::document) fn unchecked(text: &str) -> Path {
         let names = text.split('.').map(|name| Name { text: name.into(), place: place(name) });
-        Ok(Path { text: text.into(), names: names.collect() })
+        Path { text: text.into(), names: names.collect() }
     }
 
     /// The path as it was written.

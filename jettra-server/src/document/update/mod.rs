@@ -251,6 +251,11 @@ impl Update {
         matches!(self.form, Form::Pipeline(_))
     }
 
+    /// Whether it stores the values of expressions, whose field names its text does not show.
+    pub fn computes_values(&self) -> bool {
+        self.is_pipeline() || !self.assignments.is_empty()
+    }
+
     /// The value of `$$NOW` in its pipeline, if that uses it.
     pub fn now_ms(&self) -> Option<u64> {
         match &self.form {

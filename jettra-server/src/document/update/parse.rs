@@ -12,9 +12,10 @@ use crate::document::model::caused_by;
 use crate::document::names::quote_for_model;
 use crate::document::number::numeric::Numeric;
 use crate::document::parsing::context::{ParseContext, quoted, unknown};
+use crate::document::parsing::semantics::Semantics;
 use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::Path;
-use crate::document::value::{Kind, Value};
+use crate::document::value::{Kind, Value, private_keys};
 use crate::document::{ParseMode, ValueModel, json};
 use crate::error::{Error, Result, ValueFault};
 
@@ -103,15 +104,24 @@ impl Update {
     fn parse_at(text: &[u8], array_filters: &[u8], top: ParseContext) -> Result<Update> {
         let model = top.model;
         let bytes = text.len() + array_filters.len();
+        // A logged update may have private keys.
+        let is_new = top.semantics == Semantics::Latest;
+        if is_new {
+            private_keys::check(array_filters)?;
+        }
+
         let (array_filters, mut used) =
             (ArrayFilters::parse(model.value(array_filters), &top.below("arrayFilters"))?, BTreeSet::new());
-        let json = json::compact_data(text, model, top.semantics)
+        let scanned = json::scan_data(text, model, top.semantics)
             .map_err(|error| Error::bad_request(format!("the update is not JSON: {error}")))?;
-        let json = model.value(&json);
+        let json = model.value(&scanned.json);
+        let check_keys =
+            |value: &[u8]| if is_new && scanned.has_private_key { private_keys::check(value) } else { Ok(()) };
         if json.kind() != Kind::Object {
             return Err(Error::bad_request(format!("an update is a JSON object, not {}", quoted(json))));
         }
         if !json.members().any(|(name, _)| name.starts_with('$')) {
+            check_keys(&json)?;
             return Ok(Update::replacement(json));
         }
         let (mut changes, mut has_replicated_operators) = (Changes::default(), true);
@@ -146,7 +156,15 @@ impl Update {
             }
             for (path, operand) in operand.members() {
                 let here = here.below(&path);
-                array_filters.check_path(&path, &mut used, model).map_err(|error| here.error(error.message()))?;
+                let located = |error: Error| here.error(error.message());
+                check_keys(&operand).map_err(located)?;
+
+                // Only the proposer can remove or rename a private key, which `apply` does not accept in a path.
+                let masked = if is_new { masked_path(operator.name, &path, operand).map_err(located)? } else { None };
+                let checked_path = masked.as_deref().unwrap_or(&path);
+                has_replicated_operators &= masked.is_none();
+
+                array_filters.check_path(checked_path, &mut used, model).map_err(located)?;
                 let action = (operator.value)(operand, &here)?;
                 if let Action::Pull(Removal::Passing(test)) = &action {
                     has_replicated_operators &= test.is_replicable();
@@ -156,8 +174,8 @@ impl Update {
                 }
                 if let Action::MovedAway = action {
                     moves_values = true;
-                    let (from, to) = renamed(&path, operand).map_err(|error| here.error(error.message()))?;
-                    changes.insert(to.text(), &here.text, Action::MovedFrom(from), model)?;
+                    let to = rename_target(checked_path, operand).map_err(located)?;
+                    changes.insert(to.text(), &here.text, Action::MovedFrom(Path::unchecked(&path)), model)?;
                 }
                 changes.insert(&path, &here.text, action, model)?;
             }
@@ -176,8 +194,18 @@ impl Update {
     }
 }
 
-/// The source and the target of a `$rename`.
-fn renamed(path: &str, operand: Value<'_>) -> Result<(Path, Path)> {
+/// Rejects an operator that would write a private key. If it removes one, returns a stand-in for validating its path.
+fn masked_path(operator: &str, path: &str, operand: Value<'_>) -> Result<Option<String>> {
+    match operator {
+        "$unset" => {}
+        "$rename" if operand.kind() == Kind::String => private_keys::check_path(&operand.text())?,
+        _ => private_keys::check_path(path)?,
+    }
+    Ok(private_keys::masked_path(path))
+}
+
+/// Validates both paths of a `$rename`, and returns its target.
+fn rename_target(path: &str, operand: Value<'_>) -> Result<Path> {
     if operand.kind() != Kind::String {
         return Err(Error::bad_request(format!("$rename takes a path as text, not {}", quoted(operand))));
     }
@@ -185,7 +213,8 @@ fn renamed(path: &str, operand: Value<'_>) -> Result<(Path, Path)> {
     if path.contains(".$") || target.contains(".$") {
         return Err(Error::bad_request("$rename does not support positional operators"));
     }
-    Ok((Path::parse(path, operand.model())?, Path::parse(&target, operand.model())?))
+    Path::parse(path, operand.model())?;
+    Path::parse(&target, operand.model())
 }
 
 fn limit(operand: Value<'_>, at: &ParseContext) -> Result<Limit> {

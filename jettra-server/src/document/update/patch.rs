@@ -6,12 +6,12 @@ use std::collections::HashMap;
 use bytes::Bytes;
 
 use crate::document::DocumentId;
-use crate::document::body::checked_object;
+use crate::document::body::{CheckedObject, checked_object};
 use crate::document::json::{Fields, JsonError, unquote};
 use crate::document::model::ValueModel;
 use crate::document::names::quote_for_model;
 use crate::document::parsing::semantics::Semantics;
-use crate::document::value::Value;
+use crate::document::value::{Value, private_keys};
 use crate::error::{Error, Result};
 
 /// A merge patch that is known to be a valid JSON object.
@@ -21,7 +21,12 @@ pub struct MergePatch(Bytes);
 impl MergePatch {
     /// Validates a patch for the document `id`. Fails with `bad_request` if it is not a JSON object or changes `_id`.
     pub fn parse(body: &Bytes, id: &DocumentId, model: ValueModel) -> Result<MergePatch> {
-        let patch = checked_object(body, "the patch", model, Semantics::Latest)?;
+        let CheckedObject { json: patch, has_private_key } =
+            checked_object(body, "the patch", model, Semantics::Latest)?;
+        if has_private_key {
+            private_keys::check_patch(model.value(&patch))?;
+        }
+
         let broken = |error: JsonError| Error::bad_request(format!("the patch is not JSON: {error}"));
         for field in Fields::of_object(&patch).map_err(broken)? {
             let field = field.map_err(broken)?;

@@ -3,11 +3,13 @@
 //! - `order`: the total order of values; [`order_key`], `key_parts`: bytes that sort in that order
 //! - [`compose`]: objects and arrays built from other values; [`size`]: sizes as text and as BSON
 //! - [`type_loss`], [`zero_names`]: values and names that one of the value models cannot store
+//! - [`private_keys`]: the names that serde_json reserves
 
 pub mod compose;
 pub(crate) mod key_parts;
 pub(super) mod order;
 pub mod order_key;
+pub mod private_keys;
 pub mod size;
 pub mod type_loss;
 pub mod zero_names;

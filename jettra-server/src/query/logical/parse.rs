@@ -35,6 +35,7 @@ use crate::document::projection::metadata::Meta;
 use crate::document::projection::reshape::{Shape, omits_id, parse_new_root, projects_id};
 use crate::document::sort::Sort;
 use crate::document::update::UpdatePipeline;
+use crate::document::value::private_keys;
 use crate::document::value::{Kind, Value};
 use crate::error::{CollectionFault, Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
@@ -183,6 +184,12 @@ impl Pipeline {
     /// # Errors
     /// As [`Pipeline::parse`]. Places count from `first`.
     pub fn parse_from(text: &[u8], first: usize, mode: ParseMode) -> Result<Pipeline> {
+        private_keys::check(text)?;
+        Pipeline::parse_stored(text, first, mode)
+    }
+
+    /// Like [`Pipeline::parse_from`], but accepts private keys.
+    fn parse_stored(text: &[u8], first: usize, mode: ParseMode) -> Result<Pipeline> {
         if text.len() > MAX_BYTES {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
@@ -194,7 +201,7 @@ impl Pipeline {
     /// Parses the checked, compact stages of a view.
     pub fn parse_view(json: &[u8], mode: ParseMode) -> Result<Pipeline> {
         let model = mode.model;
-        let mut pipeline = Pipeline::parse(json, mode)?;
+        let mut pipeline = Pipeline::parse_stored(json, 0, mode)?;
         if pipeline.target.is_some() {
             return Err(CollectionFault::ViewStage.error("a view cannot contain $out or $merge"));
         }

@@ -12,6 +12,7 @@ use crate::document::projection::metadata::{self, Meta, MetaSet};
 use crate::document::projection::reshape::Shape;
 use crate::document::value::Kind;
 use crate::document::value::compose::ObjectWriter;
+use crate::document::value::private_keys;
 use crate::document::{Collate, Collation, Filter, Notations, ParseMode, Value, ValueModel, json};
 use crate::error::Result;
 use crate::limits::PARSED_BYTES_PER_BYTE;
@@ -83,6 +84,7 @@ impl FindProjection {
 
     /// Parses a JSON object.
     pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
+        private_keys::check(&json)?;
         let memory = PARSED_BYTES_PER_BYTE * json.len();
         if !is_computed(json) {
             return Ok(FindProjection {

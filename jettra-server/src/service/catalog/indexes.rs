@@ -14,6 +14,7 @@ use crate::dialect::command::Indexes;
 use crate::document::date::literal;
 use crate::document::index::pattern::{KeyPattern, KeyType};
 use crate::document::names::quote_truncated;
+use crate::document::value::private_keys;
 use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::access;
@@ -227,6 +228,7 @@ pub(in crate::service) async fn build(
     definition: IndexDefinition,
     wait: Duration,
 ) -> Result<(CreationStatus, u64)> {
+    private_keys::check(&definition.to_json())?;
     let name = definition.name.clone();
     let key_version = definition.newest_key_version(service.cluster.state()?.feature_level());
     let definition = IndexDefinition { key_version, ..definition };

@@ -10,6 +10,7 @@ use crate::document::json::{self, push_string};
 use crate::document::options::{CollectionOptions, INSERTION_ORDER};
 use crate::document::parsing::context::quoted;
 use crate::document::value::compose::ObjectWriter;
+use crate::document::value::private_keys;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::feature;
@@ -207,6 +208,7 @@ async fn prepare(
 }
 
 fn compact_object(text: &[u8], model: ValueModel) -> Result<Vec<u8>> {
+    private_keys::check(text)?;
     let json =
         json::compact(text, model).map_err(|error| Error::bad_request(format!("the options are not JSON: {error}")))?;
     if !model.value(&json).is_object() {

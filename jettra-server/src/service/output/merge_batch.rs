@@ -14,6 +14,7 @@ use crate::document::sort::SortPart;
 use crate::document::update::Update;
 use crate::document::value::Kind;
 use crate::document::value::compose::MergedObject;
+use crate::document::value::private_keys;
 use crate::document::{Collate, Collation, Filter, IdentifiedDocument, Value};
 use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::query::exec::Executor;
@@ -89,7 +90,8 @@ impl Batch<'_> {
 
     /// Adds the write for a result, and returns the bytes that it touches. `None` leaves the result to the next batch.
     fn add(&mut self, row: &Bytes) -> Result<Option<usize>> {
-        let (model, new) = (self.writer.model, self.writer.document(row)?);
+        // Private keys are checked once it is known whether the result is stored, and what it replaces.
+        let (model, new) = (self.writer.model, self.writer.document(row, row)?);
         let values = self.key(model.value(&new.json))?;
         let key: Vec<_> = values.iter().map(|value| self.collation().key(*value)).collect();
         // A generated id must not replace that of a matched document.
@@ -169,7 +171,7 @@ impl Batch<'_> {
         let json =
             if content == old { content } else { Update::replacement(model.value(&content)).apply(old, 0)?.into() };
         Ok(Action::updating(
-            self.writer.document(&json)?,
+            self.writer.document(&json, old)?,
             matches!(self.merge.when_matched, WhenMatched::Replace),
             model,
         ))
@@ -182,9 +184,9 @@ impl Batch<'_> {
         }
         match self.merge.when_matched {
             WhenMatched::Merge | WhenMatched::KeepExisting => {
-                self.writer.document(&self.merged(model.value(b"{}"), model.value(&new.json))?)
+                self.writer.document(&self.merged(model.value(b"{}"), model.value(&new.json))?, b"")
             }
-            _ => Ok(new.clone()),
+            _ => private_keys::check(&new.json).map(|()| new.clone()),
         }
     }
 

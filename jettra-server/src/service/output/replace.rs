@@ -91,7 +91,7 @@ fn load(writer: &mut Writer, staging: &CollectionName, mut rows: Items<Bytes>, b
         let count = fill(&mut pending, &mut rows, size)?;
         let insert = |row: &Bytes| {
             budget.step()?;
-            let document = writer.document(row)?;
+            let document = writer.document(row, b"")?;
             // Rules apply by name, so `apply` does not check them for the staging collection.
             state.check_rules(&db, &target, &document.json)?;
             Ok(Write {

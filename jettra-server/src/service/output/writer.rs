@@ -152,10 +152,12 @@ impl Writer {
         self.lease = None;
     }
 
-    /// A result as it is stored. It gets an `_id` if it has none.
-    pub fn document(&self, row: &Bytes) -> Result<IdentifiedDocument> {
+    /// A result as it is stored. It gets an `_id` if it has none, and may have only the private keys of `old`.
+    pub fn document(&self, row: &Bytes, old: &[u8]) -> Result<IdentifiedDocument> {
         let fresh_id = |model| DocumentId::generate(model, self.cluster.environment());
-        let document = Document::parse_unlimited(row, self.model)?.with_imported_id(fresh_id)?;
+        let document = Document::parse_stored(row, self.model)?;
+        document.check_private_keys(old)?;
+        let document = document.with_imported_id(fresh_id)?;
         self.limit.check(&document.json, None).map(|()| document)
     }
 }

@@ -113,7 +113,9 @@ impl UpdateSpec {
         let Execution { time, budget, limit: document_limit, environment } = execution;
         let max_bytes = document_limit.max_bytes;
         let parse = |new: &Bytes, old: Option<&[u8]>| {
-            document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new, self.model))
+            document_limit.check(new, old)?;
+            let document = Document::parse_stored(new, self.model)?;
+            document.check_private_keys(old.unwrap_or_default()).map(|()| document)
         };
         let source = database.source(col.as_str());
         let is_densely_indexed = source.indexes().iter().any(|index| is_dense(&index.definition));

@@ -3,6 +3,7 @@
 use jettra_client::wire::ErrorCode;
 
 use crate::document::filter::ParseContext;
+use crate::document::value::private_keys;
 use crate::document::{Filter, Notations, ValueModel};
 use crate::error::Result;
 
@@ -15,6 +16,8 @@ pub(super) struct WatchFilter {
 impl WatchFilter {
     /// Parses a filter that must be valid in `model`.
     pub fn parse(text: &str, model: ValueModel, notations: Notations) -> Result<WatchFilter> {
+        private_keys::check(text.as_bytes())?;
+
         // The feed evaluates the filters of all watchers, outside the memory pool, so they have the smaller limits.
         let place =
             |model: ValueModel| ParseContext { has_text_ids: model.is_json(), notations, ..ParseContext::root(model) };

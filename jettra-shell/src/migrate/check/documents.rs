@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use jettra_client::json::{NUMBER_KEY, RAW_VALUE_KEY};
 use mongodb::bson::{RawBsonRef, RawDocument};
 
 use crate::migrate::catalog::{Definition, index_name};
@@ -15,7 +16,7 @@ const MAX_TEXT_BYTES: usize = 48 << 20;
 /// A smaller document cannot reach [`MAX_TEXT_BYTES`] or [`MAX_INDEX_ENTRIES`].
 const LARGE_DOCUMENT_BYTES: usize = 1 << 20;
 const MAX_INDEX_ENTRIES: usize = 200_000;
-const RESERVED_FIELDS: [&str; 16] = [
+const RESERVED_FIELDS: [&str; 18] = [
     "$oid",
     "$date",
     "$numberLong",
@@ -32,6 +33,8 @@ const RESERVED_FIELDS: [&str; 16] = [
     "$minKey",
     "$maxKey",
     "$undefined",
+    RAW_VALUE_KEY,
+    NUMBER_KEY,
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -227,6 +230,11 @@ mod tests {
             ),
             (rawdoc! { "a": "x".repeat(3_987) }, rawdoc! { "a": "x".repeat(3_988) }, Fault::TooLarge),
             (rawdoc! { "a": [{ "$ref": 1 }] }, rawdoc! { "a": [{ "$date": 1 }] }, Fault::ReservedField("$date")),
+            (
+                rawdoc! { "a": RAW_VALUE_KEY },
+                rawdoc! { "a": { "b": 1, "$serde_json::private::RawValue": "1" } },
+                Fault::ReservedField(RAW_VALUE_KEY),
+            ),
             (rawdoc! { "a": { "b": 1 }, "b": 1 }, rawdoc! { "a": 1, "b": {}, "a": 2 }, Fault::DuplicateField),
         ] {
             assert_eq!(limits.faults(&accepted), [].into());

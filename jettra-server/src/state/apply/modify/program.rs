@@ -19,7 +19,7 @@ use crate::document::parsing::semantics::Semantics;
 use crate::document::path::field_set::FieldSet;
 use crate::document::update::{Update, UpdatePipeline, UpdateTime};
 use crate::document::value::type_loss::without_id_hint;
-use crate::document::value::zero_names;
+use crate::document::value::{private_keys, zero_names};
 use crate::document::{Document, DocumentId, Environment, Filter, IdentifiedDocument, ValueModel};
 use crate::error::Result;
 use crate::feature;
@@ -205,6 +205,14 @@ impl<'a> Program<'a> {
 
     /// Declines a new version that the proposer may reject.
     fn checked(&self, new: Result<Vec<u8>>, old: &[u8]) -> Result<Bytes> {
+        // The proposer has checked the keys of any other update.
+        if self.level >= feature::PRIVATE_KEYS
+            && self.update.as_ref().is_some_and(Update::computes_values)
+            && new.as_ref().is_ok_and(|new| private_keys::check_added(new, old).is_err())
+        {
+            return Err(declined());
+        }
+
         let Some(extension) = &self.command.extension else { return new.map(Bytes::from) };
 
         match new {
