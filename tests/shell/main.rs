@@ -23,6 +23,7 @@ mod operations;
 mod passwords;
 mod person;
 mod presentation;
+mod private_keys;
 mod program;
 mod proxy;
 mod queries;

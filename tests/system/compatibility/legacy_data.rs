@@ -204,7 +204,7 @@ async fn an_old_data_directory_becomes_that_of_a_new_node() {
 
 /// serde_json parses the string under this key as JSON, and does not limit its depth.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
+async fn the_private_key_of_serde_json_is_reported_by_an_import_and_kept_by_a_restore() {
     let private = |text: &str| json!({ "$serde_json::private::RawValue": text });
     let deep = (0..60).fold(json!(0), |inner, _| {
         let inner = inner.to_string().replace("\\\\", "\\u005c").replace("\\\"", "\\u0022");
@@ -215,29 +215,33 @@ async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
         ("shop/notes/deep.jdb", json!({ "a": deep })),
         ("shop/notes/plain.jdb", json!({ "a": 1 })),
         ("shop/notes/text.jdb", json!({ "a": private("not JSON") })),
-        ("shop/notes/_versions/text/1.jdb", json!({ "a": private("1") })),
+        ("shop/notes/_versions/text/1.jdb", json!({ "a": 1 })),
+        ("shop/notes/_versions/plain/1.jdb", json!({ "a": private("1") })),
         ("shop/unique/_indexes.jdb", json!([{ "fields": ["key"], "unique": true }])),
         ("shop/unique/first.jdb", json!({ "key": 1 })),
-        ("shop/unique/second.jdb", json!({ "key": 1, "a": deep })),
+        ("shop/unique/second.jdb", json!({ "key": 1 })),
         ("_system/_users/eva.jdb", json!({ "username": "eva", "role": deep })),
         (
             "_system/_users/kim.jdb",
             json!({ "username": "kim", "password": "long enough", "role": "reader", "a": deep }),
         ),
     ];
+    let files = files.map(|(name, value)| (name, basic(value)));
     let dir = tempfile::tempdir().unwrap();
-    for (name, value) in files {
+    for (name, content) in &files {
         let path = dir.path().join("old").join(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, basic(value)).unwrap();
+        std::fs::write(path, content).unwrap();
     }
 
     let node = Node::standalone(json!({})).await;
-    for totals in ["4 documents (0 already present), 1 previous", "0 documents (4 already present), 0 previous"] {
+    for totals in ["2 documents (0 already present), 0 previous", "0 documents (2 already present), 0 previous"] {
         let output = run_to_end(dir.path(), &["import-jettradbvm", "old", "--url", &node.url()]).await;
         let report = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(1), "{output:?}");
-        for expected in [totals, "2 items were not imported", "shop/unique/second: conflict", "the reserved key"] {
+        for expected in
+            [totals, "deep.jdb: the reserved key", "text.jdb: the reserved key", "eva.jdb: role: the reserved key"]
+        {
             assert!(report.contains(expected), "{expected}: {report}");
         }
     }
@@ -245,9 +249,13 @@ async fn the_private_key_of_serde_json_is_ordinary_data_in_an_import() {
     assert_eq!(node.get("/api/dbs").await.ok()[0]["engine"], "JettraEngineStore");
     assert_eq!(node.get("/api/users").await.ok()[0]["_id"], "kim");
 
-    // `Node::get` would parse the response.
-    let stored = node.request("GET", "/api/doc?db=shop&col=notes&id=deep").send().await.unwrap();
-    assert_eq!(stored.text().await.unwrap(), json!({ "_id": "deep", "a": deep }).to_string());
+    // No previous version has taken the place of a rejected document.
+    assert_eq!(node.get("/api/query?db=shop&col=notes").await.ok(), json!([{ "_id": "plain", "a": 1 }]));
+
+    // A restore keeps them.
+    node.send(node.request("POST", "/api/restore/upload?db=restored").body(zipped(files.into()))).await.ok();
+    let stored = node.get("/api/doc?db=restored&col=notes&id=deep").await.body;
+    assert_eq!(stored, json!({ "_id": "deep", "a": deep }).to_string());
 }
 
 #[tokio::test(flavor = "multi_thread")]
