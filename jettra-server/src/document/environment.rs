@@ -56,8 +56,15 @@ impl Environment {
         budget.charge(PARSE_STEPS * bytes as u64)?;
 
         let at = self.place(level, model);
-        let mut parsed = parse(&at)?;
-        budget.charge(COMPILE_STEPS * at.together.regexes.load(Ordering::Relaxed) as u64)?;
+        let parsed = parse(&at);
+        // A pattern costs the greater of parsing it and building its matcher. Parsing counts even if it fails.
+        let pattern_steps = at.together.pattern_steps();
+        if pattern_steps > 0 {
+            budget.charge(pattern_steps)?;
+        }
+        let mut parsed = parsed?;
+        let matcher_steps = COMPILE_STEPS * at.together.regexes.load(Ordering::Relaxed) as u64;
+        budget.charge(matcher_steps.saturating_sub(pattern_steps))?;
 
         self.collate(&mut parsed, bytes, budget)?;
         Ok(parsed)

@@ -63,6 +63,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Estimated memory of the rules of all databases", Bytes(Constant(crate::document::validation::rule::MAX_RULE_BYTES))),
         ("Error message of a write; a longer one is truncated", Bytes(Private("state/apply/size_limits.rs", "MAX_ERROR_BYTES"))),
         ("Size of a JSON Schema", Bytes(Reported("schemaBytes"))),
+        ("Estimated memory of a compiled JSON Schema", Bytes(Private("document/validation/schema/graph.rs", "MAX_BYTES"))),
         ("Size of the options of a collection", Bytes(size(crate::document::options::MAX_OPTION_BYTES))),
         ("`size` of a capped collection", Bytes(Private("document/options.rs", "MAX_CAPPED_BYTES"))),
         ("Views that are defined on each other", Count(size(crate::query::views::MAX_VIEW_DEPTH))),

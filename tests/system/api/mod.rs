@@ -30,6 +30,7 @@ mod relay;
 mod requests;
 mod reused_keys;
 mod rules;
+mod schema_dialects;
 mod serializability;
 mod session_numbers;
 mod settings;

@@ -260,9 +260,10 @@ async fn what_would_take_all_memory_or_all_stack_is_refused() {
     let twice = |n: usize| json!({ "allOf": vec![json!({ "$ref": format!("#/$defs/d{n}") }); 2] });
     let mut defs: serde_json::Map<String, Value> = (0..40).map(|n| (format!("d{n}"), twice(n + 1))).collect();
     defs.insert("d40".into(), json!({ "patternProperties": { "^a": true } }));
+    let doubling =
+        json!({ "c": schema(json!({ "$ref": "#/$defs/d0", "unevaluatedProperties": false, "$defs": defs })) });
     let rules = json!({
         "any": schema(json!({ "additionalProperties": { "type": "string" } })),
-        "doubling": schema(json!({ "$ref": "#/$defs/d0", "unevaluatedProperties": false, "$defs": defs })),
         "errors": schema(json!({ "properties": { "a": { "anyOf": vec![json!({ "items": { "type": "string" } }); 1_000] } } })),
         "refers": vec![json!({ "a": { "type": "referenced", "collectionreferenced": "t" } }); 900],
     });
@@ -282,10 +283,10 @@ async fn what_would_take_all_memory_or_all_stack_is_refused() {
         (
             "rules/check?db=db1",
             format!(r#"{{"c":[{{".":{{"type":"schema","value":{{"const":{}}}}}}}]}}"#, hidden(50)),
-            200,
+            400,
         ),
         ("doc?db=db1&col=any", json!({ "/".repeat(100_000): 1 }).to_string(), 422),
-        ("doc?db=db1&col=doubling", "{}".to_owned(), 413),
+        ("doc?db=db1&col=_rules", doubling.to_string(), 400),
         ("doc?db=db1&col=errors", zeros.clone(), 422),
         ("doc?db=db1&col=refers", zeros, 413),
     ] {

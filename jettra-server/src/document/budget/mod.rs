@@ -1,9 +1,10 @@
 //! Deterministic limits on the work of a replicated command.
 //!
 //! - [`steps`]: the step budget; `rule_budget`: the budget of validation rules
-//! - `regex_cost`, `metered_pattern`: the cost of regular expressions
+//! - `compile_cost`, `regex_cost`, `metered_pattern`: the cost of regular expressions
 //! - `narrow`: the part of a large document that a computation reads
 
+pub(super) mod compile_cost;
 pub(super) mod metered_pattern;
 pub(crate) mod narrow;
 pub(super) mod regex_cost;

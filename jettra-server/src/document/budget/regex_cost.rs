@@ -60,6 +60,18 @@ impl RegexCost {
         self.combine(other, u64::saturating_add)
     }
 
+    /// The cost of matching so many times.
+    pub fn times(self, count: u64) -> RegexCost {
+        let times = |positions: u64| positions.saturating_mul(count);
+        RegexCost {
+            patterns: times(self.patterns),
+            unbounded: times(self.unbounded),
+            bounded: times(self.bounded),
+            backtracking: times(self.backtracking),
+            ..self
+        }
+    }
+
     /// The cost of matching either.
     pub fn or(self, other: RegexCost) -> RegexCost {
         self.combine(other, u64::max)

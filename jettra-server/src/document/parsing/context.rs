@@ -19,6 +19,8 @@ use crate::feature;
 pub(crate) struct ParseTotals {
     /// Bytes of regular expressions.
     pub regexes: AtomicUsize,
+    /// See [`ParseLimits::total_pattern_steps`].
+    pattern_steps: AtomicU64,
     /// Bytes of geospatial regions.
     pub regions: AtomicUsize,
     /// The number of expressions with loops. The work limit for one document is divided among them.
@@ -46,6 +48,11 @@ impl ParseTotals {
     /// The memory of the operands that are far larger than their text.
     pub fn compiled_bytes(&self) -> usize {
         self.regexes.load(Ordering::Relaxed) + self.regions.load(Ordering::Relaxed)
+    }
+
+    /// The steps that parsing the regular expressions has taken, if they are metered.
+    pub fn pattern_steps(&self) -> u64 {
+        self.pattern_steps.load(Ordering::Relaxed)
     }
 
     /// The next 64 bits for `$rand`.
@@ -77,6 +84,8 @@ pub(crate) struct ParseContext {
     pub is_replicated: bool,
     /// Whether `$geoWithin` and `$geoIntersects` exist in the form that `apply` can evaluate.
     pub has_metered_regions: bool,
+    /// Whether the work of parsing regular expressions is counted and limited.
+    pub has_metered_patterns: bool,
     /// Whether `$$NOW` gets its value at each evaluation, instead of when it is parsed.
     pub defers_now: bool,
     /// The value model of the database.
@@ -93,7 +102,11 @@ impl ParseContext {
 
     /// The top level of anything that `apply` parses, with the semantics of a feature level.
     pub fn at_level(model: ValueModel, level: u64) -> ParseContext {
-        ParseContext { semantics: Semantics::Level(level), ..ParseContext::root(model) }
+        ParseContext {
+            semantics: Semantics::Level(level),
+            has_metered_patterns: level >= feature::SCHEMA_DIALECT,
+            ..ParseContext::root(model)
+        }
     }
 
     /// The top level of a rule. Rules are stored without a level, so their patterns keep their first meaning.
@@ -123,6 +136,7 @@ impl ParseContext {
             notations: Notations::Common,
             is_replicated: false,
             has_metered_regions: false,
+            has_metered_patterns: false,
             defers_now: false,
             limits: ParseLimits::replicated(model),
             model,
@@ -159,6 +173,19 @@ impl ParseContext {
             "the regular expressions take more than {} MiB together: use fewer, or simpler ones",
             limit >> 20
         )))
+    }
+
+    /// Counts towards [`ParseLimits::total_pattern_steps`], before a pattern is parsed.
+    pub fn count_pattern_steps(&self, steps: u64) -> Result<(), Error> {
+        let total = self.together.pattern_steps() + steps;
+        if total > self.limits.total_pattern_steps {
+            return Err(self.error(
+                "the regular expressions take too long to compile: use fewer large classes such as [\\s\\S] or \\p{L}, above \
+                 all where case is ignored",
+            ));
+        }
+        self.together.pattern_steps.store(total, Ordering::Relaxed);
+        Ok(())
     }
 
     /// Records that the query reads `meta`.

@@ -20,6 +20,8 @@ pub(crate) struct ParseLimits {
     /// The sizes that are tried over a reduced alphabet, from [`crate::feature::LARGE_PATTERNS`] on.
     pub reduced_pattern_bytes: &'static [usize],
     pub total_compiled_bytes: usize,
+    /// The steps to parse all patterns, where they are metered.
+    pub total_pattern_steps: u64,
     /// Whether a match may be limited by time instead of by a count, and a pattern may be computed.
     pub has_local_patterns: bool,
     /// A position in an error message is cut here, because every operator keeps a copy of its own.
@@ -44,6 +46,7 @@ impl ParseLimits {
         compiled_pattern_bytes: &[4 << 10, 32 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20],
         reduced_pattern_bytes: Self::REPLICATED.reduced_pattern_bytes,
         total_compiled_bytes: 32 << 20,
+        total_pattern_steps: u64::MAX,
         has_local_patterns: true,
         position_bytes: 512,
         has_searches: true,
@@ -61,6 +64,7 @@ impl ParseLimits {
         compiled_pattern_bytes: &[4 << 10, 32 << 10, 256 << 10, 1 << 20],
         reduced_pattern_bytes: &[64 << 10, 256 << 10, 1 << 20, 2 << 20, 4 << 20, 8 << 20],
         total_compiled_bytes: 16 << 20,
+        total_pattern_steps: 1 << 32,
         has_local_patterns: false,
         position_bytes: usize::MAX,
         has_searches: false,
@@ -77,6 +81,7 @@ impl ParseLimits {
         compiled_pattern_bytes: &[4 << 10, 32 << 10],
         reduced_pattern_bytes: &[],
         total_compiled_bytes: 128 << 10,
+        total_pattern_steps: 1 << 25,
         position_bytes: 512,
         ..Self::REPLICATED
     };

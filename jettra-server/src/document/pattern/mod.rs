@@ -29,6 +29,7 @@ use self::alphabet::Alphabet;
 use self::backtracking::Backtracking;
 use self::compile::Compiled;
 use self::linear::Linear;
+use super::budget::compile_cost::parse_steps;
 use super::budget::regex_cost::RegexCost;
 use super::budget::steps::MAX_STEPS;
 use super::model::caused_by;
@@ -183,6 +184,10 @@ pub(crate) fn regex(text: &str, options: &str, at: &ParseContext) -> Result<Patt
         let error = at.error(format!("the option {} is none of i, m, s, x", unicode::quote_char(other)));
         return Err(caused_by(error, ValueFault::PatternOption, at.model));
     }
+    if at.has_metered_patterns {
+        at.count_pattern_steps(parse_steps(text, options))?;
+    }
+
     let compiled =
         if at.model.is_bson() { compile::pcre(text, options, at) } else { compile::native(text, options, at) };
     let (Compiled { matcher, bytes, alphabet }, prefix) = compiled.map_err(|reason| {

@@ -6,9 +6,10 @@ use futures_util::FutureExt as _;
 use super::indexes::{self, CreationStatus};
 use crate::cluster::Call;
 use crate::document::budget::steps::StepBudget;
-use crate::document::validation::rule::{Needed, RuleCache, Rules};
+use crate::document::validation::rule::{Needed, Origin, RuleCache, Rules};
 use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::context::Namespace;
 use crate::service::shared::Service;
@@ -24,6 +25,12 @@ pub(in crate::service) fn may_link_documents(state: &State, (db, col): &Namespac
     Ok(col.as_str() == RULES || state.count(db, &CollectionName::parse(RULES)?) > 0)
 }
 
+/// The current version of the document that `write` names.
+fn stored(service: &Service, write: &Write) -> Result<Option<Bytes>> {
+    let known = service.cluster.state()?.get(&write.db, &write.col, write.action.id());
+    Ok(known.map_err(|e| Error::internal(e.to_string()))?.map(|known| known.body))
+}
+
 /// Returns the `_rules` document that results from `write`, if it writes one.
 fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
     match &write.action {
@@ -32,12 +39,11 @@ fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
             Err(unsupported())
         }
         Action::Save(document) => Ok(Some(document.json.clone())),
-        Action::Update { id, patch } => {
-            let known = service.cluster.state()?.get(&write.db, &write.col, id);
-            let Some(known) = known.map_err(|e| Error::internal(e.to_string()))? else { return Ok(None) };
+        Action::Update { patch, .. } => {
+            let Some(known) = stored(service, write)? else { return Ok(None) };
             Ok(Some(
                 patch
-                    .merged_into(ValueModel::Json.value(&known.body))
+                    .merged_into(ValueModel::Json.value(&known))
                     .map_err(|e| Error::bad_request(e.to_string()))?
                     .into(),
             ))
@@ -49,15 +55,15 @@ fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
 /// Rejects new rules that cannot be enforced. Imported and restored rules skip this check, because they may contain
 /// settings that JettraDBVM accepted and ignored.
 pub(in crate::service) fn check_new(service: &Service, writes: &[Write]) -> Result<()> {
-    compile(service, writes, Rules::check_new).map(drop)
+    compile(service, writes, Some(Rules::check_new)).map(drop)
 }
 
+/// A check of a document of `_rules` that a client writes.
+type Check = fn(&[u8]) -> Result<()>;
+
 /// Checks and compiles the rules that `writes` make, within the budget of `apply`. Returns the indexes that each needs.
-fn compile<'a>(
-    service: &Service,
-    writes: &'a [Write],
-    check: fn(&[u8]) -> Result<()>,
-) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
+/// Without a `check`, the rules count as stored.
+fn compile<'a>(service: &Service, writes: &'a [Write], check: Option<Check>) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
     if writes.iter().all(|write| write.col.as_str() != RULES) {
         return Ok(Vec::new());
     }
@@ -65,8 +71,15 @@ fn compile<'a>(
         let (budget, mut compiled) = (StepBudget::at_level(service.cluster.state()?.feature_level()), Vec::new());
         for write in writes {
             let Some(json) = rules_in(service, write)? else { continue };
-            check(&json)?;
-            compiled.push((write, Rules::parse_within(&json, &budget, &RuleCache::new(0))?.needed_in_turn()));
+            let previous = stored(service, write)?;
+            let origin = match check {
+                Some(check) => check(&json).map(|()| Origin::Written { previous: previous.as_deref() })?,
+                None => Origin::Stored,
+            };
+
+            // The newest checks protect a cluster at an earlier level too, whose `apply` cannot make them.
+            let rules = Rules::parse_within(&json, origin, feature::LEVEL, &budget, &RuleCache::new(0))?;
+            compiled.push((write, rules.needed_in_turn()));
         }
         Ok(compiled)
     };
@@ -89,7 +102,7 @@ pub(in crate::service) async fn create_needed_indexes(
 ) -> Result<Vec<String>> {
     let mut created = Vec::new();
     // A restore brings rules back as they were stored.
-    let check: fn(&[u8]) -> Result<()> = if call.is_step { |_| Ok(()) } else { Rules::check_schemas };
+    let check: Option<Check> = if call.is_step { None } else { Some(Rules::check_schemas) };
     for (write, all_needed) in compile(service, writes, check)? {
         for needed in all_needed {
             let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::document::Collation;
+use crate::document::budget::steps::{MAX_STEPS, StepBudget};
 use crate::document::path::Path;
-use crate::document::validation::rule::{Rule, RuleBudget, RuleCache, Rules};
+use crate::document::validation::rule::{Origin, Rule, RuleBudget, RuleCache, Rules};
 use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName, Filter, ValueModel};
 use crate::error::{Error, Result};
@@ -64,7 +65,14 @@ fn parse(json: &[u8]) -> Result<Rules> {
     let compact = crate::document::json::compact(json, ValueModel::Json);
     let compact = compact.map_err(|e| Error::bad_request(format!("the body is not JSON: {e}")))?;
     Rules::check_schemas(&compact)?;
-    Rules::parse(&compact)
+    let budget = StepBudget::new(MAX_STEPS);
+    Rules::parse_within(
+        &compact,
+        Origin::Written { previous: None },
+        crate::feature::LEVEL,
+        &budget,
+        &RuleCache::default(),
+    )
 }
 
 /// The stored rules. A document of `_rules` that is not a rule is reported in `broken`.

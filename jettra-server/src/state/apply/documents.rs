@@ -18,6 +18,7 @@ use super::size_limits::{self, rule_sizes};
 use crate::document::budget::steps::{MAX_STEPS, Shape};
 use crate::document::extended::id::{self, for_client};
 use crate::document::names::quote_for_model;
+use crate::document::validation::rule::Origin;
 use crate::document::value::size::{self, DocumentLimit};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Error;
@@ -134,7 +135,7 @@ fn in_order(
     }
     let core = &stage.core;
     if core.feature_level >= feature::SIZE_LIMITS && !Arc::ptr_eq(&rules_before, &core.rules) {
-        size_limits::check_rules(&rule_sizes(&core.catalog, &rules_before), &rule_sizes(&core.catalog, &core.rules))?;
+        size_limits::check_rules(&rule_sizes(core, &rules_before), &rule_sizes(core, &core.rules))?;
     }
     claims.check(stage, are_many, id_model)?;
     evict(stage, &totals, &mut references)?;
@@ -326,7 +327,11 @@ fn one(
         references,
     )?;
     if write.col.as_str() == RULES {
-        rule_changes::change(stage, &write.db, collection, id.as_str(), Some(&body))?;
+        let origin = match write.action {
+            Action::RestoreVersion { .. } => Origin::Stored,
+            _ => Origin::Written { previous: live.map(|(_, old)| &old[..]) },
+        };
+        rule_changes::change(stage, &write.db, collection, id.as_str(), Some((&body, origin)))?;
     }
     let owner = Owner { id: id.as_str(), position: stage.insert_position(collection, old.as_ref()) };
     indexes::update_entries(stage, collection, owner, (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;

@@ -13,7 +13,7 @@ use super::size_limits::{self, LEGACY_DESCRIPTION_BYTES};
 use crate::document::ValueModel;
 use crate::document::budget::steps::StepBudget;
 use crate::document::update::difference::{self, Appends};
-use crate::document::validation::rule::{RuleCache, Rules};
+use crate::document::validation::rule::{Origin, RuleCache, Rules};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::command::Edit;
@@ -136,14 +136,16 @@ fn check_rules(core: &Core, pending: &Pending<'_>) -> Result<()> {
     if changed.peek().is_none() {
         return Ok(());
     }
-    let before = size_limits::rule_sizes(&core.catalog, &core.rules);
+    let before = size_limits::rule_sizes(core, &core.rules);
     let (mut after, budget) = (before.clone(), StepBudget::at_level(core.feature_level));
     for (&(db, _, id), body) in changed {
-        let new = body.as_ref().and_then(|body| Rules::parse_within(body, &budget, &RuleCache::new(0)).ok());
+        let new = body.as_ref().and_then(|body| {
+            Rules::parse_within(body, Origin::Stored, core.feature_level, &budget, &RuleCache::new(0)).ok()
+        });
         let old = core.catalog.collection(db, RULES).and_then(|collection| core.rules.get(&collection)?.get(id));
         let bytes = after.entry(db).or_default();
-        *bytes += new.map_or(0, |new| new.memory_bytes());
-        *bytes -= old.map_or(0, |old| old.memory_bytes());
+        *bytes += new.map_or(0, |new| new.memory_bytes(core.feature_level));
+        *bytes -= old.map_or(0, |old| old.memory_bytes(core.feature_level));
     }
     size_limits::check_rules(&before, &after)
 }

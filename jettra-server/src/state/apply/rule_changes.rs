@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::indexes;
 use super::rules::{rules_of, ttl_conflict};
 use crate::document::names::quote_truncated;
-use crate::document::validation::rule::{Needed, Rules};
+use crate::document::validation::rule::{Needed, Origin, Rules};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::feature;
@@ -28,12 +28,18 @@ pub(super) fn change(
     db: &DatabaseName,
     collection: CollectionId,
     id: &str,
-    body: Option<&[u8]>,
+    saved: Option<(&[u8], Origin<'_>)>,
 ) -> Result<()> {
     if stage.core.feature_level < feature::RULES {
         return Ok(());
     }
-    let rules = body.map(|body| Rules::parse_within(body, &stage.budget, &stage.core.rule_cache)).transpose()?;
+    // A restore must accept the rules of its backup. One that fills a live database bypasses validation.
+    let is_restored = db.as_str().starts_with(RESTORING);
+    let parse = |(body, origin)| {
+        let origin = if is_restored || stage.bypasses_validation { Origin::Stored } else { origin };
+        Rules::parse_within(body, origin, stage.core.feature_level, &stage.budget, &stage.core.rule_cache)
+    };
+    let rules = saved.map(parse).transpose()?;
     let holds = stage.core.feature_level >= feature::RULES_HOLD;
     for needed in rules.iter().flat_map(if holds { Rules::needed_in_turn } else { Rules::needed }) {
         let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
@@ -61,8 +67,6 @@ pub(super) fn change(
             return Err(Error::conflict(message).with("collection", col.as_str()).with("field", field).into());
         }
     }
-    // A restore must accept the rules of its backup.
-    let is_restored = db.as_str().starts_with(RESTORING);
     if stage.core.feature_level >= feature::RULES_HOLD && !is_restored {
         let before = stage.core.rules.get(&collection).and_then(|own| own.get(id)).cloned();
         let targets = |rules: &Rules| -> BTreeSet<String> {

@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::model::{AllRules, Catalog, RULES, staging_name};
 use crate::state::stage::Stage;
+use crate::state::view::Core;
 
 /// The estimated memory of the rules of one database.
 const MAX_DATABASE_RULE_BYTES: u64 = 128 << 20;
@@ -28,10 +29,10 @@ pub(super) const LEGACY_DESCRIPTION_BYTES: u64 = 63 << 20;
 /// The estimated memory of the rules of each database.
 pub(in crate::state) type RuleSizes<'a> = BTreeMap<&'a str, u64>;
 
-pub(in crate::state) fn rule_sizes<'a>(catalog: &'a Catalog, rules: &AllRules) -> RuleSizes<'a> {
-    let sizes = catalog.databases().filter_map(|(name, database)| {
+pub(in crate::state) fn rule_sizes<'a>(core: &'a Core, rules: &AllRules) -> RuleSizes<'a> {
+    let sizes = core.catalog.databases().filter_map(|(name, database)| {
         let documents = rules.get(database.collections.get(RULES)?)?;
-        Some((name.as_str(), documents.values().map(|rules| rules.memory_bytes()).sum()))
+        Some((name.as_str(), documents.values().map(|rules| rules.memory_bytes(core.feature_level)).sum()))
     });
     sizes.collect()
 }

@@ -55,7 +55,7 @@ impl State {
             collections: fill(core.catalog.collection_count() as u64, settings.max_collections.into()),
             users: fill(core.users.len() as u64, limits::USERS as u64),
             definition_bytes: fill(core.catalog.definition_bytes(), MAX_DEFINITION_BYTES),
-            rule_bytes: fill(rule_sizes(&core.catalog, &core.rules).values().sum(), MAX_RULE_BYTES),
+            rule_bytes: fill(rule_sizes(core, &core.rules).values().sum(), MAX_RULE_BYTES),
             window_bytes: fill(window.map_or(0, Window::bytes), settings.window_bytes()),
             dropped_collections: fill(core.policies.dropped().count() as u64, MAX_DROPPED_COLLECTIONS as u64),
             requests: fill(requests.count, settings.max_requests),

@@ -36,6 +36,7 @@ mod restore_space;
 mod resume;
 mod rules;
 mod salvage;
+mod schemas;
 mod scrub;
 mod scrub_indexes;
 mod size_limits;

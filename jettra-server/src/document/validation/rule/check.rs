@@ -116,7 +116,10 @@ impl Rule {
                 }
             }
             Test::Schema(json, schema) => {
-                let schema = schema.get(&work.steps, || Schema::parse(json, &ParseContext::of_rules()))?;
+                let schema = schema.get(&work.steps, || {
+                    let schema = Schema::parse(json, &ParseContext::of_rules(), false)?;
+                    schema.compile().map(|()| schema)
+                })?;
                 work.take(document.len(), schema.tests.saturating_mul(SCHEMA_TEST_BYTE_COST))?;
                 // The cap is lower than for a regex rule: patterns scan only part of a document, and the largest must pass.
                 work.charge_fan_out(document.len(), schema.pattern_bytes.min(MAX_REGEX_BYTE_COST / 4))?;

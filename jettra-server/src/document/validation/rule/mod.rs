@@ -26,17 +26,21 @@ use crate::document::json::push_string;
 use crate::document::path::Path;
 use crate::document::value::Kind;
 use crate::document::{Value, ValueModel};
+use crate::feature;
 
 pub use crate::document::budget::rule_budget::RuleBudget;
 pub use cache::{MAX_RULE_BYTES, RuleCache};
 pub use check::SIMPLE;
 pub use indexes::Needed;
+pub use parse::Origin;
 
 /// The parsed rules of one document in `_rules`, grouped by collection.
 #[derive(Debug, Clone, Default)]
 pub struct Rules {
     by_collection: BTreeMap<Arc<str>, Vec<Rule>>,
     memory_bytes: u64,
+    /// The memory of the parts that schemas compile repeatedly, which counts from [`feature::SCHEMA_DIALECT`] on.
+    repeated_bytes: u64,
 }
 
 /// A constraint on one field of every document in a collection.
@@ -83,8 +87,8 @@ impl Rules {
     }
 
     /// The estimated memory of the rules when all are compiled. This is replicated logic.
-    pub fn memory_bytes(&self) -> u64 {
-        self.memory_bytes
+    pub fn memory_bytes(&self, level: u64) -> u64 {
+        self.memory_bytes + if level >= feature::SCHEMA_DIALECT { self.repeated_bytes } else { 0 }
     }
 
     /// Every rule, with the name of its collection.

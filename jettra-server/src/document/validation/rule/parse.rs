@@ -1,9 +1,9 @@
 //! Parses and compiles a document of `_rules`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Rule, RuleCache, Rules, Test, key_set};
-use crate::document::budget::steps::StepBudget;
+use crate::document::budget::steps::{MAX_STEPS, StepBudget};
 use crate::document::filter::{ParseContext, quoted, regex};
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
@@ -12,6 +12,7 @@ use crate::document::validation::schema::{Schema, check_keywords};
 use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// The maximum number of rules in one document of `_rules`.
 const MAX_RULES: usize = 1_000;
@@ -19,6 +20,8 @@ const MAX_RULES: usize = 1_000;
 const RULE_BYTE_STEPS: u64 = 64;
 const SCHEMA_BYTE_STEPS: u64 = 1_024;
 const COMPILED_BYTE_STEPS: u64 = 32;
+/// Steps to produce one byte of a compiled schema.
+const EXPANDED_BYTE_STEPS: u64 = 4;
 /// The estimated memory of a rule or a list of rules, and of a value or name in a rule.
 const PART_BYTES: u64 = 512;
 const VALUE_BYTES: u64 = 64;
@@ -42,6 +45,47 @@ const TYPES: [&str; 15] = [
     "jsonschema",
     "schema",
 ];
+
+/// The source of a document of `_rules`, which determines the checks of its schemas.
+#[derive(Debug, Clone, Copy)]
+pub enum Origin<'a> {
+    /// It has been stored before, here or in a backup.
+    Stored,
+    /// A client writes it. The schemas that it keeps from the `previous` version count as stored.
+    Written { previous: Option<&'a [u8]> },
+}
+
+/// The state of compiling one document of `_rules`.
+struct Compiler<'a> {
+    /// Counts what the expressions of all rules take.
+    place: ParseContext,
+    level: u64,
+    budget: &'a StepBudget,
+    cache: &'a RuleCache,
+    /// The schemas that are exempt from the checks of a new one. `None` if all are.
+    stored_schemas: Option<BTreeSet<&'a [u8]>>,
+    /// See [`Rules::repeated_bytes`].
+    repeated_bytes: u64,
+}
+
+impl Compiler<'_> {
+    /// Compiles a schema, whose length has been charged.
+    fn schema(&mut self, json: &[u8]) -> Result<Schema> {
+        // The cost is known only after the references have been followed.
+        self.budget.require_blocking_thread()?;
+        let is_new = self.stored_schemas.as_ref().is_some_and(|stored| !stored.contains(json));
+        let schema = Schema::parse(json, &self.place, is_new)?;
+
+        if self.level >= feature::SCHEMA_DIALECT {
+            let charged = SCHEMA_BYTE_STEPS * json.len() as u64;
+            self.budget.charge((EXPANDED_BYTE_STEPS * schema.expanded_bytes()).saturating_sub(charged))?;
+        }
+        // The two estimates differ by less than this factor if nothing is repeated.
+        self.repeated_bytes += schema.expanded_bytes().saturating_sub(4 * schema.memory_bytes);
+        schema.compile()?;
+        Ok(schema)
+    }
+}
 
 impl Rules {
     /// Applies stricter checks to a new rule document than [`Rules::parse`], which must still accept the stored ones. It
@@ -75,32 +119,54 @@ impl Rules {
 
     /// Rejects a schema in MongoDB's dialect or with a misspelled keyword, which would check nothing.
     pub fn check_schemas(document: &[u8]) -> Result<()> {
-        unparsed(ValueModel::Json.value(document)).filter(|(field, _)| field == ".").try_for_each(|(_, rule)| {
-            ["schema", "value"].into_iter().filter_map(|name| rule.member(name)).try_for_each(check_keywords)
-        })
+        schemas(document).try_for_each(check_keywords)
     }
 
-    /// Parses a checked document of `_rules`.
+    /// Parses a checked document of `_rules` that is to be restored, within the budget of one command.
     ///
     /// # Errors
     /// `bad_request` with the fault and its position. An unknown rule is an error, because it could not be enforced.
+    /// `too_large` if the budget runs out.
     pub fn parse(document: &[u8]) -> Result<Rules> {
-        Rules::load(document, &RuleCache::default())
+        Rules::parse_within(
+            document,
+            Origin::Stored,
+            feature::LEVEL,
+            &StepBudget::new(MAX_STEPS),
+            &RuleCache::default(),
+        )
     }
 
-    /// [`Rules::parse`] for one of many stored documents, which share `cache`.
+    /// Parses one of the documents in the store, which share `cache`. No limit on the work applies.
     pub fn load(document: &[u8], cache: &RuleCache) -> Result<Rules> {
-        Rules::parse_within(document, &StepBudget::new(u64::MAX), cache)
+        Rules::parse_within(document, Origin::Stored, feature::RULES, &StepBudget::new(u64::MAX), cache)
     }
 
-    /// [`Rules::parse`], charging the compilation to `budget` and the compiled forms to `cache`.
+    /// Parses a checked document as `apply` does at a feature level, charging the compilation to `budget` and the compiled
+    /// forms to `cache`.
     ///
     /// # Errors
-    /// As [`Rules::parse`]; `too_large` if the budget runs out.
-    pub fn parse_within(document: &[u8], budget: &StepBudget, cache: &RuleCache) -> Result<Rules> {
+    /// As [`Rules::parse`].
+    pub fn parse_within(
+        document: &[u8],
+        origin: Origin<'_>,
+        level: u64,
+        budget: &StepBudget,
+        cache: &RuleCache,
+    ) -> Result<Rules> {
+        let is_strict = level >= feature::SCHEMA_DIALECT;
+        let stored_schemas = match origin {
+            Origin::Written { previous } if is_strict => {
+                Some(previous.into_iter().flat_map(schemas).map(Value::bytes).collect())
+            }
+            _ => None,
+        };
+        let place = ParseContext { has_metered_patterns: is_strict, ..ParseContext::of_rules() };
+        let mut compiler = Compiler { place, level, budget, cache, stored_schemas, repeated_bytes: 0 };
+
         let mut rules = BTreeMap::new();
         let mut memory_bytes = PART_BYTES + 3 * document.len() as u64;
-        let (mut count, place) = (0, ParseContext::of_rules());
+        let mut count = 0;
         for (collection, list) in ValueModel::Json.value(document).members().filter(|(name, _)| name != "_id") {
             let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", quote_truncated(&collection)));
             if list.kind() != Kind::Array {
@@ -113,10 +179,14 @@ impl Rules {
                     return Err(at(&format!("{} is no object with one field", quoted(one))));
                 };
                 budget.charge(rule.len() as u64 * if field == "." { SCHEMA_BYTE_STEPS } else { RULE_BYTE_STEPS })?;
-                let rule = Rule::parse(&field, rule, &place, cache);
+                let steps_before = compiler.place.together.pattern_steps();
+                let rule = Rule::parse(&field, rule, &mut compiler);
+                // A pattern costs the greater of parsing it and building its matcher. Parsing counts even if it fails.
+                let pattern_steps = compiler.place.together.pattern_steps() - steps_before;
+                budget.charge(pattern_steps)?;
                 let (rule, pattern_bytes) =
                     rule.map_err(|e| at(&format!("{}: {}", quote_truncated(&field), e.message())))?;
-                budget.charge(pattern_bytes * COMPILED_BYTE_STEPS)?;
+                budget.charge((pattern_bytes * COMPILED_BYTE_STEPS).saturating_sub(pattern_steps))?;
                 memory_bytes += rule.memory_bytes();
                 own.push(rule);
                 count += 1;
@@ -127,13 +197,14 @@ impl Rules {
             memory_bytes += PART_BYTES;
             rules.insert(collection.into(), own);
         }
-        Ok(Rules { by_collection: rules, memory_bytes })
+        Ok(Rules { by_collection: rules, memory_bytes, repeated_bytes: compiler.repeated_bytes })
     }
 }
 
 impl Rule {
-    /// Also returns the bytes of the patterns that it compiled. `place` counts what the expressions of all rules take.
-    fn parse(field: &str, rule: Value<'_>, place: &ParseContext, cache: &RuleCache) -> Result<(Rule, u64)> {
+    /// Also returns the bytes of the patterns that it compiled.
+    fn parse(field: &str, rule: Value<'_>, compiler: &mut Compiler<'_>) -> Result<(Rule, u64)> {
+        let cache = compiler.cache;
         if rule.kind() != Kind::Object {
             return Err(Error::bad_request("a rule is an object such as {\"type\":\"notnull\"}"));
         }
@@ -179,7 +250,7 @@ impl Rule {
             "regex" => {
                 let pattern = text("value").ok_or_else(|| Error::bad_request("value is missing: an expression"))?;
                 let options = text("options").unwrap_or_default();
-                let compiled = regex(&pattern, &options, place)?;
+                let compiled = regex(&pattern, &options, &compiler.place)?;
                 let cost = compiled.cost();
                 pattern_bytes = compiled.bytes as u64;
                 Test::Matches { text: pattern, options, cost, pattern: cache.insert(compiled.memory_bytes(), compiled) }
@@ -199,7 +270,7 @@ impl Rule {
             "jsonschema" | "schema" => {
                 let json = given("schema").or_else(|| given("value"));
                 let json = json.ok_or_else(|| Error::bad_request("schema is missing"))?.bytes();
-                let schema = Schema::parse(json, place)?;
+                let schema = compiler.schema(json)?;
                 // The validator compiles each pattern a second time.
                 pattern_bytes = 2 * schema.compiled_bytes;
                 Test::Schema(json.into(), cache.insert(COMPILED_BYTES + schema.memory_bytes, schema))
@@ -235,6 +306,12 @@ impl Rule {
 /// The rules in a document of `_rules`, each with its field, as JSON.
 fn unparsed(document: Value<'_>) -> impl Iterator<Item = (std::borrow::Cow<'_, str>, Value<'_>)> {
     document.members().flat_map(|(_, list)| list.elements()).flat_map(Value::members)
+}
+
+/// The schemas in a document of `_rules`.
+fn schemas(document: &[u8]) -> impl Iterator<Item = Value<'_>> {
+    let rules = unparsed(ValueModel::Json.value(document)).filter(|(field, _)| field == ".");
+    rules.flat_map(|(_, rule)| ["schema", "value"].into_iter().filter_map(move |name| rule.member(name)))
 }
 
 /// Parses a numeric bound, which JettraDBVM's rules may give as a string.

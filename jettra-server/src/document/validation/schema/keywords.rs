@@ -1,6 +1,8 @@
-//! Detects keywords that JSON Schema would silently ignore although they were meant to check something.
+//! The keywords of JSON Schema, and the names that it would silently ignore although they were meant to check something.
 //!
-//! This applies to rules that are being written. Stored rules keep loading as they are.
+//! That check applies to rules that are being written. Stored rules keep loading as they are.
+
+use serde_json::Value as Tree;
 
 use crate::document::names::quote_truncated;
 use crate::document::unicode;
@@ -46,6 +48,20 @@ const ABBREVIATIONS: [(&str, &str); 4] =
 
 fn keywords() -> impl Iterator<Item = &'static str> {
     APPLICATORS.into_iter().chain(SCHEMA_MAPS).chain(OTHERS.split_ascii_whitespace())
+}
+
+pub(super) fn has_subschemas(keyword: &str) -> bool {
+    APPLICATORS.contains(&keyword) || SCHEMA_MAPS.contains(&keyword)
+}
+
+/// The direct subschemas of a schema in any draft, each with its keyword.
+pub(super) fn subschemas(schema: &Tree) -> impl Iterator<Item = (&str, &Tree)> {
+    let members = schema.as_object().into_iter().flatten().filter(|(keyword, _)| has_subschemas(keyword));
+    members.flat_map(|(keyword, operand)| {
+        let is_group = operand.is_array() || SCHEMA_MAPS.contains(&keyword.as_str());
+        let parts = if is_group { super::inside(operand).collect() } else { vec![operand] };
+        parts.into_iter().map(move |part| (keyword.as_str(), part))
+    })
 }
 
 /// Rejects MongoDB's schema dialect and misspelled keywords. Other unknown names are annotations and are allowed.

@@ -6,7 +6,7 @@ use serde_json::Value;
 const VALUE_BYTES: u64 = 256;
 
 /// The members or elements of a value, each with the bytes that it adds to a JSON pointer at most.
-fn children(value: &Value) -> impl Iterator<Item = (u64, &Value)> {
+pub(super) fn children(value: &Value) -> impl Iterator<Item = (u64, &Value)> {
     let members = value.as_object().into_iter().flatten().map(|(name, member)| (1 + 2 * name.len() as u64, member));
     members.chain(value.as_array().into_iter().flatten().map(|element| (8, element)))
 }
@@ -19,7 +19,7 @@ pub(super) fn compiled_bytes(schema: &Value, pointer: u64) -> u64 {
     VALUE_BYTES + pointer + schema.as_str().map_or(0, |text| text.len() as u64) + parts + copy
 }
 
-fn copy_bytes(value: &Value) -> u64 {
+pub(super) fn copy_bytes(value: &Value) -> u64 {
     let parts: u64 = children(value).map(|(segment, part)| segment + copy_bytes(part)).sum();
     VALUE_BYTES / 2 + value.as_str().map_or(0, |text| text.len() as u64) + parts
 }
@@ -35,4 +35,15 @@ pub(super) fn error_bytes(schema: &Value) -> u64 {
 /// The memory of one error for each value of a document, given the size of an error at its root. Each stores its pointer.
 pub(super) fn errors_bytes(document: &Value, error: u64) -> u64 {
     error + children(document).map(|(segment, value)| errors_bytes(value, error + segment)).sum::<u64>()
+}
+
+/// The length of the longest JSON pointer in a value.
+pub(super) fn longest_pointer(value: &Value) -> u64 {
+    children(value).map(|(segment, part)| segment + longest_pointer(part)).max().unwrap_or(0)
+}
+
+/// About the length of a value as text, which an error may quote.
+pub(super) fn text_bytes(value: &Value) -> u64 {
+    let parts: u64 = children(value).map(|(segment, part)| segment + text_bytes(part)).sum();
+    value.as_str().map_or(0, |text| text.len() as u64) + parts
 }

@@ -17,6 +17,7 @@ use jsonschema::JsonType;
 use jsonschema::json::{Array, Json, Node, NodeIdentity, Object, SerdeJson, cmp};
 use serde_json::{Map, Number, Value};
 
+use super::{assertions, memory};
 use crate::document::budget::regex_cost::RegexCost;
 use crate::document::budget::steps::StepBudget;
 use crate::error::Result;
@@ -38,12 +39,15 @@ pub(super) struct Prices {
     pub name: RegexCost,
     /// Steps to search the chain of references for a cycle.
     pub reference: u64,
+    /// Whether any string that is read may be decoded, or checked against a format or a media type.
+    pub asserts_strings: bool,
 }
 
 thread_local! {
     // The validator creates nodes for member names without any context, so the meter cannot be a field of a node.
     static METER: Cell<Meter> = const { Cell::new(Meter::Left(0)) };
     static PRICES: Cell<Prices> = Cell::new(Prices::default());
+    static ERROR_MEMORY: Cell<Option<ErrorMemory>> = const { Cell::new(None) };
 }
 
 #[derive(Clone, Copy)]
@@ -56,6 +60,17 @@ enum Meter {
 
 /// The payload of the unwinding after [`MAX_OVERRUN`].
 struct Exhausted;
+
+/// The memory that the errors of one validation may still take.
+#[derive(Clone, Copy)]
+pub(super) struct ErrorMemory {
+    pub available: u64,
+    /// The most that an error takes without the value that it quotes.
+    pub per_error: u64,
+}
+
+/// The payload of the unwinding when errors exceed their [`ErrorMemory`].
+struct TooManyErrors;
 
 /// Counts steps, and returns whether the budget covers them.
 fn charge(steps: u64) -> bool {
@@ -81,6 +96,38 @@ pub(super) fn run<T>(budget: &StepBudget, prices: Prices, validate: impl FnOnce(
         (Err(payload), _) if !payload.is::<Exhausted>() => resume_unwind(payload),
         _ => Err(budget.exhaust()),
     }
+}
+
+/// Runs a part of [`run`] that collects errors. Returns `None` if they exceed `limit`, which shows that there are some.
+pub(super) fn collect_errors<T>(limit: Option<ErrorMemory>, validate: impl FnOnce() -> T) -> Option<T> {
+    ERROR_MEMORY.set(limit);
+    let result = catch_unwind(AssertUnwindSafe(validate));
+    ERROR_MEMORY.set(None);
+    match result {
+        Ok(result) => Some(result),
+        Err(payload) if payload.is::<TooManyErrors>() => None,
+        Err(payload) => resume_unwind(payload),
+    }
+}
+
+fn charge_error(value: &Value) {
+    let Some(limit) = ERROR_MEMORY.get() else {
+        charge(ERROR_STEPS);
+        return;
+    };
+    let quoted = memory::text_bytes(value);
+    charge(ERROR_STEPS.max(quoted));
+    match limit.available.checked_sub(limit.per_error + quoted) {
+        Some(available) => ERROR_MEMORY.set(Some(ErrorMemory { available, ..limit })),
+        None if cfg!(panic = "unwind") => resume_unwind(Box::new(TooManyErrors)),
+        None => {}
+    }
+}
+
+/// The metered check for JSON content.
+pub(super) fn is_json(text: &str) -> bool {
+    let byte_steps = if PRICES.get().asserts_strings { assertions::CONTENT_BYTE_STEPS } else { 0 };
+    assertions::is_json(text, |bytes| charge(byte_steps * bytes as u64))
 }
 
 /// `serde_json` values behind a meter.
@@ -137,7 +184,10 @@ impl<'a> Node<'a, MeteredJson> for Metered<&'a Value> {
 
     fn as_string(&self) -> Option<Cow<'a, str>> {
         let text = self.access().as_str()?;
-        charge(PRICES.get().string.steps(text.len()).saturating_add(text.len() as u64)).then_some(Cow::Borrowed(text))
+        let prices = PRICES.get();
+        let is_covered = charge(prices.string.steps(text.len()).saturating_add(text.len() as u64))
+            && (!prices.asserts_strings || charge(assertions::format_steps(text)));
+        is_covered.then_some(Cow::Borrowed(text))
     }
 
     fn as_number(&self) -> Option<&'a Number> {
@@ -166,7 +216,7 @@ impl<'a> Node<'a, MeteredJson> for Metered<&'a Value> {
     }
 
     fn to_value(&self) -> Cow<'a, Value> {
-        charge(ERROR_STEPS);
+        charge_error(self.0);
         Cow::Borrowed(self.0)
     }
 

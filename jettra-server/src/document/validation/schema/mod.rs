@@ -1,30 +1,44 @@
 //! JSON Schema rules. A schema is compiled once, and its cost is estimated, because a slow validation delays other writes.
+//!
+//! - `keywords`, `dialect`: the checks of a new schema
+//! - `graph`, `patterns`, `memory`: the cost of compiling; `estimate`: the expected cost of validating
+//! - `compiled`: the library's validator; `metered`: the actual cost of validating
+//! - `assertions`: formats and content in the older drafts of stored schemas
 
+mod assertions;
+mod compiled;
+mod dialect;
+mod estimate;
+mod graph;
 mod keywords;
 mod memory;
 mod metered;
+mod patterns;
+#[cfg(test)]
+mod tests;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use jettra_client::wire::ErrorCode;
-use jsonschema::{Draft, PatternOptions};
 use serde_json::Value;
 
+use self::compiled::{Compiled, MAX_PATTERN_BYTES, STACK_PER_LINK, STACK_PER_PART, call_library};
+use self::estimate::Tests;
+use self::graph::{Footprint, Graph, MAX_CYCLE_LINKS, UNEVALUATED};
 pub use self::keywords::check_keywords;
-use self::metered::{Metered, MeteredJson, Prices};
-use crate::document::budget::regex_cost::RegexCost;
+use self::metered::{ErrorMemory, Metered, Prices};
+use self::patterns::Patterns;
 use crate::document::budget::rule_budget::RuleBudget;
 use crate::document::budget::steps::Shape;
-use crate::document::filter::{ParseContext, regex};
+use crate::document::filter::ParseContext;
 use crate::document::json::check_for_tree;
+use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::feature;
 
 /// The maximum length of a schema, in bytes.
 pub const MAX_SCHEMA_BYTES: usize = 64 << 10;
-/// The maximum compiled size of one regular expression in a schema, in bytes.
-const MAX_PATTERN_BYTES: usize = 1 << 20;
 /// A schema with alternatives gives detailed errors only below this many tests per value.
 const MAX_DETAILED_TESTS: u64 = 10_000;
 /// The maximum number of results that the validator may collect: the errors of alternatives for an entire document, or the
@@ -32,11 +46,8 @@ const MAX_DETAILED_TESTS: u64 = 10_000;
 const MAX_COLLECTED_RESULTS: u64 = 200_000;
 /// The estimated memory of those errors.
 const MAX_ERROR_BYTES: u64 = 256 << 20;
-/// The validator's maximum stack use per subschema that it enters for one value. References can form chains of thousands of
-/// subschemas, and a chain can restart at each level of the document.
-const STACK_PER_LINK: usize = if cfg!(debug_assertions) { 4 << 10 } else { 1 << 10 };
-/// The maximum stack use per object or array of a schema while it is compiled or dropped.
-const STACK_PER_PART: usize = 16 * STACK_PER_LINK;
+/// The memory of an error without its pointers and the values that it quotes.
+const ERROR_BYTES: u64 = 256;
 /// Steps to parse one value of a document into a tree, and to drop it.
 const PARSE_STEPS: u64 = 80;
 /// Steps for a test that does not read the document, such as that of the schema `true`.
@@ -46,26 +57,15 @@ const TEST_STEPS: u64 = 4;
 const LINKS: [&str; 9] =
     ["$ref", "$dynamicRef", "allOf", "anyOf", "oneOf", "not", "if", "dependentSchemas", "dependencies"];
 
-/// Runs `work` with at least `bytes` of stack. Unused stack pages take no physical memory.
-fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
-    let bytes = bytes + 256 * STACK_PER_LINK;
-    stacker::maybe_grow(bytes, bytes, work)
-}
-
-/// A validator and the stack size with which it was compiled. Dropping it recurses just as deeply.
-#[derive(Debug)]
-struct Compiled(Option<jsonschema::Validator<MeteredJson>>, usize);
-
-impl Drop for Compiled {
-    fn drop(&mut self) {
-        with_stack(self.1, || self.0 = None);
-    }
-}
+const TOO_COMPLEX: &str = "is too complex to compile: give it fewer references between subschemas that have an $id, and \
+                           fewer next to unevaluatedProperties or unevaluatedItems";
 
 /// A compiled schema with the estimates of its cost.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Schema {
-    compiled: Arc<Compiled>,
+    /// `None` for a schema with serde_json's private key, which cannot be given to the library.
+    compiled: Option<Arc<Compiled>>,
+    footprint: Footprint,
     /// An upper bound on the number of nested subschemas that apply to one value.
     links: usize,
     /// The estimated maximum number of tests of one value.
@@ -87,66 +87,114 @@ pub struct Schema {
     error_bytes: u64,
     /// Whether very many paths may lead to a cycle that [`Tests`] cannot follow. The validator then caches no results.
     may_hide_cycle: bool,
+    /// The prices from [`feature::SCHEMA_DIALECT`] on, and before.
     prices: Prices,
+    earlier_prices: Prices,
 }
 
 impl Schema {
-    /// Compiles a schema. `place` accumulates the size of the regular expressions of all rules.
+    /// Parses a schema and estimates its cost. `place` accumulates the cost of the regular expressions of all rules.
     ///
     /// # Errors
-    /// `too_large` if it is too long; `bad_request` if it is invalid or refers to an external schema.
-    pub fn parse(json: &[u8], place: &ParseContext) -> Result<Schema> {
+    /// `too_large` if it is too long; `bad_request` for an invalid regular expression, or if it `is_new` and could not be
+    /// enforced as it is written.
+    pub fn parse(json: &[u8], place: &ParseContext, is_new: bool) -> Result<Schema> {
         if json.len() > MAX_SCHEMA_BYTES {
             return Err(Error::too_large(format!("a schema has {} KiB at most", MAX_SCHEMA_BYTES >> 10)));
         }
-        // With serde_json's private key, a string can hide nested JSON with up to one level for every two bytes.
-        let hidden = if check_for_tree(json).is_err() { json.len() / 2 } else { 0 };
-        with_stack(hidden * STACK_PER_PART, || {
+        match check_for_tree(json) {
+            Ok(()) => {}
+            Err(error) if is_new => return Err(Error::bad_request(format!("the schema: {error}"))),
+            Err(_) => return Ok(Schema { is_boundless: true, ..Schema::default() }),
+        }
+
+        // The estimates follow references recursively, and a reference takes at least eight bytes.
+        call_library(json.len() / 8 * STACK_PER_PART, || {
             let json = serde_json::from_slice(json).map_err(|e| Error::bad_request(format!("the schema: {e}")))?;
-            let stack = brackets(&json) * STACK_PER_PART;
-            let schema = with_stack(stack, || Schema::compile(&json, place, stack))?;
-            Ok(Schema { is_boundless: schema.is_boundless || hidden > 0, ..schema })
+            let mut patterns = Patterns::default();
+            patterns.add(&json, place)?;
+
+            let schema = graph::with_graph(&json, |graph| {
+                let schema = Schema::estimate(&json, &patterns, graph);
+                if is_new {
+                    schema.check_new(&json, graph)?;
+                }
+                Ok::<_, Error>(schema)
+            })?;
+            let parts = brackets(&json).max((schema.footprint.copies as usize).min(MAX_SCHEMA_BYTES / 2));
+            Ok(Schema { compiled: Some(Arc::new(Compiled::new(json, parts * STACK_PER_PART))), ..schema })
         })
     }
 
-    fn compile(json: &Value, place: &ParseContext, stack: usize) -> Result<Schema> {
-        let mut patterns = Patterns::default();
-        patterns.add(json, place)?;
+    fn estimate(json: &Value, patterns: &Patterns, graph: &Graph<'_>) -> Schema {
         let mut look = Tests::new(json);
-        let tests = look.of(json);
-        // For these keywords, the library follows a reference every time it reaches it.
-        let is_boundless =
-            tests > MAX_COLLECTED_RESULTS && having(json, &["unevaluatedProperties", "unevaluatedItems"]) > 0;
-        let may_hide_cycle =
-            tests > MAX_COLLECTED_RESULTS && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0;
-        let tells = !look.has_alternatives || (!look.leads_back && tests < MAX_DETAILED_TESTS);
-        let expanded_tests = tests;
+        let expanded_tests = look.of(json);
+        let has_many_paths = expanded_tests > MAX_COLLECTED_RESULTS;
         // Without a cycle, the target of a reference is tested once per value, however many references lead to it.
-        let tests = if look.has_any_cycle(json, &mut HashSet::new()) { u64::MAX } else { tests.min(parts(json)) };
-        // Use the regex engine with linear-time matching.
-        let options = jsonschema::options_for::<MeteredJson>()
-            .with_draft(Draft::Draft202012)
-            .with_pattern_options(PatternOptions::regex().size_limit(MAX_PATTERN_BYTES));
-        let built = options.build(json);
-        let built = built.map(|schema| Arc::new(Compiled(Some(schema), stack)));
+        let has_cycle = look.has_any_cycle(json, &mut HashSet::new());
+        let tests = if has_cycle { u64::MAX } else { expanded_tests.min(parts(json)) };
+
+        let mut footprint = graph.footprint;
+        footprint.bytes += patterns.reread * MAX_PATTERN_BYTES as u64;
         // Allow 8 more links for the meta-schema, which a schema may refer to.
-        let (links, has_alternatives) = (having(json, &LINKS) + 8, look.has_alternatives);
-        let built = built.map(|compiled| Schema {
-            compiled,
-            links,
+        let written_links = having(json, &LINKS) as u64 + 8;
+        let links = written_links + footprint.cycle_links.min(MAX_CYCLE_LINKS);
+        let prices = Prices {
+            // The price of a name has a margin for a few sets of patterns.
+            name: patterns.reread_prices.name.times(1 + footprint.merged_patterns / 8),
+            reference: links / 4,
+            asserts_strings: dialect::may_assert_strings(json, graph),
+            ..patterns.reread_prices
+        };
+
+        Schema {
+            compiled: None,
+            footprint,
+            links: links as usize,
             tests,
             expanded_tests,
-            tells,
-            has_alternatives,
-            is_boundless,
+            tells: !look.has_alternatives || (!look.leads_back && expanded_tests < MAX_DETAILED_TESTS),
+            has_alternatives: look.has_alternatives,
+            // For these keywords, the library follows a reference every time it reaches it.
+            is_boundless: has_many_paths && having(json, &UNEVALUATED) > 0,
             pattern_bytes: patterns.largest,
             compiled_bytes: patterns.total,
             memory_bytes: memory::compiled_bytes(json, 0) + patterns.memory_bytes,
             error_bytes: memory::error_bytes(json),
-            may_hide_cycle,
-            prices: Prices { reference: links as u64 / 4, ..patterns.prices },
-        });
-        built.map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
+            may_hide_cycle: has_many_paths && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0,
+            prices,
+            earlier_prices: Prices { reference: written_links / 4, ..patterns.prices },
+        }
+    }
+
+    fn check_new(&self, json: &Value, graph: &Graph<'_>) -> Result<()> {
+        dialect::check(json, graph)?;
+        if let Some(document) = &graph.missing {
+            return Err(Error::bad_request(format!(
+                "the schema refers to {}, which is not part of it: copy that schema into $defs",
+                quote_truncated(document)
+            )));
+        }
+        if !self.footprint.is_within_limits() {
+            return Err(Error::bad_request(format!("the schema {TOO_COMPLEX}")));
+        }
+        Ok(())
+    }
+
+    /// The memory that compiling may take, including the repeated parts that [`Self::memory_bytes`] omits.
+    pub fn expanded_bytes(&self) -> u64 {
+        self.footprint.bytes.min(graph::MAX_BYTES)
+    }
+
+    /// Compiles the schema. A stored one beyond the limits waits for its first use, which only earlier feature levels allow.
+    ///
+    /// # Errors
+    /// `bad_request` if it is invalid or refers to an external schema.
+    pub fn compile(&self) -> Result<()> {
+        match &self.compiled {
+            Some(compiled) if self.footprint.is_within_limits() => compiled.validator().map(drop),
+            _ => Ok(()),
+        }
     }
 
     /// Validates a document.
@@ -154,13 +202,14 @@ impl Schema {
     /// # Errors
     /// `validation_failed` with the detail `pointer`; `too_large`; `bad_request` for serde_json's private key.
     pub fn check(&self, document: &[u8], shape: Shape, work: &RuleBudget) -> Result<()> {
-        if work.has(feature::FAN_OUT) {
-            if self.is_boundless {
-                return Err(Error::too_large(
-                    "the schema of this collection could take all memory: give it fewer references beside unevaluatedProperties or \
-                     unevaluatedItems, and no reserved key",
-                ));
-            }
+        let has_memory_limit = work.has(feature::FAN_OUT);
+        let Some(compiled) = self.compiled.as_deref().filter(|_| !(self.is_boundless && has_memory_limit)) else {
+            return Err(Error::too_large(
+                "the schema of this collection could take all memory: give it fewer references beside unevaluatedProperties or \
+                 unevaluatedItems, and no reserved key",
+            ));
+        };
+        if has_memory_limit {
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
         if self.may_hide_cycle && work.has(feature::SIZE_LIMITS) {
@@ -169,16 +218,24 @@ impl Schema {
                  $dynamicRef and $recursiveRef",
             ));
         }
+        if !self.footprint.is_within_limits() {
+            if work.has(feature::SCHEMA_DIALECT) {
+                return Err(Error::too_large(format!("the schema of this collection {TOO_COMPLEX}")));
+            }
+            work.steps.require_blocking_thread()?;
+        }
+
         let per_value = self.tests.saturating_mul(TEST_STEPS).saturating_add(PARSE_STEPS);
         work.steps.charge(shape.values.saturating_mul(per_value).saturating_add(2 * document.len() as u64))?;
         let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
-        with_stack(self.links * depth(&document) * STACK_PER_LINK, || {
-            metered::run(&work.steps, self.prices, || self.validate(&document, work))?
+        let validator = compiled.validator()?;
+        let prices = if work.has(feature::SCHEMA_DIALECT) { self.prices } else { self.earlier_prices };
+        call_library(self.links * depth(&document) * STACK_PER_LINK, || {
+            metered::run(&work.steps, prices, || self.validate(validator, &document, work))?
         })
     }
 
-    fn validate(&self, document: &Value, work: &RuleBudget) -> Result<()> {
-        let validator = self.compiled.0.as_ref().ok_or_else(|| Error::internal("a schema that was dropped"))?;
+    fn validate(&self, validator: &compiled::Validator, document: &Value, work: &RuleBudget) -> Result<()> {
         // The library collects the errors of all alternatives, so omit the details if there could be too many. Messages are
         // replicated state, so each limit applies only from its feature level.
         let are_large = || {
@@ -189,15 +246,25 @@ impl Schema {
         let are_many = || {
             self.has_alternatives && (self.tests.saturating_mul(parts(document)) > MAX_COLLECTED_RESULTS || are_large())
         };
-        if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
-            if validator.is_valid(Metered(document)) {
-                return Ok(());
-            }
+        let without_details = || {
             let message =
                 "Validation Error: the document does not fit the schema, which has too many alternatives to say where";
-            return Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""));
+            Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""))
+        };
+        if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
+            return if validator.is_valid(Metered(document)) { Ok(()) } else { without_details() };
         }
-        let Err(wrong) = validator.validate(Metered(document)) else { return Ok(()) };
+
+        // The estimates can be too low, so the errors are also measured while they are built.
+        let limit = work.has(feature::SCHEMA_DIALECT).then(|| ErrorMemory {
+            available: MAX_ERROR_BYTES,
+            per_error: ERROR_BYTES + self.error_bytes + memory::longest_pointer(document),
+        });
+        let wrong = match metered::collect_errors(limit, || validator.validate(Metered(document))) {
+            Some(Ok(())) => return Ok(()),
+            Some(Err(wrong)) => wrong,
+            None => return without_details(),
+        };
         let place = work.truncate_for_error(&wrong.instance_path().to_string()).to_owned();
         let at = if place.is_empty() { "the document".to_owned() } else { place.clone() };
         let mut what: String = wrong.to_string().chars().take(500).collect();
@@ -205,143 +272,6 @@ impl Schema {
             what = "it does not fit the schema".to_owned();
         }
         Err(Error::new(ErrorCode::ValidationFailed, format!("Validation Error: {at}: {what}")).with("pointer", place))
-    }
-}
-
-/// Estimates the maximum number of tests that a schema makes on one value, by adding up the subschemas that may apply to it.
-struct Tests<'a> {
-    /// The subschemas with an `$id`, by the full id and by its last path segment.
-    resources: HashMap<String, &'a Value>,
-    /// The subschemas with an `$anchor`, by resource and anchor name.
-    anchors: HashMap<(*const Value, String), &'a Value>,
-    /// The resource of each subschema, which is the base of its references.
-    homes: HashMap<*const Value, &'a Value>,
-    /// The number of tests of each subschema, or `None` while it is being counted.
-    known: HashMap<*const Value, Option<u64>>,
-    has_alternatives: bool,
-    leads_back: bool,
-}
-
-impl<'a> Tests<'a> {
-    fn new(whole: &'a Value) -> Self {
-        let mut tests = Tests {
-            resources: HashMap::new(),
-            anchors: HashMap::new(),
-            homes: HashMap::new(),
-            known: HashMap::new(),
-            has_alternatives: false,
-            leads_back: false,
-        };
-        tests.name(whole, whole);
-        tests
-    }
-
-    /// Records the ids, anchors and resources of a subschema and its descendants.
-    fn name(&mut self, schema: &'a Value, mut home: &'a Value) {
-        match schema {
-            Value::Array(parts) => parts.iter().for_each(|part| self.name(part, home)),
-            Value::Object(members) => {
-                if let Some(id) = members.get("$id").and_then(Value::as_str) {
-                    home = schema;
-                    let last = id.trim_end_matches('#').rsplit('/').next().unwrap_or_default();
-                    self.resources.extend([(id.to_owned(), schema), (last.to_owned(), schema)]);
-                }
-                self.homes.insert(schema, home);
-                for name in ["$anchor", "$dynamicAnchor"] {
-                    if let Some(anchor) = members.get(name).and_then(Value::as_str) {
-                        self.anchors.insert((home, anchor.to_owned()), schema);
-                    }
-                }
-                members.values().for_each(|part| self.name(part, home));
-            }
-            _ => {}
-        }
-    }
-
-    /// Resolves a reference in the subschema `within`, if its target is in this schema. The result must not depend on the
-    /// iteration order of a `HashMap`: that order differs between replicas, which must all reject the same documents.
-    fn target(&self, within: &'a Value, reference: &str) -> Option<&'a Value> {
-        let resource = |name: &str| self.resources.get(name).copied();
-        let (base, place) = reference.split_once('#').unwrap_or((reference, ""));
-        let home = match base {
-            "" => self.homes.get(&std::ptr::from_ref(within)).copied()?,
-            base => resource(base).or_else(|| resource(base.rsplit('/').next()?))?,
-        };
-        if place.is_empty() || place.starts_with('/') {
-            return home.pointer(place);
-        }
-        self.anchors.get(&(std::ptr::from_ref(home), place.to_owned())).copied()
-    }
-
-    fn of(&mut self, schema: &'a Value) -> u64 {
-        let Value::Object(members) = schema else { return 1 };
-        match self.known.get(&std::ptr::from_ref(schema)) {
-            Some(Some(known)) => return *known,
-            // Assume that a recursive reference applies to a nested value. `has_cycle` detects the other case.
-            Some(None) => {
-                self.leads_back = true;
-                return 1;
-            }
-            None => {}
-        }
-        self.known.insert(schema, None);
-        let count = members.iter().map(|(name, value)| match (name.as_str(), value) {
-            ("$defs" | "definitions" | "default" | "examples" | "const", _) => 1,
-            ("enum", Value::Array(values)) => values.len() as u64,
-            ("properties", Value::Object(all)) => all.values().map(|one| self.of(one)).max().unwrap_or(0),
-            ("$ref" | "$dynamicRef", Value::String(reference)) => {
-                self.target(schema, reference).map_or(1, |found| self.of(found))
-            }
-            (name, Value::Array(parts)) => {
-                self.has_alternatives |= matches!(name, "anyOf" | "oneOf");
-                parts.iter().map(|part| self.of(part)).fold(0, u64::saturating_add)
-            }
-            (_, part) => self.of(part),
-        });
-        let count = count.fold(1, u64::saturating_add);
-        self.known.insert(schema, Some(count));
-        count
-    }
-
-    /// Whether a subschema may lead back to itself for the same value, which leaves the number of tests unbounded.
-    fn has_cycle(&self, schema: &'a Value, open: &mut Vec<*const Value>, done: &mut HashSet<*const Value>) -> bool {
-        let Value::Object(members) = schema else { return false };
-        let this = std::ptr::from_ref(schema);
-        if open.contains(&this) {
-            return true;
-        }
-        if !done.insert(this) {
-            return false;
-        }
-        open.push(this);
-        let has_cycle = members.iter().any(|(name, value)| match (name.as_str(), value) {
-            ("$ref" | "$dynamicRef", Value::String(reference)) => match self.target(schema, reference) {
-                Some(found) => self.has_cycle(found, open, done),
-                None => !reference.starts_with("https://json-schema.org/"),
-            },
-            ("allOf" | "anyOf" | "oneOf", Value::Array(parts)) => {
-                parts.iter().any(|part| self.has_cycle(part, open, done))
-            }
-            ("not" | "if" | "then" | "else", part) => self.has_cycle(part, open, done),
-            ("dependentSchemas", Value::Object(parts)) => parts.values().any(|part| self.has_cycle(part, open, done)),
-            _ => false,
-        });
-        open.pop();
-        has_cycle
-    }
-
-    /// Whether [`Self::has_cycle`] holds for any subschema, at any depth.
-    fn has_any_cycle(&self, schema: &'a Value, done: &mut HashSet<*const Value>) -> bool {
-        self.has_cycle(schema, &mut Vec::new(), done)
-            || match schema {
-                Value::Array(parts) => parts.iter().any(|part| self.has_any_cycle(part, done)),
-                // These keywords contain data, even if it looks like a schema.
-                Value::Object(members) => members
-                    .iter()
-                    .filter(|(name, _)| !matches!(name.as_str(), "const" | "enum" | "default" | "examples"))
-                    .any(|(_, part)| self.has_any_cycle(part, done)),
-                _ => false,
-            }
     }
 }
 
@@ -369,48 +299,4 @@ fn depth(value: &Value) -> usize {
 fn having(schema: &Value, keywords: &[&str]) -> usize {
     let within: usize = inside(schema).map(|part| having(part, keywords)).sum();
     within + usize::from(keywords.iter().any(|name| schema.get(name).is_some()))
-}
-
-/// The regular expressions of a schema.
-#[derive(Default)]
-struct Patterns {
-    /// The compiled size of the largest one and of all, in bytes.
-    largest: u64,
-    total: u64,
-    memory_bytes: u64,
-    prices: Prices,
-}
-
-impl Patterns {
-    /// Adds every expression in `schema`. Each is compiled here too, which enforces the limits on its size.
-    fn add(&mut self, schema: &Value, place: &ParseContext) -> Result<()> {
-        let Value::Object(members) = schema else { return inside(schema).try_for_each(|part| self.add(part, place)) };
-        for (name, value) in members {
-            match (name.as_str(), value) {
-                ("pattern", Value::String(pattern)) => {
-                    let cost = self.compile(pattern, place)?;
-                    self.prices.string = self.prices.string.or(cost);
-                }
-                ("patternProperties", Value::Object(patterns)) => {
-                    let mut all = RegexCost::default();
-                    for pattern in patterns.keys() {
-                        all = all.and(self.compile(pattern, place)?);
-                    }
-                    self.prices.name = self.prices.name.or(all);
-                }
-                _ => {}
-            }
-            self.add(value, place)?;
-        }
-        Ok(())
-    }
-
-    fn compile(&mut self, pattern: &str, place: &ParseContext) -> Result<RegexCost> {
-        let compiled = regex(pattern, "", place)?;
-        let bytes = compiled.bytes as u64;
-        self.memory_bytes += compiled.memory_bytes();
-        self.largest = self.largest.max(bytes);
-        self.total += bytes;
-        Ok(RegexCost::of(pattern, ""))
-    }
 }
