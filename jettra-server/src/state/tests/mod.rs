@@ -14,6 +14,8 @@ mod erasure;
 mod eviction;
 mod expiry_schedule;
 mod feed;
+#[cfg(target_os = "linux")]
+mod fuzz;
 mod history;
 mod indexes;
 mod inherited_history;
