@@ -80,6 +80,18 @@ pub enum Bug {
     ReadPastSubquery,
     /// A read that has skipped entries reports the applied index instead of its read index.
     ReportAppliedIndex,
+    /// The reclaimer skips the garbage from before a restart.
+    SkipOldGarbage,
+    /// A member does not resume the cleanup after an erasure if it was interrupted after its first report.
+    AbandonACleanup,
+    /// The doctor reports a read replica as unreachable.
+    BlameAReplica,
+    /// The scrub misses the writes to the records that it has passed, and takes them for corruption.
+    ScrubMissesWrites,
+    /// The catalog in memory still counts the definition of a dropped index.
+    CountADroppedIndex,
+    /// A transaction that is rolled back for idleness keeps its pin.
+    LeakAPin,
 }
 
 impl Bug {
@@ -106,6 +118,16 @@ impl Bug {
         Bug::UnsyncedEntry,
     ];
 
+    /// Unfinished work, false alarms and wrong bookkeeping. Only the simulator's random runs look for them.
+    pub const OF_UPKEEP: [Bug; 6] = [
+        Bug::SkipOldGarbage,
+        Bug::AbandonACleanup,
+        Bug::BlameAReplica,
+        Bug::ScrubMissesWrites,
+        Bug::CountADroppedIndex,
+        Bug::LeakAPin,
+    ];
+
     /// One bug for each rule that lets a read skip an entry. A scenario of the simulator finds them.
     pub const OF_SKIPPING_READS: &[Bug] = &[
         Bug::ReadPastCommit,
@@ -130,7 +152,7 @@ impl Bug {
 
     #[cfg(any(test, feature = "planted-bugs"))]
     fn known() -> impl Iterator<Item = Bug> {
-        Bug::ALL.iter().chain(Bug::OF_SKIPPING_READS).copied()
+        Bug::ALL.iter().chain(&Bug::OF_UPKEEP).chain(Bug::OF_SKIPPING_READS).copied()
     }
 
     /// Its name in `JETTRA_PLANTED_BUG`.
@@ -173,6 +195,12 @@ impl Bug {
             Bug::ReadPastLookup => "read-past-lookup",
             Bug::ReadPastSubquery => "read-past-subquery",
             Bug::ReportAppliedIndex => "report-applied-index",
+            Bug::SkipOldGarbage => "skip-old-garbage",
+            Bug::AbandonACleanup => "abandon-a-cleanup",
+            Bug::BlameAReplica => "blame-a-replica",
+            Bug::ScrubMissesWrites => "scrub-misses-writes",
+            Bug::CountADroppedIndex => "count-a-dropped-index",
+            Bug::LeakAPin => "leak-a-pin",
         }
     }
 }

@@ -167,6 +167,7 @@ fn start_service(cluster: Arc<Cluster>, config: Config, log: Option<Arc<LogContr
     let admin_password = config.admin_password.as_ref().map(|password| password.expose().to_owned());
     let auth = Auth::new(cluster.clone(), admin_password);
     let service = Service::new(cluster.clone(), auth, config, log);
+    cluster.environment().host.observe(Arc::<Service>::downgrade(&service));
 
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
     cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));

@@ -28,6 +28,7 @@ pub mod cursors;
 pub mod describe;
 pub mod documents;
 pub mod execute;
+mod inspection;
 mod job;
 mod models;
 pub mod output;

@@ -23,7 +23,7 @@ use super::vectors::VectorCache;
 use super::view::View;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Error;
-use crate::planted::{self, Bug};
+use crate::planted::{self, Bug, inject};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
 use crate::sys::blocking::off_runtime;
@@ -125,6 +125,7 @@ impl State {
             reclaim_cursors: Mutex::default(),
             ledger: Mutex::default(),
         };
+        inject!(SkipOldGarbage => inner.reclaim_cursors.lock().garbage = keys::garbage(inner.view.read().rev(), 0));
         Ok(State(Arc::new(Opaque::new(inner))))
     }
 
@@ -349,6 +350,7 @@ impl State {
         self.0.unreclaimed.lock().add(&batch);
         self.0.store.apply(batch)?;
         *self.0.view.write() = Arc::new(view);
+        inject!(ScrubMissesWrites, scrub = self.0.scrub.lock().clone());
         *self.0.scrub.lock() = scrub;
         self.0.feed.publish(rev, &changes, have_users_changed);
         let mut kept = self.0.checks.lock();
@@ -446,6 +448,33 @@ impl State {
     /// Whether any view is pinned. A pin that is added later needs none of the present garbage.
     pub(super) fn is_pinned(&self) -> bool {
         !self.0.pins.is_empty()
+    }
+
+    pub(crate) fn pinned_revisions(&self) -> usize {
+        self.0.pins.revisions()
+    }
+
+    /// Checks what the writer remembers between its runs against the store.
+    pub(super) fn check_caches(&self) -> Result<(), Halt> {
+        let _one_writer = self.writer();
+        let store = self.store();
+        let stage = Stage::new(store, &self.view(), Vec::new());
+
+        self.0.queue_fronts.lock().iter().try_for_each(|(order, front)| front.check(store, *order))?;
+        self.0.user_queues.lock().check(&stage)?;
+        self.0.expiry_cursors.lock().check(store)?;
+        self.0.gaps.lock().check(store)?;
+        self.0.scan_cache.lock().check(&stage)?;
+        self.0.digests.lock().check(&stage)?;
+
+        for (collection, highest) in self.0.highest_ids.lock().iter() {
+            let last =
+                stage.first(&keys::current_prefix(*collection), &keys::current_end(*collection), Order::Descending)?;
+            if last.is_some_and(|(key, _)| key[..] > keys::current(*collection, highest)[..]) {
+                return Err(Halt::damage(format!("{highest} is not the highest id of {collection}")));
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn timeline(&self) -> parking_lot::MutexGuard<'_, Timeline> {

@@ -132,6 +132,11 @@ impl Pins {
         self.redacted_rev.store(rev, Ordering::SeqCst);
     }
 
+    /// The number of revisions that are pinned.
+    pub fn revisions(&self) -> usize {
+        self.registry.lock().pinned.len()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.registry.lock().pinned.is_empty()
     }

@@ -50,6 +50,7 @@ pub use self::work::{Options, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::quote_truncated;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
+use crate::planted::inject;
 use crate::state::{AuthContext, Command, Models, Pin, State};
 use crate::sys::environment::Environment;
 use crate::sys::memory::Memory;
@@ -277,7 +278,8 @@ impl Transactions {
             let blocks_space = is_disk_full && transaction.begun.elapsed() > MAX_AGE_ON_FULL_DISK;
             let why = if blocks_space {
                 format!("it was open for more than {} s while its node's disk was full", MAX_AGE_ON_FULL_DISK.as_secs())
-            } else if transaction.used.lock().elapsed() > IDLE {
+            } else if transaction.used.lock().elapsed() > self.environment.tunables.transaction_idle.unwrap_or(IDLE) {
+                inject!(LeakAPin => std::mem::forget(transaction.pin.clone()));
                 format!("it was idle for {} min", IDLE.as_secs() / 60)
             } else if transaction.begun.elapsed() > MAX_LIFETIME {
                 format!("it was open for more than {} min", MAX_LIFETIME.as_secs() / 60)
@@ -310,6 +312,10 @@ impl Transactions {
     /// The number of open transactions.
     pub fn count(&self) -> usize {
         self.held.lock().open.len()
+    }
+
+    pub fn open_ids(&self) -> Vec<String> {
+        self.held.lock().open.keys().cloned().collect()
     }
 }
 

@@ -47,6 +47,7 @@ use super::status::extra_backups::interruptions;
 use super::status::report::Reports;
 use super::status::view::{MemberState, observe};
 use crate::error::Result;
+use crate::planted::inject;
 use crate::raft::{Consensus, Envelope};
 
 /// The time limit for the leader's diagnosis.
@@ -233,6 +234,7 @@ impl Doctor {
             let peer = reports.get(&doc.raft_id);
             let member = view.member(doc.raft_id);
             let is_reachable = member.is_some_and(MemberState::active);
+            inject!(BlameAReplica, is_reachable = is_reachable && !doc.replica);
 
             // Replication dates the last contact best, but only on the leader. Other calls are the fallback.
             let silence = member.and_then(|member| member.silence).or(hearing.silence(doc.raft_id));

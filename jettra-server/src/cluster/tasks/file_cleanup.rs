@@ -15,6 +15,7 @@ use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::leftovers;
 use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
+use crate::planted::inject;
 use crate::raft::{ClosedChunk, Consensus};
 use crate::state::{CleanupProgress, CleanupStep, Cleanups, Command, Halt, HistoryOp, Op, Remnant, State};
 
@@ -65,6 +66,7 @@ impl FileCleanup {
         let cleanups = state.cleanups();
         let members = state.members();
         let reported = cleanups.progress_of(consensus.id());
+        inject!(AbandonACleanup => if self.reported_at == 0 && reported.waiting_for.is_some() { return Ok(()) });
         let mut progress = self.advance(cx, consensus, &cleanups).await?;
 
         // The files are checked after the reports of the others were read. A snapshot may be arriving from before them.

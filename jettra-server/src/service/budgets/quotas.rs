@@ -93,6 +93,11 @@ impl Quota {
         self.own(name).try_acquire_many_owned(self.bounded(count)).map_err(|_| self.all_taken())
     }
 
+    /// The units that all users hold.
+    pub fn used(&self) -> usize {
+        self.users.lock().values().map(|own| self.per_user - own.available_permits()).sum()
+    }
+
     /// Whether this quota does not apply to `who`.
     fn exempts(&self, who: &Principal) -> bool {
         !self.is_for_admins && who.roles.is_admin()

@@ -42,6 +42,10 @@ impl Attempts {
         self.open.lock().insert(id.to_owned(), attempt);
     }
 
+    pub fn count(&self) -> usize {
+        self.open.lock().len()
+    }
+
     /// Forgets a transaction. Dropping the result releases its lease.
     pub fn end(&self, id: &str) -> Option<Attempt> {
         self.open.lock().remove(id)

@@ -3,7 +3,8 @@
 
 use std::collections::VecDeque;
 
-use crate::state::model::Stats;
+use super::Stage;
+use crate::state::model::{Halt, Stats};
 use crate::storage::keys::CollectionId;
 
 const MIN_BYTES: usize = 32 << 10;
@@ -47,6 +48,17 @@ impl DigestCache {
     /// Follows a discarded command: an earlier one of its revision may have written another version.
     pub(super) fn forget(&mut self, rev: u64) {
         self.0.retain(|entry| entry.rev != rev);
+    }
+
+    /// Checks the digests of the versions that are still current.
+    pub fn check(&self, stage: &Stage<'_>) -> Result<(), Halt> {
+        for Entry { collection, id, rev, stats } in &self.0 {
+            let Some(stored) = stage.live(*collection, id)?.filter(|stored| stored.rev == *rev) else { continue };
+            if stored.body().is_some_and(|body| Stats::of(id, *rev, body) != *stats) {
+                return Err(Halt::damage(format!("the cached digest of {id} in {collection} is wrong")));
+            }
+        }
+        Ok(())
     }
 
     fn take(&mut self, collection: CollectionId, id: &str) -> Option<Entry> {

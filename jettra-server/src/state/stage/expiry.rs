@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::state::model::{CatalogVersion, ExpiryIndex};
+use super::gaps::check_gap;
+use crate::state::model::{CatalogVersion, ExpiryIndex, Halt};
 use crate::state::view::Core;
+use crate::storage::Store;
 use crate::storage::keys::{self, CollectionId};
 
 /// The search for an index's next deadline covers this multiple of the time since its last expiry. An index that
@@ -57,6 +59,17 @@ impl ExpirySchedule {
         let mut due: Vec<_> = queued.filter_map(|(_, id)| self.cursors.get(id)).collect();
         due.sort_by_key(|cursor| (cursor.rank < first, cursor.rank));
         due.into_iter().map(|cursor| cursor.index.clone()).collect()
+    }
+
+    /// Checks that each cursor is queued, and precedes all live entries.
+    pub fn check(&self, store: &Store) -> Result<(), Halt> {
+        for (id, cursor) in &self.cursors {
+            check_gap(store, &expiry_key(*id, 0), &cursor.from)?;
+            if !self.queue.contains(&(deadline_of(&cursor.from), *id)) {
+                return Err(Halt::damage(format!("the expiry index {id} is not queued at its deadline")));
+            }
+        }
+        Ok(())
     }
 
     fn rebuild(&mut self, core: &Core) {

@@ -9,7 +9,7 @@ use std::ops::Bound;
 use super::Stage;
 use crate::state::model::{EntrySpans, Halt};
 use crate::storage::keys;
-use crate::storage::{ChunkLimit, Order};
+use crate::storage::{ChunkLimit, Order, Store};
 
 const MAX_GAPS: usize = 32;
 const CHUNK: ChunkLimit = ChunkLimit { pairs: 256, bytes: 256 << 10 };
@@ -20,6 +20,11 @@ const CHUNK: ChunkLimit = ChunkLimit { pairs: 256, bytes: 256 << 10 };
 pub struct Gaps(VecDeque<(Vec<u8>, Vec<u8>)>);
 
 impl Gaps {
+    /// Checks each gap against the store.
+    pub fn check(&self, store: &Store) -> Result<(), Halt> {
+        self.0.iter().try_for_each(|(from, to)| check_gap(store, from, to))
+    }
+
     /// Splits the gaps that contain a new entry.
     pub(super) fn fill(&mut self, place: &[u8]) {
         for n in 0..self.0.len() {
@@ -116,6 +121,20 @@ impl Stage<'_> {
         debug_assert!(entries.first().is_some_and(|(place, _)| *place == first));
         Ok(entries)
     }
+}
+
+/// Checks that an index has no live entry from one key on and before another.
+pub(super) fn check_gap(store: &Store, from: &[u8], to: &[u8]) -> Result<(), Halt> {
+    if from >= to {
+        return Ok(());
+    }
+    for pair in store.scan(Bound::Included(from.to_vec()), Bound::Excluded(to.to_vec())) {
+        let (place, value) = pair?;
+        if EntrySpans::decode(&value)?.is_alive() {
+            return Err(Halt::damage(format!("a search would skip the index entry at {place:?}")));
+        }
+    }
+    Ok(())
 }
 
 /// The document id of an index entry, unless the entry is dead.

@@ -12,8 +12,8 @@ use super::Stage;
 use crate::feature;
 use crate::probes::probe;
 use crate::state::model::{Envelope, Halt, QueueEntry, parse_id, system};
-use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
+use crate::storage::{Order, Store};
 
 /// The collections and limits of a queue.
 pub struct Queue {
@@ -34,6 +34,25 @@ pub struct QueueFront {
     removed: String,
     /// The time of the first entry, once a sweep has found it. Until that entry is due, a sweep needs no search.
     since_ms: Option<u64>,
+}
+
+impl QueueFront {
+    /// Checks that no entry of the queue `order` would be skipped or examined late.
+    pub fn check(&self, store: &Store, order: CollectionId) -> Result<(), Halt> {
+        for pair in store.scan_prefix(&keys::current_prefix(order)) {
+            let (key, value) = pair?;
+            let entry = Envelope::decode(&value)?;
+            if entry.body().is_none() {
+                continue;
+            }
+
+            if key[..] <= keys::current(order, &self.removed)[..] || self.since_ms > Some(entry.time_ms) {
+                return Err(Halt::damage(format!("{} starts before {self:?}", system::name_of(order))));
+            }
+            break;
+        }
+        Ok(())
+    }
 }
 
 /// The entries that one sweep examines.

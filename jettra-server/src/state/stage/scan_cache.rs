@@ -38,6 +38,17 @@ impl ScanCache {
         }
     }
 
+    /// Checks that the next scan of each collection would return the stored documents.
+    pub fn check(&self, stage: &Stage<'_>) -> Result<(), Halt> {
+        let existing = stage.core.catalog.collection_ids();
+        for (collection, cached) in self.0.iter().filter(|(collection, _)| existing.contains(collection)) {
+            if stage.refresh(*collection, cached.clone())? != stage.read_collection(*collection)? {
+                return Err(Halt::damage(format!("the cached documents of {collection} are not the stored ones")));
+            }
+        }
+        Ok(())
+    }
+
     fn take(&mut self, collection: CollectionId) -> Option<Documents> {
         let position = self.0.iter().position(|(cached, _)| *cached == collection)?;
         self.0.remove(position).map(|(_, documents)| documents)

@@ -39,6 +39,18 @@ impl Table {
 }
 
 impl UserQueueCache {
+    /// Checks the tables that are loaded against the store.
+    pub fn check(&self, stage: &Stage<'_>) -> Result<(), Halt> {
+        for kind in [QueueKind::Requests, QueueKind::Sessions, QueueKind::LargeResults] {
+            let Some(table) = &self.tables[kind as usize] else { continue };
+            let is_bounded = table.queues.values().all(|queue| queue.since_ms >= table.earliest_ms);
+            if !is_bounded || table.queues != stage.load_queue_table(kind)?.queues {
+                return Err(Halt::damage(format!("the cached queues are not the stored ones: {table:?}")));
+            }
+        }
+        Ok(())
+    }
+
     /// Keeps the changes of the current command.
     pub(super) fn commit(&mut self) {
         self.undo.clear();

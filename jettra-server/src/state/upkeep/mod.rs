@@ -7,6 +7,7 @@
 //! - `drop_files`: deletes the whole files of dropped collections and indexes
 //! - `digests`: compares replicas; `scrub`: checks a running store against its digests
 //! - `verify`: checks an offline store; `begin`: prepares an offline store for a new cluster
+//! - `inspect`: compares the memory with the store, for the simulator
 //! - `backlog`, `replay`: the redo records of the continuous backup, on a node and during a restore
 //! - `vectors`: keeps the vector cache ready
 
@@ -15,6 +16,7 @@ mod begin;
 mod digests;
 mod drop_files;
 mod history;
+mod inspect;
 mod reclaim;
 mod replay;
 mod scrub;

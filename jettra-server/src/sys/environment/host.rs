@@ -4,11 +4,12 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::OnceLock;
+use std::sync::{OnceLock, Weak};
 use std::time::Duration;
 
 use jettra_client::wire::MachineMetrics;
 
+use super::inspection::Inspect;
 use crate::sys::fd_limit;
 use crate::sys::host_metrics::{self, HostMetrics};
 use crate::sys::{platform, stdio};
@@ -46,6 +47,9 @@ pub trait Host: Send + Sync {
 
     /// Blocks briefly until the queued log lines are written, before work that may kill the process.
     fn flush_log(&self) {}
+
+    /// Receives the node as it starts. Only a simulated host keeps it.
+    fn observe(&self, _node: Weak<dyn Inspect>) {}
 }
 
 /// The machine on which this process runs.

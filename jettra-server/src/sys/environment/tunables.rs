@@ -1,6 +1,8 @@
 //! The limits that the simulator shrinks, so that small workloads reach the code for large ones. FoundationDB does the
 //! same with its knobs. A real node always has the defaults.
 
+use std::time::Duration;
+
 use crate::limits;
 
 /// The sizes of one node's batches, steps and buffers.
@@ -21,6 +23,8 @@ pub struct Tunables {
     pub snapshot_chunk_bytes: Option<usize>,
     /// The documents in a step of an index build, even if no client waits for that step.
     pub index_step_documents: Option<usize>,
+    /// The time after which an idle transaction is rolled back, if it is not the usual one.
+    pub transaction_idle: Option<Duration>,
 }
 
 /// The limits that decide results, and so must be equal on all members of a cluster.
@@ -47,6 +51,7 @@ impl Default for Tunables {
             apply_reserve: limits::APPLY_RESERVE,
             snapshot_chunk_bytes: None,
             index_step_documents: None,
+            transaction_idle: None,
         }
     }
 }

@@ -65,6 +65,11 @@ impl Admission {
         Arc::new(Admission { local: local.clone(), shared: Mutex::new(shared) })
     }
 
+    /// See [`Queue::load`].
+    pub fn load(&self) -> usize {
+        self.shared.lock().queue.load()
+    }
+
     /// Admits or queues a command.
     ///
     /// # Errors

@@ -152,6 +152,12 @@ pub(super) struct Queue<T> {
 }
 
 impl<T> Queue<T> {
+    /// The sum of all counts and costs of waiting and admitted commands. It is zero if there is none.
+    pub fn load(&self) -> usize {
+        let cost = (self.backlog + self.passing_total).as_nanos() as usize;
+        cost + self.backlog_commands + self.passing.len() + self.flows.len() + self.waking
+    }
+
     pub fn new() -> Self {
         Queue {
             costs: Costs::default(),

@@ -75,6 +75,12 @@ impl Queue {
 }
 
 impl Gate {
+    /// The leases, the writes and the waiters that are recorded.
+    pub fn load(&self) -> usize {
+        let queue = self.queue.lock();
+        queue.table.load() + queue.waiters.len()
+    }
+
     pub(super) fn new(local: &Arc<LocalNode>) -> Arc<Self> {
         Arc::new(Gate { local: local.clone(), queue: Mutex::default() })
     }

@@ -69,6 +69,11 @@ pub(super) struct Admission {
 }
 
 impl Table {
+    /// The leases and the writes that are recorded.
+    pub fn load(&self) -> usize {
+        self.leases.len() + self.writes.len() + self.untracked_writes
+    }
+
     /// Queues a lease, whose ticket becomes ready at the grant. Returns `None` if the table is full.
     pub fn request(&mut self, id: LeaseId, claims: Claims, conflicts: u32) -> Option<Ticket> {
         // The request may have been sent again.

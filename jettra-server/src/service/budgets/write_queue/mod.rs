@@ -106,6 +106,11 @@ struct Entry {
 }
 
 impl WriteQueue {
+    /// See [`Order::load`].
+    pub fn load(&self) -> usize {
+        self.order.lock().load()
+    }
+
     pub fn new(cores: usize, shared_bytes: usize) -> Self {
         // A unit of weight takes about 1 KiB.
         let order = Order::new((shared_bytes / 8) >> 10, cores.clamp(3, 8), Instant::now());

@@ -155,6 +155,12 @@ fn is_recent(time: Option<Instant>, now: Instant) -> bool {
 }
 
 impl<T> Order<T> {
+    /// The sum of all counts of waiting and started writes. It is zero if there is none.
+    pub fn load(&self) -> usize {
+        let started: usize = self.windows.iter().map(|window| window.weight + window.writes).sum();
+        started + self.commands + self.tenants.len() + self.waiters.len() + self.sources.len() + self.abandoned.len()
+    }
+
     pub fn new(ordered_limit: usize, min_writes: usize, now: Instant) -> Self {
         Order {
             tenants: BTreeMap::new(),

@@ -35,6 +35,7 @@ use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::feature;
+use crate::planted::inject;
 use crate::storage::keys::CollectionId;
 
 /// The default engine name of a database. It is only stored and reported, and does not select a storage engine.
@@ -395,7 +396,9 @@ impl Catalog {
     }
 
     pub fn remove_index(&mut self, collection: CollectionId, id: CollectionId) {
-        self.definition_bytes -= self.index(collection, id).map_or(0, |index| index.definition.memory_bytes());
+        let freed = self.index(collection, id).map_or(0, |index| index.definition.memory_bytes());
+        inject!(CountADroppedIndex, freed = 0);
+        self.definition_bytes -= freed;
         self.builds.remove(&id);
 
         let left: Vec<_> = self.indexes(collection).iter().filter(|index| index.id != id).cloned().collect();

@@ -1,6 +1,7 @@
 //! An ordered map whose clones share their nodes, so that changing one view does not copy the map.
 
 use std::borrow::Borrow;
+use std::fmt::{self, Debug};
 use std::slice;
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use std::sync::Arc;
 const MAX_WIDTH: usize = 32;
 
 /// A copy-on-write B+ tree. A change copies the nodes on one path. Nodes are removed when empty, and never merged.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct SharedMap<K, V> {
     root: Arc<Node<K, V>>,
     len: usize,
@@ -21,6 +22,13 @@ type Child<K, V> = (K, Arc<Node<K, V>>);
 enum Node<K, V> {
     Leaf(Vec<(K, V)>),
     Branch(Vec<Child<K, V>>),
+}
+
+/// Maps with equal entries have the same text, whatever the shape of their trees.
+impl<K: Ord + Clone + Debug, V: Clone + Debug> Debug for SharedMap<K, V> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_map().entries(self).finish()
+    }
 }
 
 impl<K, V> Default for SharedMap<K, V> {
