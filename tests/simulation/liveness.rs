@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::operator;
@@ -64,6 +64,11 @@ async fn get(world: &World, url: &str, timeout: Duration) -> Result<String, Stri
         Ok(response) => Err(format!("{url}: {} {:?}", response.status, response.text())),
         Err(error) => Err(format!("{url}: {error}")),
     }
+}
+
+pub async fn get_json(world: &World, machine: &Machine, path: &str) -> Option<Value> {
+    let body = get(world, &format!("{}{path}", machine.url()), 2 * PROBE_TIMEOUT).await.ok()?;
+    Some(serde_json::from_str(&body).unwrap())
 }
 
 pub async fn readiness(world: &World, machine: &Machine) -> Result<(), String> {
@@ -134,6 +139,18 @@ pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]
     let sound = machines.iter().filter(|(_, condition)| *condition == Condition::Sound);
     let sound: Vec<Machine> = sound.map(|(machine, _)| machine.clone()).collect();
     check_large_write(world, &sound, if is_impaired { Promptness::Eventually } else { Promptness::AtOnce }).await;
+    join_all(sound.iter().map(|machine| check_sound_is_ready(world, machine))).await;
+}
+
+/// The fault of another member must not take a sound one out of its load balancer.
+async fn check_sound_is_ready(world: &World, machine: &Machine) {
+    let deadline = world.now() + MAX_OUTAGE;
+    while let Err(error) = readiness(world, machine).await {
+        if world.now() > deadline {
+            return world.fail("truth", format!("{} belongs to a sound majority, but {error}", machine.name()));
+        }
+        sleep(PROBE_INTERVAL).await;
+    }
 }
 
 /// Asks for the removal of a voter that the majority needs. The cluster must reject it, or it would stop serving.
@@ -263,8 +280,7 @@ async fn check_doctors(world: &World, broken: &Machine) {
 /// A node whose doctor is healthy although `faulty` is a member.
 async fn find_unaware_doctor(world: &World, faulty: &Machine) -> Option<Machine> {
     let verdicts = world.members().into_iter().map(async |machine| {
-        let report = get(world, &format!("{}/api/cluster/doctor", machine.url()), 2 * PROBE_TIMEOUT).await.ok()?;
-        let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+        let report = get_json(world, &machine, "/api/cluster/doctor").await?;
         report["healthy"].as_bool().unwrap().then_some(machine)
     });
     let doctor = join_all(verdicts).await.into_iter().flatten().next()?;

@@ -10,6 +10,7 @@
 //! - `workload`, `transport`: the clients and checkers of the fault tests, and their simulated connections
 //! - `clients`, `safety`: the workloads, and the checks of their history
 //! - `liveness`: the checks of progress, readiness and the doctor
+//! - `upkeep`: the checks of background work, alarms and bookkeeping
 //! - `faults`: the kinds of fault, a seed's plan, and its injection
 //! - `campaign`: random runs and their reports; `planted`: the injected bugs that they must find
 //! - `scenarios`: scripted runs
@@ -33,6 +34,7 @@ mod runner;
 mod safety;
 mod scenarios;
 mod transport;
+mod upkeep;
 mod world;
 
 /// The server's allocator, which is also faster than the system's.

@@ -11,7 +11,7 @@ use crate::runner::NODE_PANIC;
 use crate::world::Failure;
 
 const TEST: &str = "planted::soak_random_seeds_find_every_planted_bug";
-const MAX_SEEDS: u64 = 300;
+const MAX_SEEDS: u64 = 2000;
 
 /// The simulated disk replaces the code that has this bug. The power-loss tests find it.
 const NOT_SIMULATED: [Bug; 1] = [Bug::UnsyncedEntry];
@@ -20,7 +20,7 @@ const NOT_SIMULATED: [Bug; 1] = [Bug::UnsyncedEntry];
 #[test]
 #[ignore = "takes minutes"]
 fn soak_random_seeds_find_every_planted_bug() {
-    if let Some(bug) = Bug::ALL.into_iter().find(|bug| planted::has(*bug)) {
+    if let Some(bug) = bugs().find(|bug| planted::has(*bug)) {
         let first: u64 = knobs::get("SEED").unwrap_or(1);
         let mut seeds = first..first + knobs::get("SEEDS").unwrap_or(MAX_SEEDS);
         let (seed, failure) = seeds.find_map(|seed| Some((seed, failure_of(seed)?))).expect("no seed found the bug");
@@ -30,7 +30,7 @@ fn soak_random_seeds_find_every_planted_bug() {
 
     let mut seeds = BTreeSet::new();
     let mut missed = Vec::new();
-    for bug in Bug::ALL.into_iter().filter(|bug| !NOT_SIMULATED.contains(bug)) {
+    for bug in bugs().filter(|bug| !NOT_SIMULATED.contains(bug)) {
         if let Some(seed) = search(bug) {
             seeds.insert(seed);
         } else {
@@ -44,6 +44,10 @@ fn soak_random_seeds_find_every_planted_bug() {
         assert!(control.is_none(), "seed {seed} also fails without a bug: {control:?}");
     }
     assert!(missed.is_empty(), "not found: {missed:?}");
+}
+
+fn bugs() -> impl Iterator<Item = Bug> {
+    Bug::ALL.into_iter().chain(Bug::OF_UPKEEP)
 }
 
 fn failure_of(seed: u64) -> Option<Failure> {

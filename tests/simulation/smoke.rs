@@ -16,6 +16,7 @@ mod operator;
 mod runner;
 mod safety;
 mod transport;
+mod upkeep;
 mod world;
 
 mod campaign {

@@ -7,13 +7,13 @@ use super::run::Run;
 use crate::knobs;
 
 /// Runs each seed here, after other runs, and concurrently in a new process, which has other hash keys and addresses.
-fn check(seeds: Range<u64>, seconds: u64) {
+fn check(seeds: Range<u64>, seconds: Option<u64>) {
     for seed in seeds {
-        let run = Run { seconds, ..Run::new(seed) };
+        let run = Run { seconds, ..Run::short(seed) };
         let child = Command::new(std::env::current_exe().unwrap())
             .args(["--ignored", "--nocapture", "--exact", "campaign::manual_replay"])
             .env("JETTRA_SIM_SEED", seed.to_string())
-            .env("JETTRA_SIM_SECONDS", seconds.to_string())
+            .env("JETTRA_SIM_SECONDS", seconds.map(|seconds| seconds.to_string()).unwrap_or_default())
             .env_remove("JETTRA_SIM_FAULTS")
             .env_remove("JETTRA_SIM_ONLY")
             .env_remove("JETTRA_SIM_SHRINK")
@@ -36,12 +36,12 @@ fn check(seeds: Range<u64>, seconds: u64) {
 
 #[test]
 fn seeds_give_the_same_trace_in_another_process() {
-    check(101..103, 10);
+    check(101..103, Some(10));
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn soak_100_seeds_give_the_same_trace_in_another_process() {
     let first: u64 = knobs::get("SEED").unwrap_or(1);
-    check(first..first + knobs::get("SEEDS").unwrap_or(100), knobs::get("SECONDS").unwrap_or(10));
+    check(first..first + knobs::get("SEEDS").unwrap_or(100), knobs::get("SECONDS"));
 }

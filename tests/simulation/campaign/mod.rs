@@ -15,25 +15,30 @@ use self::totals::Totals;
 use crate::knobs;
 use crate::runner::STUCK;
 
-/// These take about a minute.
-const FIXED_SEEDS: Range<u64> = 1..6;
+/// Together, these take about a minute.
+const LONG_SEEDS: Range<u64> = 1..3;
+const SHORT_SEEDS: Range<u64> = 1..15;
+
+/// An exploration lengthens each seed that is a multiple of this, for the states that take long to build up.
+const LONG_SEED_INTERVAL: u64 = 32;
 
 /// The number of faults after which an exploration ends, unless `JETTRA_SIM_SEEDS` sets the number of runs.
 const CAMPAIGN_FAULTS: u64 = 10_000;
-const MAX_CAMPAIGN_SEEDS: u64 = 1000;
+const MAX_CAMPAIGN_SEEDS: u64 = 5000;
 /// Each stuck run keeps its thread, and perhaps a core.
 const MAX_STUCK_RUNS: usize = 2;
 
 #[test]
 fn fixed_seeds_pass() {
     let mut totals = Totals::default();
-    for run in FIXED_SEEDS.map(Run::new) {
+    for run in SHORT_SEEDS.map(Run::short).chain(LONG_SEEDS.map(|seed| Run::short(seed).lengthened())) {
         let outcome = totals.measure(|| run.execute());
         assert!(outcome.failure().is_none(), "{}", describe_failure(&run, outcome, SHRINK_RUNS));
     }
 
     // Runs that never reach these events would pass without testing much.
-    for event in ["fault", "action", "election", "purge", "snapshot-installed", "lease-checked"] {
+    for event in ["fault", "action", "election", "purge", "snapshot-installed", "lease-checked", "chore-done", "audit"]
+    {
         assert!(totals.count(event) > 0, "no run had the event {event}:\n{totals}");
     }
 }
@@ -50,6 +55,7 @@ fn soak_explore() {
 
     for seed in first..first + count.unwrap_or(MAX_CAMPAIGN_SEEDS) {
         let run = Run::from_knobs(seed);
+        let run = if seed.is_multiple_of(LONG_SEED_INTERVAL) { run.lengthened() } else { run };
         let outcome = totals.measure(|| run.execute());
         println!("seed {seed}: trace {:016x}; so far {}", outcome.recording.hash, totals.summary());
 

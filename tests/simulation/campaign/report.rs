@@ -24,7 +24,7 @@ pub fn describe_failure(run: &Run, outcome: Outcome, default_shrink_runs: usize)
 
 fn describe_with(execute: fn(&Run) -> Outcome, run: &Run, mut outcome: Outcome, default_shrink_runs: usize) -> String {
     let check = outcome.failure().unwrap().check;
-    let planned: Vec<usize> = run.plan().iter().map(|fault| fault.number).collect();
+    let planned: Vec<usize> = run.plan().faults.iter().map(|fault| fault.number).collect();
     let planned_count = planned.len();
 
     // A stuck run keeps its thread, and perhaps a core.

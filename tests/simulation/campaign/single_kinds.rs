@@ -64,6 +64,21 @@ fn cold_copies_displace_no_original() {
 }
 
 #[test]
+fn a_stale_copy_replaces_no_silent_member() {
+    survives("stale-copy", 1, 0);
+}
+
+#[test]
+fn an_emptied_node_with_bootstrap_waits_for_its_peers() {
+    survives("emptied-bootstrapper", 1, 0);
+}
+
+#[test]
+fn a_flood_of_results_repeats_no_write_of_another_user() {
+    survives("flooded-results", 1, 2);
+}
+
+#[test]
 fn returned_machines_are_fenced() {
     survives("returned-machines", 1, 1);
 }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::bursts::{Burst, Bursts};
 use super::expiry::Expiry;
 use super::tallies::{self, Tallies};
-use super::{indexes, stale_reads, tickets, twins};
+use super::{chores, indexes, stale_reads, tickets, twins};
 use crate::workload::Work;
 use crate::workload::clients::counter::Counter;
 use crate::workload::clients::keyed::Keyed;
@@ -91,6 +91,12 @@ pub fn start(
     for _ in 0..3 {
         let world = world.clone();
         team.spawn(&builds, async move |desk| timeout(PATIENCE, indexes::step(&world, desk)).await.unwrap_or(()));
+    }
+
+    let chores = bursts.add("chores", &[0, 2, 6]);
+    for bursts in [&chores, &chores, &bursts.add_cued("fault-due")] {
+        let world = world.clone();
+        team.spawn(bursts, async move |desk| timeout(PATIENCE, chores::step(&world, desk)).await.unwrap_or(()));
     }
 
     let expiry = expiry.clone();

@@ -5,9 +5,10 @@
 //! - `bursts`: when each workload is active
 //! - `mix`: the clients of each workload
 //! - `deadlines`: the time limits of their requests
-//! - `expiry`, `indexes`, `stale_reads`, `tallies`, `tickets`, `twins`: the workloads that only the simulator has
+//! - `chores`, `expiry`, `indexes`, `stale_reads`, `tallies`, `tickets`, `twins`: the workloads that only the simulator has
 
 mod bursts;
+mod chores;
 mod deadlines;
 pub mod expiry;
 pub mod indexes;

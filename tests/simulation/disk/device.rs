@@ -4,12 +4,12 @@ use std::fmt::{self, Display};
 use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use jettra_server::environment::{InlineDelay, Resource};
+use jettra_server::environment::{InlineDelay, Inspect, Resource};
 use nix::errno::Errno;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::sync::watch;
@@ -49,6 +49,8 @@ pub struct DeviceState {
     /// The writes that succeed before the device fails.
     pub writes_left: Option<u64>,
     pub has_failed: bool,
+    /// The node of the current process, once it has started.
+    pub node: Option<Weak<dyn Inspect>>,
 }
 
 impl Device {
@@ -76,6 +78,7 @@ impl Handle {
         state.process = Some(state.boots);
         state.writes_left = None;
         state.has_failed = false;
+        state.node = None;
         Handle { device: device.clone(), boot: state.boots }
     }
 
@@ -112,6 +115,10 @@ impl Handle {
     pub fn open(&self, path: &Path, empty: Node) -> io::Result<Inode> {
         let found = self.cached()?.find(path);
         found.or_else(|_| self.allocate()?.create(path, empty))
+    }
+
+    pub fn set_node(&self, node: Weak<dyn Inspect>) {
+        self.device.state.lock().node = Some(node);
     }
 
     pub fn free_bytes(&self) -> u64 {

@@ -2,9 +2,10 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Weak;
 
 use jettra_client::wire::MachineMetrics;
-use jettra_server::environment::Host;
+use jettra_server::environment::{Host, Inspect};
 
 use super::device::{Handle, TOTAL_BYTES};
 
@@ -33,6 +34,10 @@ impl Host for Handle {
 
     fn wait_for_files(&self, _count: usize) -> io::Result<()> {
         Ok(())
+    }
+
+    fn observe(&self, node: Weak<dyn Inspect>) {
+        self.set_node(node);
     }
 
     fn metrics(&self, _data_dir: &Path) -> MachineMetrics {

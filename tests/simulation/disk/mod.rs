@@ -27,7 +27,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_server::environment::{self, Backend, Blocking, Host};
+use jettra_server::environment::{self, Backend, Blocking, Host, Inspect};
 
 use self::device::{Device, Handle};
 use self::volume::{Node, Volume};
@@ -142,6 +142,21 @@ impl Disk {
     /// Deletes a file or a directory of a stopped node.
     pub fn remove(&self, path: &str) {
         self.0.state.lock().volume.remove(path.as_ref()).unwrap();
+    }
+
+    /// The node of the current process, once it has started.
+    pub fn node(&self) -> Option<Arc<dyn Inspect>> {
+        let state = self.0.state.lock();
+        state.process?;
+        state.node.as_ref()?.upgrade()
+    }
+
+    /// The number of stores in the data directory.
+    pub fn stores(&self) -> u64 {
+        let volume = &self.0.state.lock().volume;
+        let state = volume.find(&Path::new(DATA_DIR).join("state")).map(|inode| volume.get(inode));
+        let Ok(Node::Directory(state)) = state else { return 0 };
+        state.entries.values().filter(|inode| matches!(volume.get(**inode), Node::Directory(_))).count() as u64
     }
 
     /// Whether the node has stored the addresses of several members.

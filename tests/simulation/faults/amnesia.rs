@@ -164,10 +164,10 @@ async fn write_until_phase_end(cx: &Injection, machines: &[Machine]) {
     }
 }
 
-/// Replaces the victim's disk and starts it as the manual says: with `Peers`, and without `Bootstrap`.
+/// Replaces the victim's disk and starts it as the manual says: with `Peers`, which make `Bootstrap` harmless.
 async fn start_empty(cx: &Injection) {
     cx.victim.disk().wipe();
-    cx.victim.unset("Bootstrap");
+    cx.victim.set("Bootstrap", cx.victim.config().voter && cx.rng.percent(50));
     cx.victim.start().await;
 }
 

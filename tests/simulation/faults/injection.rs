@@ -33,6 +33,7 @@ pub struct Shared {
     /// The disk of `n1` from before the cluster had formed completely.
     pub founder_image: RefCell<Option<Image>>,
     pub has_large_writes: Cell<bool>,
+    pub has_flood: Cell<bool>,
 }
 
 pub struct Injection {

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::injection::{Injection, Resource, Shared};
 use super::kinds::{Effect, Phase};
 use super::plan::{Fault, Target};
-use super::{amnesia, clocks, disks, failovers, finale, links, loads, names, processes};
+use super::{amnesia, clocks, disks, failovers, finale, floods, links, loads, names, processes};
 use crate::liveness::{Condition, MAX_RECOVERY};
 use crate::network::LinkFault;
 use crate::operator;
@@ -230,6 +230,9 @@ async fn inject(injection: Injection) {
         Effect::SwappedAddresses => names::swapped_addresses(cx).await,
         Effect::NeighbourCluster => names::neighbour_cluster(cx).await,
         Effect::LargeWrites => loads::large_writes(cx).await,
+        Effect::FloodedResults => floods::flooded_results(cx).await,
+        Effect::StaleCopy => finale::silence::stale_copy(cx).await,
+        Effect::EmptiedBootstrapper => finale::silence::emptied_bootstrapper(cx).await,
         Effect::RevertedMajority => finale::directories::reverted_majority(cx).await,
         Effect::RivalLeaders => finale::directories::rival_leaders(cx).await,
         Effect::DifferingData => finale::quarantine::differing_data(cx).await,

@@ -49,6 +49,7 @@ pub enum Effect {
     SwappedAddresses,
     NeighbourCluster,
     LargeWrites,
+    FloodedResults,
     Emptied,
     CorruptState,
     RolledBack,
@@ -60,6 +61,8 @@ pub enum Effect {
     DifferingData,
     ColdCopies,
     ReturnedMachines,
+    StaleCopy,
+    EmptiedBootstrapper,
     LostZone,
     UnfinishedSwap,
     UnreachedVoter,
@@ -83,6 +86,7 @@ impl Effect {
                 | Effect::RolledBack
                 | Effect::NeighbourCluster
                 | Effect::LargeWrites
+                | Effect::FloodedResults
                 | Effect::Operator(_)
         )
     }
@@ -181,6 +185,7 @@ const FAULTS: &[Kind] = &[
     transient("swapped-addresses", Effect::SwappedAddresses, 3),
     transient("neighbour-cluster", Effect::NeighbourCluster, 1),
     transient("large-writes", Effect::LargeWrites, 4),
+    transient("flooded-results", Effect::FloodedResults, 6),
     transient("emptied", Effect::Emptied, 3),
     transient("corrupt-state", Effect::CorruptState, 3),
     transient("rolled-back", Effect::RolledBack, 5),
@@ -205,6 +210,8 @@ const FAULTS: &[Kind] = &[
     finale("differing-data", Effect::DifferingData),
     finale("cold-copies", Effect::ColdCopies),
     finale("returned-machines", Effect::ReturnedMachines),
+    finale("stale-copy", Effect::StaleCopy),
+    finale("emptied-bootstrapper", Effect::EmptiedBootstrapper),
     finale("lost-zone", Effect::LostZone),
     finale("unfinished-swap", Effect::UnfinishedSwap),
     finale("unreached-voter", Effect::UnreachedVoter),

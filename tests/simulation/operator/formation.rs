@@ -24,8 +24,9 @@ pub async fn form(world: &World) {
         // A node without peers waits until `settle` registers it.
         machines.iter().filter(|_| rng.percent(50)).for_each(|machine| machine.unset("Peers"));
 
-        // Often the first node serves alone for a while.
+        // Often the first node serves alone for a while. With `Peers`, it would wait for them.
         if rng.percent(60) {
+            first.unset("Peers");
             first.start().await;
             log_in(world, &first).await;
             tokio::time::sleep(Duration::from_millis(500)).await;
@@ -40,9 +41,33 @@ pub async fn form(world: &World) {
     log_in(world, &first).await;
     settle(world).await;
 
-    // With `Bootstrap`, an emptied node that reaches no member would create a second cluster.
+    // With `Bootstrap` and no `Peers`, an emptied node that reaches no member would create a second cluster.
     if !settings.founders {
         update_peers(world);
+    }
+}
+
+/// Shortens some of the periods of the background work, so that it meets the writes and the faults of a run.
+pub async fn hasten_upkeep(world: &World) {
+    let rng = world.rng("upkeep");
+    let mut settings = json!({});
+    for (name, milliseconds) in
+        [("digestCheckMs", 1_000..=3_000), ("scrubIntervalMs", 1_000..=5_000), ("recoveryWindowMs", 0..=4_000)]
+    {
+        if rng.percent(40) {
+            settings[name] = rng.range(milliseconds).into();
+        }
+    }
+
+    let url = format!("{}/api/cluster/settings", world.members()[0].url());
+    let change = async || {
+        let response = world.http().request("PUT", &url).json(&settings).send().await.ok()?;
+        assert_ne!(response.status, 400, "{settings}: {}", response.text());
+        (response.status == 200).then_some(())
+    };
+    if settings != json!({}) {
+        world.until("the settings are changed", LOGIN_LIMIT, change).await;
+        world.trace().record(None, "settings", &settings);
     }
 }
 

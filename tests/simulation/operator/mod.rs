@@ -14,5 +14,5 @@ mod settling;
 pub use self::actions::{Action, perform};
 pub use self::api::{change, is_removed, leader, tolerated_zones, voters};
 pub use self::autopilot::{disable_autopilot, enable_autopilot, enable_rebalancing, set};
-pub use self::formation::{form, update_peers};
+pub use self::formation::{form, hasten_upkeep, update_peers};
 pub use self::settling::settle;

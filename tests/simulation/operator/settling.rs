@@ -14,12 +14,14 @@ use crate::world::{Machine, World};
 
 const LIMIT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(250);
+/// The time in which members that have all moved must find each other, before the operator confirms their URLs.
+const MOVE_PATIENCE: Duration = Duration::from_secs(8);
 
 /// Waits until the machines in service are exactly the members, and each is ready, active and in its intended role.
 pub async fn settle(world: &World) {
-    let deadline = world.now() + LIMIT;
-    while let Err(obstacle) = reconcile(world).await {
-        if world.now() >= deadline {
+    let began = world.now();
+    while let Err(obstacle) = reconcile(world, world.now() - began).await {
+        if world.now() >= began + LIMIT {
             world.fail("settling", format!("after {LIMIT:?} without faults, {obstacle}"));
         }
         tokio::time::sleep(PAUSE).await;
@@ -27,7 +29,7 @@ pub async fn settle(world: &World) {
 }
 
 /// Takes one step. The error describes what is still wrong.
-async fn reconcile(world: &World) -> Result<(), String> {
+async fn reconcile(world: &World, elapsed: Duration) -> Result<(), String> {
     let machines = world.members();
     for machine in &machines {
         machine.start().await;
@@ -37,6 +39,9 @@ async fn reconcile(world: &World) -> Result<(), String> {
     let probes = join_all(machines.iter().map(|machine| readiness(world, machine))).await;
     let reports: Vec<String> =
         probes.iter().map(|probe| probe.as_ref().map(HttpResponse::text).unwrap_or_default()).collect();
+    if elapsed >= MOVE_PATIENCE {
+        confirm_moves(world, &machines, &reports).await;
+    }
     let leader = leader(world).await.ok_or_else(|| format!("there is no leader: {reports:#?}"))?;
     let members = members(world, &leader).await.ok_or_else(|| format!("the leader serves no read: {reports:#?}"))?;
 
@@ -61,6 +66,20 @@ async fn reconcile(world: &World) -> Result<(), String> {
         Some(unready) => Err(format!("{} is not ready: {}", machines[unready].name(), reports[unready])),
         None => Ok(()),
     }
+}
+
+/// Confirms the URLs for which a node asks, because no majority can. The operator knows that each has its current directory.
+async fn confirm_moves(world: &World, machines: &[Machine], reports: &[String]) {
+    let mut calls = Vec::new();
+    for moved in machines {
+        let command = format!("cluster register {}", moved.url());
+        if reports.iter().any(|report| report.contains(&command) && report.contains("with each running member")) {
+            let others = machines.iter().filter(|via| via.id() != moved.id());
+            let body = json!({ "url": moved.url(), "voter": moved.config().voter });
+            calls.extend(others.map(|via| change(world, via, "register", body.clone())));
+        }
+    }
+    join_all(calls).await;
 }
 
 /// Registers a machine that waits for it, and retires one whose removal has succeeded without a response.

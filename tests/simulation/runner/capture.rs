@@ -16,6 +16,8 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use crate::knobs;
 use crate::world::{MachineId, Trace, machine_name};
 
+const SERVER_TARGET: &str = "jettra_server";
+
 /// A node logs this message, from this module, once for each term in which it leads.
 const LEADER_MESSAGE: &str = "this node is the leader";
 const LEADER_TARGET: &str = "jettra_server::cluster::tasks::roles";
@@ -60,7 +62,11 @@ fn current_trace() -> Option<Trace> {
 }
 
 fn install_subscriber() {
-    let requested = knobs::get::<Targets>("LOG").unwrap_or_default();
+    let mut requested = knobs::get::<Targets>("LOG").unwrap_or_default();
+    // Warnings and errors must have a cause.
+    if !requested.would_enable(SERVER_TARGET, &tracing::Level::WARN) {
+        requested = requested.with_target(SERVER_TARGET, tracing::Level::WARN);
+    }
 
     // turmoil would log each tick.
     let filter = requested

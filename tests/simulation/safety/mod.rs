@@ -7,6 +7,8 @@ mod leases;
 
 use std::time::Duration;
 
+use jettra_server::feature::FAIR_EVICTION;
+
 pub use self::freshness::forbid_stale_reads;
 pub use self::leases::forbid_overlapping_leases;
 use crate::clients::expiry::Expiry;
@@ -27,12 +29,12 @@ pub async fn forbid_fences(world: World) {
     world.fail("no intact original is fenced", format!("{machine} has fenced itself"));
 }
 
-/// Checks the history and the final state of every node. All nodes must be ready.
-pub async fn check(world: &World, history: History) {
+/// Checks the history, if the run had clients, and the final state of every node. All nodes must be ready.
+pub async fn check(world: &World, history: Option<History>) {
     elections::check(world);
     check_cluster_time(world);
 
-    let History { requests, expiry, tallies, desk } = history;
+    let Some(History { requests, expiry, tallies, desk }) = history else { return };
     let directory = &desk.work.directory;
 
     let mut end = Final::gather(directory, &requests).await;
@@ -75,10 +77,15 @@ fn check_cluster_time(world: &World) {
     }
 }
 
-/// A retry that arrives after its result was evicted is applied again, which can explain any anomaly of the history.
+/// A retry that arrives after its result was evicted is applied again, which can explain any anomaly of the history. All
+/// clients are one user, who loses results only while no other user has more.
 fn may_have_repeated_a_request(world: &World) -> bool {
+    let exposure = world.ledger().exposure("admin");
+    let is_fair = world.settings().feature_level >= FAIR_EVICTION;
+    let limit = if is_fair { exposure.fair } else { exposure.fair.max(exposure.shared) };
+
     // Requests whose first attempt stored no result are out of order in the queue, so this leaves a margin.
-    world.ledger().max_retry_distance() >= world.settings().limits.max_requests / 4 * 3
+    limit >= world.settings().limits.max_requests / 4 * 3
 }
 
 /// Every build ends, and its index has all documents.

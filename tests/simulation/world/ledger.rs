@@ -9,6 +9,7 @@ use jettra_server::environment::{Entry, LogId};
 use openraft::EntryPayload;
 use parking_lot::Mutex;
 
+use super::retries::{Exposure, Retries};
 use super::trace::Failure;
 
 /// The names of the voters. A joint configuration has two sets, and needs a majority of each.
@@ -37,10 +38,7 @@ struct Records {
     leaders: BTreeMap<u64, String>,
     /// A commit that only a configuration can justify which its leader has not written yet.
     doubted: Option<LogId>,
-    /// The request keys of the committed commands, each with the number of different keys before it.
-    keys: BTreeMap<String, u64>,
-    /// See [`Ledger::max_retry_distance`].
-    max_retry_distance: u64,
+    retries: Retries,
     /// See [`Ledger::cluster_time_ms`].
     cluster_time_ms: u64,
 }
@@ -117,9 +115,14 @@ impl Ledger {
         Some(term(self.0.lock().as_ref()?.committed.get(&index)?.log_id))
     }
 
-    /// The most request keys that the log has between the first attempt of a request and a retry.
-    pub fn max_retry_distance(&self) -> u64 {
-        self.0.lock().as_ref().map_or(0, |records| records.max_retry_distance)
+    /// The limits on stored results under which a retry of this user's could have come too late.
+    pub fn exposure(&self, user: &str) -> Exposure {
+        self.0.lock().as_ref().map(|records| records.retries.exposure(user)).unwrap_or_default()
+    }
+
+    /// Whether the committed configuration is in the middle of a change.
+    pub fn is_joint(&self) -> bool {
+        self.0.lock().iter().filter_map(|records| records.configuration.as_ref()).any(|sets| sets.len() > 1)
     }
 
     /// The greatest time that a leader has written into a committed command.
@@ -205,25 +208,13 @@ impl Records {
         }
 
         self.committed.insert(index, entry.clone());
-        self.note_keys(entry);
+        if let EntryPayload::Normal(command) = &entry.payload {
+            self.retries.note(&String::from_utf8_lossy(&command.0));
+        }
         self.cluster_time_ms = self.cluster_time_ms.max(time_of(entry).unwrap_or(0));
         self.proposed.retain(|(proposed_at, _)| *proposed_at > index);
         self.configuration = configuration_of(entry).or(self.configuration.take());
         Ok(())
-    }
-
-    fn note_keys(&mut self, entry: &Entry) {
-        let EntryPayload::Normal(command) = &entry.payload else { return };
-        for rest in String::from_utf8_lossy(&command.0).split(r#""key":""#).skip(1) {
-            let key = rest.split('"').next().unwrap();
-            let count = self.keys.len() as u64;
-            let position = *self.keys.entry(key.to_owned()).or_insert(count);
-
-            // No request has an empty key. The fence of a transaction has the key of its commit, but writes nothing.
-            if !key.is_empty() && !rest[key.len()..].starts_with(r#"","hash":"end""#) {
-                self.max_retry_distance = self.max_retry_distance.max(count - position);
-            }
-        }
     }
 }
 

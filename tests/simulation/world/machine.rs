@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use jettra_server::config::{Config, FileText, Flags};
-use jettra_server::environment::{Environment, Random, Tunables, WallClock};
+use jettra_server::environment::{Environment, Inspect, Random, Tunables, WallClock};
 use jettra_server::node::{self, StartError};
 use serde_json::{Map, Value, json};
 use tokio::sync::{oneshot, watch};
@@ -67,6 +67,7 @@ struct Shared {
     feature_level: Cell<u64>,
     tunables: Tunables,
     timer_slack: Duration,
+    is_audited: bool,
     clock_offset_ms: Arc<AtomicI64>,
     max_clock_offset_ms: Cell<i64>,
 
@@ -105,6 +106,7 @@ impl Machine {
             config: RefCell::new(config),
             tunables,
             timer_slack: settings.timer_slack,
+            is_audited: settings.is_audited,
             hardware,
             feature_level: Cell::new(settings.feature_level),
             clock_offset_ms: Arc::default(),
@@ -207,6 +209,21 @@ impl Machine {
         self.0.exit.borrow().is_none()
     }
 
+    /// The running node. The caller must not keep it while time passes.
+    pub fn inspect(&self) -> Option<Arc<dyn Inspect>> {
+        self.0.disk.node()
+    }
+
+    /// Fails the run if the memory of the running node disagrees with its store.
+    pub fn audit(&self) {
+        let Some(node) = self.inspect().filter(|_| self.0.is_audited) else { return };
+        let trace = &self.0.hardware.trace;
+        trace.count("audit");
+        if let Some(difference) = node.discrepancy() {
+            trace.fail("the memory agrees with the store", format!("{}: {difference}", self.name()));
+        }
+    }
+
     /// Starts the node unless it runs. Does not wait until it is ready.
     pub async fn start(&self) {
         self.enlist();
@@ -271,6 +288,10 @@ impl Machine {
     }
 
     async fn send(&self, command: Command) {
+        if !matches!(command, Command::Start) {
+            self.audit();
+        }
+
         let (done, executed) = oneshot::channel();
         self.0.commands.borrow_mut().push((command, done));
         executed.await.unwrap();

@@ -7,6 +7,7 @@ mod hardware;
 mod ledger;
 mod machine;
 mod process;
+mod retries;
 mod rng;
 mod settings;
 mod sizes;

@@ -41,6 +41,10 @@ pub struct Settings {
     pub limits: SharedTunables,
     /// Whether each machine draws its own memory and its other limits.
     pub has_mixed_sizes: bool,
+    /// The time after which an idle transaction is rolled back, if it is not the usual one.
+    pub transaction_idle: Option<Duration>,
+    /// Whether the memory of a node is compared with its store. Scenarios may damage a store, or make it large.
+    pub is_audited: bool,
     /// Keys of `config.json` for all machines.
     pub config: Map<String, Value>,
 }
@@ -60,6 +64,8 @@ impl Settings {
             has_near_clients: false,
             limits: SharedTunables::default(),
             has_mixed_sizes: false,
+            transaction_idle: None,
+            is_audited: false,
             config: Map::new(),
         }
     }
@@ -80,11 +86,14 @@ impl Settings {
     }
 
     /// The settings of a random run.
-    pub fn draw(rng: &Rng) -> Self {
-        let nodes = *rng.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
+    pub fn draw(rng: &Rng, has_clients: bool) -> Self {
+        // A run without clients has only faults of a minority. It mostly waits, and then heartbeats take most of its CPU time.
+        let nodes =
+            *rng.pick(if has_clients { &[1, 2, 3, 3, 3, 3, 3, 4, 5, 5] } else { &[3, 3, 3, 3, 3, 3, 3, 4, 5, 5] });
+        let heartbeats_ms = if has_clients { [50, 100, 100, 250, 250] } else { [100, 250, 250, 250, 250] };
 
         // Short timings fit more elections into a run. The latencies stay within what the timings support.
-        let heartbeat_ms = *rng.pick(&[50, 100, 100, 250, 250]);
+        let heartbeat_ms = *rng.pick(&heartbeats_ms);
         let max_latency = *rng.pick(&[1, 3, heartbeat_ms / 10, heartbeat_ms * 3 / 10]);
         let max_sync_latency = *rng.pick(&[2, 10, 30, heartbeat_ms / 2]);
         let older_level = rng.fork("level").range(OLDEST_LEVEL..=feature::LEVEL - 1);
@@ -97,6 +106,8 @@ impl Settings {
             sync_latency: 1..=max_sync_latency,
             limits: sizes::draw_shared(&rng.fork("limits")),
             has_mixed_sizes: true,
+            transaction_idle: rng.fork("transactions").percent(30).then_some(Duration::from_secs(4)),
+            is_audited: true,
             timer_slack: Duration::from_millis(crate::knobs::get("SLACK").unwrap_or(heartbeat_ms / 5)),
             has_near_clients: rng.fork("clients").percent(70),
             ..Settings::new(nodes)

@@ -43,7 +43,7 @@ pub fn draw_tunables(rng: &Rng, settings: &Settings) -> Tunables {
         apply_reserve: if is_entry_memory_real { real.apply_reserve } else { 2 * entry_memory as usize },
         snapshot_chunk_bytes: *rng.pick(&[Some(8 * KIB), None]),
         index_step_documents: *rng.pick(&[Some(2), None]),
-        transaction_idle: None,
+        transaction_idle: settings.transaction_idle,
     }
 }
 

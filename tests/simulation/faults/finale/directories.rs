@@ -19,7 +19,7 @@ use crate::world::Machine;
 const CONTACT: Duration = Duration::from_secs(6);
 
 /// A majority of the voters, if there is also a minority, and the other members.
-async fn split_members(cx: &Injection) -> Option<(Vec<Machine>, Vec<Machine>)> {
+pub(super) async fn split_members(cx: &Injection) -> Option<(Vec<Machine>, Vec<Machine>)> {
     let mut majority = operator::voters(&cx.world).await.filter(|voters| voters.len() >= 3)?;
     cx.rng.shuffle(&mut majority);
     majority.truncate(majority.len() / 2 + 1);

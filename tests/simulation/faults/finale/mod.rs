@@ -1,12 +1,14 @@
 //! The faults that end a run, after its history was checked. Some lose writes by definition, so each has its own checks.
 //!
 //! - `directories`: reverted, copied and abandoned data directories of several nodes
+//! - `silence`: a stale or empty directory whose peers are down
 //! - `quarantine`: a member whose data differs
 //! - `autopilot`: faults that the autopilot must not make worse
 
 pub mod autopilot;
 pub mod directories;
 pub mod quarantine;
+pub mod silence;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
