@@ -10,6 +10,7 @@ use super::validation::validator::Validator;
 use super::value::compose::ObjectWriter;
 use super::value::size::BsonSize;
 use super::value::{Kind, Value};
+use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 use crate::feature;
 
@@ -390,7 +391,13 @@ impl CollectionOptions {
     /// `validation_failed`, or `too_large` if the budget is exceeded.
     pub fn validate(&self, old: Option<&[u8]>, new: &[u8], now_ms: u64, budget: &StepBudget) -> Result<bool> {
         let Some(validator) = self.validator.as_ref().filter(|_| self.level != Level::Off) else { return Ok(false) };
-        let accepts = |document| validator.accepts(self.model.value(document), now_ms, budget);
+        let accepts = |document| {
+            if !self.collation.is_simple() {
+                charge_combining_marks(document, budget)?;
+                charge_combining_marks(self.json.as_bytes(), budget)?;
+            }
+            validator.accepts(self.model.value(document), now_ms, budget)
+        };
         if accepts(new)? || !old.filter(|_| self.level == Level::Moderate).map_or(Ok(true), accepts)? {
             return Ok(false);
         }

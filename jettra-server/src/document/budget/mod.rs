@@ -2,8 +2,10 @@
 //!
 //! - [`steps`]: the step budget; `rule_budget`: the budget of validation rules
 //! - `compile_cost`, `regex_cost`, `metered_pattern`: the cost of regular expressions
+//! - `combining_marks`: the part of collating that is not linear
 //! - `narrow`: the part of a large document that a computation reads
 
+pub(crate) mod combining_marks;
 pub(super) mod compile_cost;
 pub(super) mod metered_pattern;
 pub(crate) mod narrow;

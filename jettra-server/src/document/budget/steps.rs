@@ -29,18 +29,31 @@ pub struct StepBudget {
     limit: Cell<u64>,
     /// Beyond this many steps the command is abandoned without a trace, to be applied again on a thread that may block.
     allowance: u64,
+    /// The feature level whose prices apply; 0 if the budget was given none.
+    level: u64,
 }
 
 impl StepBudget {
     /// A budget with this limit.
     pub fn new(limit: u64) -> StepBudget {
-        StepBudget { used: Rc::default(), limit: Cell::new(limit), allowance: u64::MAX }
+        StepBudget { used: Rc::default(), limit: Cell::new(limit), allowance: u64::MAX, level: 0 }
+    }
+
+    /// The same budget with the prices of a feature level.
+    #[must_use]
+    pub fn with_level(self, level: u64) -> StepBudget {
+        StepBudget { level, ..self }
+    }
+
+    /// Whether the prices that this constant of [`feature`] introduced apply.
+    pub fn has(&self, feature: u64) -> bool {
+        self.level >= feature
     }
 
     /// A budget for a part of this command, with its own count. It also ends where this budget would.
     #[must_use]
     pub fn part(&self, limit: u64) -> StepBudget {
-        StepBudget { allowance: self.available(), ..StepBudget::new(limit) }
+        StepBudget { allowance: self.available(), level: self.level, ..StepBudget::new(limit) }
     }
 
     /// The steps beyond which a charge fails on every node.
@@ -55,7 +68,7 @@ impl StepBudget {
 
     /// The budget of a command at a feature level. Below [`feature::APPLY_BUDGET`] steps are counted but not limited.
     pub fn at_level(level: u64) -> StepBudget {
-        StepBudget::new(StepBudget::limit_at(level))
+        StepBudget::new(StepBudget::limit_at(level)).with_level(level)
     }
 
     fn limit_at(level: u64) -> u64 {
@@ -68,6 +81,7 @@ impl StepBudget {
         self.used.set(0);
         self.limit.set(StepBudget::limit_at(level));
         self.allowance = allowance;
+        self.level = level;
     }
 
     /// Counts steps that are about to be taken.

@@ -53,6 +53,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 
 use arguments::{Arguments, Operator, Scope, Variable, Yields};
 pub use calendar::Unit;
@@ -75,6 +76,9 @@ use super::value::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::{Collate, Collation, Notations, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
+
+/// Steps to build a value up to its maximum length.
+const ABANDONED_VALUE_STEPS: u64 = 8 * compose::MAX_VALUE_BYTES as u64;
 
 /// The result of an expression as checked, compact JSON. `None` is a missing value.
 pub type Evaluated<'a> = Option<Cow<'a, [u8]>>;
@@ -330,6 +334,12 @@ impl Expression {
         let scope = Scope::new(self.model.value(document), &self.collation, &work);
         let value = self.node.evaluate(now.map_or(scope, |now| scope.with_variable(now)));
         budget.charge(((work.get() - start + self.json.len()) as u64).saturating_mul(byte_steps))?;
+
+        // A result is counted when it is complete, so one that was abandoned at its maximum length has not been.
+        let is_abandoned = value.as_ref().is_err_and(|error| error.code() == ErrorCode::TooLarge);
+        if is_abandoned && budget.has(feature::SCHEMA_DIALECT) {
+            budget.charge(ABANDONED_VALUE_STEPS)?;
+        }
         value
     }
 

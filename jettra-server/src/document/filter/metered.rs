@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 
 use super::cost::Rate;
 use super::{Condition, Filter, Test};
+use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::{Collate, Collation, Environment, Value, ValueModel};
 use crate::error::{Error, Result};
@@ -41,6 +42,9 @@ impl MeteredFilter {
         model: ValueModel,
         budget: &StepBudget,
     ) -> Result<MeteredFilter> {
+        if environment.collation.is_some() {
+            charge_combining_marks(json, budget)?;
+        }
         environment.parse(json.len(), level, model, budget, |at| {
             let filter = Filter::parse_in_context(json, at)?;
             if !filter.test.is_metered() {
@@ -77,6 +81,9 @@ impl MeteredFilter {
         budget: &StepBudget,
     ) -> Result<bool> {
         let max_estimate = if self.collation.is_simple() { MAX_ESTIMATED_STEPS } else { MAX_COLLATED_STEPS };
+        if !self.collation.is_simple() {
+            charge_combining_marks(document, budget)?;
+        }
 
         match self.rate.map(|rate| rate.steps(Shape::bound(document))) {
             Some(estimate) if estimate <= max_estimate => budget.charge(self.collation.scale(estimate))?,

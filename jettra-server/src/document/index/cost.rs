@@ -2,6 +2,7 @@
 
 use super::IndexDefinition;
 use super::key::KeyVersion;
+use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::document::budget::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
 use crate::document::collation::COLLATION_SCANS;
 use crate::error::Result;
@@ -32,9 +33,17 @@ impl IndexDefinition {
                 budget.charge(
                     shape.walk(&part.path) + Shape::at(&part.path, self.model.value(document)).scan() * COLLATION_SCANS,
                 )?;
+                part.path
+                    .values(self.model.value(document))
+                    .iter()
+                    .try_for_each(|value| charge_combining_marks(value, budget))?;
             }
             if let Some(filter) = &self.filter {
                 filter.charge(budget, document, shape)?;
+                if !self.collation().is_simple() {
+                    charge_combining_marks(document, budget)?;
+                    charge_combining_marks(&filter.to_json(), budget)?;
+                }
             }
             self.keys.iter().try_for_each(|part| {
                 charge_path(budget, &part.path, (self.model.value(document), shape), VALUE_STEPS)

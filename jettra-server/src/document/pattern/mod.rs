@@ -39,6 +39,9 @@ use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
 
+/// The libraries recurse for each nested group, with frames of up to 12 KiB if they are not optimized.
+const COMPILE_STACK_BYTES: usize = if cfg!(debug_assertions) { 1536 << 10 } else { 256 << 10 };
+
 /// The byte ranges of a match and of its capturing groups.
 pub(crate) type Groups = Vec<Option<Range<usize>>>;
 
@@ -188,8 +191,9 @@ pub(crate) fn regex(text: &str, options: &str, at: &ParseContext) -> Result<Patt
         at.count_pattern_steps(parse_steps(text, options))?;
     }
 
-    let compiled =
-        if at.model.is_bson() { compile::pcre(text, options, at) } else { compile::native(text, options, at) };
+    let compiled = stacker::maybe_grow(COMPILE_STACK_BYTES, COMPILE_STACK_BYTES, || {
+        if at.model.is_bson() { compile::pcre(text, options, at) } else { compile::native(text, options, at) }
+    });
     let (Compiled { matcher, bytes, alphabet }, prefix) = compiled.map_err(|reason| {
         let verdict = if at.model.is_bson() {
             "is not a valid regular expression"

@@ -272,7 +272,7 @@ fn affordable(
         if may_estimate && let Some(estimate) = index.definition.estimate_steps(bounds[n]) {
             steps += estimate;
         } else {
-            let budget = StepBudget::new(share);
+            let budget = StepBudget::new(share).with_level(stage.core.feature_level);
             index.definition.charge(&budget, body, Shape::of(body)).map_err(|_| id.clone())?;
             steps += budget.used();
         }

@@ -1,4 +1,4 @@
-//! The checks of new schemas and patterns in `apply`, and the stored ones that are exempt from them.
+//! The limits of `apply` on schemas, patterns and collation, and the stored schemas that are exempt.
 
 use jettra_client::wire::ErrorCode;
 use serde_json::{Value, json};
@@ -80,4 +80,31 @@ fn patterns_that_are_slow_to_parse_are_rejected_before_they_are_parsed() {
         let error = replica.run(op).unwrap_err();
         assert!(error.message().contains("too long to compile"), "{error}");
     }
+}
+
+#[test]
+fn long_runs_of_combining_marks_are_not_collated() {
+    let marks = |count: usize| format!(r#"{{"a":"{}"}}"#, r"\u0f71".repeat(count));
+    let index = |col: &str| {
+        let definition =
+            crate::document::IndexDefinition::parse(br#"{"field":"a","collation":{"locale":"en"}}"#).unwrap();
+        Op::CreateIndex { db: database("db"), col: collection(col), definition: Box::new(definition) }
+    };
+    let options = r#"{"validator":{"a":{"$ne":"x"}},"collation":{"locale":"en"}}"#.to_owned();
+    let action = CollectionAction::Create { options, validator_level: Some(EARLIER) };
+
+    let mut replica = Replica::at_level(feature::LEVEL);
+    replica.run(index("indexed")).unwrap();
+    replica.run(Op::Collection { db: database("db"), name: collection("validated"), action }).unwrap();
+    for col in ["indexed", "validated"] {
+        replica.save("db", col, "x", &marks(100));
+        let error = replica.run(Op::Write(write("db", col, save("y", &marks(5_000))))).unwrap_err();
+        assert_eq!(error.code(), ErrorCode::TooLarge, "{col}");
+    }
+
+    replica.save("db", "later", "x", &marks(5_000));
+    replica.run(index("later")).unwrap();
+    let (of, index) = replica.state.builds()[0];
+    replica.run(Op::BuildIndex { collection: of, index }).unwrap();
+    assert!(replica.state.indexes(&database("db"), &collection("later")).iter().all(|(index, _)| !index.is_ready()));
 }

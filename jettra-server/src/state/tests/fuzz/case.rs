@@ -41,7 +41,11 @@ impl Case<'_> {
     }
 
     fn send(&mut self, op: Option<Op>) {
-        if let Some(op) = op {
+        let Some(op) = op else { return };
+        // Earlier levels do not price long runs of marks, which take minutes to collate.
+        let has_marks =
+            || String::from_utf8_lossy(&Command::new(op.clone()).encode(0)).matches('\u{f71}').count() > 500;
+        if self.level == feature::LEVEL || !has_marks() {
             self.subject.run(op, false);
         }
     }

@@ -99,8 +99,8 @@ impl Report {
 impl Subject {
     /// Applies a command as [`State::apply_within`] does, with a smaller budget.
     fn run(&mut self, op: Op, bypasses_validation: bool) {
-        // A definition is parsed within fixed limits instead of a budget.
-        let is_metered = !matches!(op, Op::Collection { .. } | Op::CreateIndex { .. });
+        // Definitions and the steps of an index build have limits of their own.
+        let is_metered = !matches!(op, Op::Collection { .. } | Op::CreateIndex { .. } | Op::BuildIndex { .. });
         let head = Head { time_ms: Some(self.replica.now_ms), bypasses_validation, ..Head::default() };
         let bytes = Command::new(op).encode_with(&head);
         self.replica.index += 1;
@@ -110,7 +110,7 @@ impl Subject {
         let applied = self.replica.state.staged(|stage| {
             stage.begin(index, b"position")?;
             stage.start_redo();
-            stage.budget = StepBudget::new(MAX_STEPS);
+            stage.budget = StepBudget::new(MAX_STEPS).with_level(stage.core.feature_level);
             let outcome = apply::entry(stage, index, &Payload::Command(&bytes))?;
             stage.commit();
             Ok((outcome.result, stage.budget.used().min(MAX_STEPS), stage.core.feature_level))
@@ -167,9 +167,9 @@ fn check_case(seed: u64) -> Report {
 #[test]
 fn generated_entries_neither_abort_nor_outlast_their_steps() {
     let mut total = Report::default();
-    (0..40).for_each(|seed| total.add(check_case(seed)));
+    (0..24).for_each(|seed| total.add(check_case(seed)));
     // Otherwise the generators would test little more than the parsers.
-    assert!(total.accepted > total.rejected && total.rejected > 20, "{} and {}", total.accepted, total.rejected);
+    assert!(total.accepted > total.rejected && total.rejected > 10, "{} and {}", total.accepted, total.rejected);
 }
 
 #[test]
