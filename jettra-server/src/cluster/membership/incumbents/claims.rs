@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 use super::registry::{Incumbents, Verdict, registered_url};
 use super::rules::authority;
 use crate::peers::{Introduction, Lineage, Rejection, ResponderHello, Wait};
-use crate::raft::Consensus;
+use crate::raft::{Consensus, incoming};
 use crate::sys::task;
 
 /// How long a handshake waits for a verdict. The investigation continues, so a later handshake finds the claimant accepted.
@@ -123,6 +123,11 @@ impl Investigation {
     /// The member's URL. This node may have missed the registration, and then the claimant's own record shows a move.
     fn registered_url(&self) -> Option<String> {
         let Introduction { raft_id: id, url, known_urls, .. } = &self.claimant;
+
+        // A removed member learns of its removal at the end of the handshake, wherever it runs.
+        if incoming::removed(&self.consensus, *id).is_some() {
+            return None;
+        }
         let own_record = known_urls.as_ref().and_then(|urls| urls.first()).filter(|registered| *registered != url);
         registered_url(&self.consensus, *id).or_else(|| own_record.cloned())
     }
