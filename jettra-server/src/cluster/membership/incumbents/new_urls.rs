@@ -82,7 +82,9 @@ impl Investigation {
         }
 
         // The delay is not needed for safety. It keeps a copy from displacing an original that is only restarting.
-        if is_listed && !peers.iter().any(|peer| peer == registered) {
+        let moved_to = |voter: &u64| self.incumbents.local.peers.moved_to(*voter);
+        let is_taken_over = voters.iter().filter_map(moved_to).any(|other| other == registered);
+        if is_listed && (is_taken_over || !peers.iter().any(|peer| peer == registered)) {
             return Some(Wait::Majority { seconds: 0 });
         }
         let observed = self.incumbents.running_since.get().map_or(Duration::ZERO, Instant::elapsed);
