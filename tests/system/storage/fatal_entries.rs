@@ -237,7 +237,7 @@ async fn cluster_with_one_victim() -> (Cluster, Vec<Acknowledged>, u64) {
     (cluster, acknowledged, index)
 }
 
-async fn assert_victim_fetches(mut cluster: Cluster, acknowledged: &[Acknowledged]) {
+async fn assert_victim_fetches(mut cluster: Cluster, acknowledged: &[Acknowledged], index: u64) {
     cluster.nodes[2].start().await;
     wait_until_serving(&cluster.nodes[2]).await;
     cluster.settled().await;
@@ -246,11 +246,13 @@ async fn assert_victim_fetches(mut cluster: Cluster, acknowledged: &[Acknowledge
     assert_eq!(status_of(&cluster.nodes[2], "poison&consistency=local").await, 200);
     cluster.digests_agree().await;
 
-    // The record has ended.
-    let messages = cluster.nodes[2].log().matches("log entry").count();
+    // The record of that entry has ended. The kill may coincide with another one.
+    let mentions = |node: &Node| node.log().matches(&format!("index={index}\n")).count();
+    let before = mentions(&cluster.nodes[2]);
+    assert!(before > 0);
     cluster.nodes[2].restart().await;
     wait_until_serving(&cluster.nodes[2]).await;
-    assert_eq!(cluster.nodes[2].log().matches("log entry").count(), messages);
+    assert_eq!(mentions(&cluster.nodes[2]), before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -260,7 +262,7 @@ async fn a_member_that_keeps_dying_on_an_entry_fetches_a_state_with_it() {
     start_and_die(&mut cluster.nodes[2]).await;
     assert_eq!(verdict(&cluster.nodes[2]).0, index);
 
-    assert_victim_fetches(cluster, &acknowledged).await;
+    assert_victim_fetches(cluster, &acknowledged, index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -288,7 +290,7 @@ async fn an_acknowledged_entry_is_not_skipped_but_refetched() {
     assert!(repaired.contains(&format!("{DIED}{index}.")), "{repaired}");
     assert!(!cluster.nodes[2].dir().join("data/state.damaged-1").exists(), "the old state stays in use");
 
-    assert_victim_fetches(cluster, &acknowledged).await;
+    assert_victim_fetches(cluster, &acknowledged, index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
