@@ -340,9 +340,9 @@ pub const DESCRIBED_APPENDS: u64 = 13;
 
 // Level 14
 
-/// From this level on, a new JSON Schema has one dialect, and `apply` meters everything that a schema asserts.
+/// From this level on, a new JSON Schema has one dialect, and `apply` meters formats, compilation and runs of combining marks.
 pub const SCHEMA_DIALECT: u64 = 14;
-/// From this level on, an update cannot add one of serde_json's private keys to a document.
+/// From this level on, an update cannot add one of serde_json's private keys, and a JSON Schema reads a stored one as data.
 pub const PRIVATE_KEYS: u64 = 14;
 /// From this level on, the limits on stored results drop large bodies first, and evict from the user who has the most.
 pub const FAIR_EVICTION: u64 = 14;

@@ -62,7 +62,6 @@ mod tests {
     use bytes::Bytes;
     use jettra_client::json::RAW_VALUE_KEY;
 
-    use super::*;
     use crate::document::update::Update;
     use crate::document::{Document, DocumentId, MergePatch, ValueModel};
 

@@ -20,6 +20,7 @@ mod tests;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use jettra_client::json::{private_keys, to_value};
 use jettra_client::wire::ErrorCode;
 use serde_json::Value;
 
@@ -50,6 +51,8 @@ const MAX_ERROR_BYTES: u64 = 256 << 20;
 const ERROR_BYTES: u64 = 256;
 /// Steps to parse one value of a document into a tree, and to drop it.
 const PARSE_STEPS: u64 = 80;
+/// Steps for one byte in each pass over a document that has serde_json's private keys.
+const EXACT_PARSE_BYTE_STEPS: u64 = 16;
 /// Steps for a test that does not read the document, such as that of the schema `true`.
 const TEST_STEPS: u64 = 4;
 
@@ -200,7 +203,8 @@ impl Schema {
     /// Validates a document.
     ///
     /// # Errors
-    /// `validation_failed` with the detail `pointer`; `too_large`; `bad_request` for serde_json's private key.
+    /// `validation_failed` with the detail `pointer`; `too_large`; below [`feature::PRIVATE_KEYS`], `bad_request` for
+    /// serde_json's private key.
     pub fn check(&self, document: &[u8], shape: Shape, work: &RuleBudget) -> Result<()> {
         let has_memory_limit = work.has(feature::FAN_OUT);
         let Some(compiled) = self.compiled.as_deref().filter(|_| !(self.is_boundless && has_memory_limit)) else {
@@ -209,7 +213,7 @@ impl Schema {
                  unevaluatedItems, and no reserved key",
             ));
         };
-        if has_memory_limit {
+        if has_memory_limit && !work.has(feature::PRIVATE_KEYS) {
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
         if self.may_hide_cycle && work.has(feature::SIZE_LIMITS) {
@@ -227,7 +231,7 @@ impl Schema {
 
         let per_value = self.tests.saturating_mul(TEST_STEPS).saturating_add(PARSE_STEPS);
         work.steps.charge(shape.values.saturating_mul(per_value).saturating_add(2 * document.len() as u64))?;
-        let document = serde_json::from_slice(document).map_err(|e| Error::internal(e.to_string()))?;
+        let document = tree(document, shape, work)?;
         let validator = compiled.validator()?;
         let prices = if work.has(feature::SCHEMA_DIALECT) { self.prices } else { self.earlier_prices };
         call_library(self.links * depth(&document) * STACK_PER_LINK, || {
@@ -273,6 +277,17 @@ impl Schema {
         }
         Err(Error::new(ErrorCode::ValidationFailed, format!("Validation Error: {at}: {what}")).with("pointer", place))
     }
+}
+
+/// Parses a document. A stored one may have serde_json's private keys, which takes a pass for each level of nesting.
+fn tree(document: &[u8], shape: Shape, work: &RuleBudget) -> Result<Value> {
+    let parsed = if work.has(feature::PRIVATE_KEYS) && private_keys(document).next().is_some() {
+        work.steps.charge(EXACT_PARSE_BYTE_STEPS * shape.depth * document.len() as u64)?;
+        to_value(&String::from_utf8_lossy(document))
+    } else {
+        serde_json::from_slice(document)
+    };
+    parsed.map_err(|e| Error::internal(e.to_string()))
 }
 
 /// The direct children of an array or object.
