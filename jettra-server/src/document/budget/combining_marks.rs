@@ -19,8 +19,16 @@ const DECOMPOSED: [char; 5] = ['\u{f73}', '\u{f75}', '\u{f81}', '\u{ff9e}', '\u{
 
 /// Charges for the strings of checked JSON that is about to be collated, from [`feature::SCHEMA_DIALECT`] on.
 pub fn charge_combining_marks(json: &[u8], budget: &StepBudget) -> Result<()> {
-    if !budget.has(feature::SCHEMA_DIALECT) || (json.is_ascii() && !json.contains(&b'\\')) {
+    if !budget.has(feature::SCHEMA_DIALECT) {
         return Ok(());
+    }
+    budget.charge(combining_mark_steps(json))
+}
+
+/// The steps of collating the strings of checked JSON, beyond their ordinary price.
+pub fn combining_mark_steps(json: &[u8]) -> u64 {
+    if json.is_ascii() && !json.contains(&b'\\') {
+        return 0;
     }
 
     let mut steps: u64 = 0;
@@ -36,5 +44,5 @@ pub fn charge_combining_marks(json: &[u8], budget: &StepBudget) -> Result<()> {
         }
         rest = &rest[end..];
     }
-    budget.charge(steps)
+    steps
 }

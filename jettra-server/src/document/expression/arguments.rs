@@ -7,6 +7,9 @@ use bytes::Bytes;
 
 use super::slot::Slot;
 use super::{Call, Coercion, Evaluated, Node, is_true};
+use crate::document::budget::combining_marks::combining_mark_steps;
+use crate::document::budget::steps::StepBudget;
+use crate::document::collation::COLLATION_SCANS;
 use crate::document::date::literal;
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
@@ -135,11 +138,27 @@ pub(super) struct Scope<'a, 'w> {
     variables: Option<&'a Variable<'a>>,
     /// Bytes gone through.
     work: &'w Cell<usize>,
+    /// Whether a computed string is charged for its runs of combining marks.
+    prices_marks: bool,
 }
 
 impl<'a, 'w> Scope<'a, 'w> {
     pub fn new(document: Value<'a>, collation: &'a Collation, work: &'w Cell<usize>) -> Self {
-        Scope { document, collation, other_columns: &[], variables: None, work }
+        Scope { document, collation, other_columns: &[], variables: None, work, prices_marks: false }
+    }
+
+    /// The same scope inside `apply`, with the prices of that budget.
+    pub fn with_prices_of(self, budget: &StepBudget) -> Self {
+        Scope { prices_marks: !self.collation.is_simple() && budget.has(feature::SCHEMA_DIALECT), ..self }
+    }
+
+    /// Charges for collating a computed value, which can have longer runs of combining marks than any input.
+    pub fn note_computed(&self, value: &[u8]) -> Result<()> {
+        let steps = if self.prices_marks { combining_mark_steps(value) } else { 0 };
+        if steps == 0 {
+            return Ok(());
+        }
+        self.note(usize::try_from(steps / COLLATION_SCANS).unwrap_or(MAX_WORK))
     }
 
     pub fn with_columns(self, other_columns: &'a [Bytes]) -> Self {

@@ -331,7 +331,7 @@ impl Expression {
         let affordable = usize::try_from(budget.available() / byte_steps).unwrap_or(usize::MAX);
         let start = arguments::MAX_WORK.saturating_sub(affordable);
         let work = Cell::new(start);
-        let scope = Scope::new(self.model.value(document), &self.collation, &work);
+        let scope = Scope::new(self.model.value(document), &self.collation, &work).with_prices_of(budget);
         let value = self.node.evaluate(now.map_or(scope, |now| scope.with_variable(now)));
         budget.charge(((work.get() - start + self.json.len()) as u64).saturating_mul(byte_steps))?;
 
@@ -407,7 +407,13 @@ impl Node {
             Node::Field(column, path) => {
                 return Ok(sql::non_null(scope.column(*column).and_then(|document| path.value(document))));
             }
-            Node::Sql(call) => return (call.operator.run)(Arguments { call, scope }),
+            Node::Sql(call) => {
+                let value = (call.operator.run)(Arguments { call, scope })?;
+                if let Some(Cow::Owned(value)) = &value {
+                    scope.note_computed(value)?;
+                }
+                return Ok(value);
+            }
             Node::Object(members, reserved) => {
                 let mut out = Vec::new();
                 let mut object = ObjectWriter::new(&mut out);
@@ -441,6 +447,7 @@ impl Node {
             scope.note(value.len())?;
             if let Cow::Owned(value) = value {
                 compose::check(value)?;
+                scope.note_computed(value)?;
             }
         }
         Ok(value)

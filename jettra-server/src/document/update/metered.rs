@@ -3,6 +3,7 @@
 use super::cost::Meter;
 use super::{Form, Update, UpdateTime};
 use crate::document::Filter;
+use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::json::MAX_DEPTH;
 use crate::document::value::compose;
@@ -37,6 +38,10 @@ impl Update {
         time: UpdateTime,
         budget: &StepBudget,
     ) -> Result<Vec<u8>> {
+        if !self.collation.is_simple() {
+            charge_combining_marks(document, budget)?;
+        }
+
         if let Form::Pipeline(pipeline) = &self.form {
             let new = pipeline.run(document, Some(budget))?;
             budget.charge(self.steps(Shape::of(&new)))?;

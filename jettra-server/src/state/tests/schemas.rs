@@ -4,6 +4,9 @@ use jettra_client::wire::ErrorCode;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::document::Environment;
+use crate::document::budget::steps::StepBudget;
+use crate::document::update::UpdateTime;
 use crate::state::command::Head;
 use crate::testing::layered_schema;
 
@@ -107,4 +110,21 @@ fn long_runs_of_combining_marks_are_not_collated() {
     let (of, index) = replica.state.builds()[0];
     replica.run(Op::BuildIndex { collection: of, index }).unwrap();
     assert!(replica.state.indexes(&database("db"), &collection("later")).iter().all(|(index, _)| !index.is_ready()));
+}
+
+#[test]
+fn an_update_cannot_compute_a_long_run_of_combining_marks_under_a_collation() {
+    let environment = Environment { collation: Some(r#"{"locale":"en"}"#.to_owned()), ..Environment::default() };
+    let document = json!({ "a": "\u{f71}".repeat(60) }).to_string();
+    let apply = |copies: usize| {
+        let stages = json!([{ "$set": { "b": { "$lt": [{ "$concat": vec!["$a"; copies] }, "x"] } } }]);
+        let budget = StepBudget::at_level(feature::LEVEL);
+        let edit = Edit::Pipeline(stages.to_string().into());
+        let update = edit.parse(&environment, feature::LEVEL, ValueModel::Json, &budget).unwrap();
+        let time = UpdateTime::at(0, 1, feature::LEVEL);
+        update.apply_within(document.as_bytes(), &Filter::all(ValueModel::Json), time, &budget)
+    };
+
+    apply(2).unwrap();
+    assert_eq!(apply(100).unwrap_err().code(), ErrorCode::TooLarge);
 }

@@ -12,6 +12,7 @@ use serde_json::{Value as Json, json};
 use super::{Arithmetic, Constants, Definition, FUNCTIONS, Parameter, Relation, Term, compare, logic, numbers};
 use crate::document::ValueModel;
 use crate::document::budget::steps::{Shape, StepBudget};
+use crate::document::expression::arguments::Scope;
 use crate::document::expression::{Evaluated, Expression, Node};
 use crate::document::json::compact;
 use crate::document::parsing::table;
@@ -77,7 +78,9 @@ impl Expression {
     pub(crate) fn evaluate_decoded<'a>(&'a self, document: &'a [u8], budget: &StepBudget) -> Result<Evaluated<'a>> {
         let steps = self.steps(Shape::of(document));
         budget.charge(if matches!(self.node, Node::Sql(_)) { self.collation.scale(steps) } else { steps })?;
-        self.evaluate(document)
+
+        let work = self.initial_work();
+        self.node.evaluate(Scope::new(self.model.value(document), &self.collation, &work).with_prices_of(budget))
     }
 
     /// An upper estimate of the steps to evaluate an encodable expression and to copy its result.

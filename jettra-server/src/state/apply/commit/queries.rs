@@ -7,6 +7,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap};
 
+use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::collation::COLLATION_SCANS;
 use crate::document::environment::PARSE_STEPS;
@@ -158,6 +159,9 @@ impl<'a> Query<'a> {
             budget.charge(2 * shape.walk(&part.path))?;
             let values = Shape::at(&part.path, document);
             budget.charge(scans * values.scan() * (1 + values.depth))?;
+        }
+        if !sort.collation.is_simple() {
+            charge_combining_marks(&document, budget)?;
         }
         Ok(last.precedes(&sort.values(&document), inserted, id))
     }

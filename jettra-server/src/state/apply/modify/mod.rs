@@ -10,7 +10,6 @@ mod walk;
 use bytes::Bytes;
 
 use super::documents;
-use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::document::budget::steps::StepBudget;
 use crate::document::index::duplicate_key::duplicate_id;
 use crate::document::names::quote_for_model;
@@ -18,7 +17,7 @@ use crate::document::update::UpdateTime;
 use crate::document::value::size::{self, BsonSize, bson_bytes_over};
 use crate::document::{Environment, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error};
-use crate::state::command::{Action, Edit, Image, Modify, Write};
+use crate::state::command::{Action, Image, Modify, Write};
 use crate::state::model::{ApplyError, CommandResult};
 use crate::state::stage::Stage;
 
@@ -67,10 +66,6 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
 }
 
 fn evaluate_within(stage: &mut Stage<'_>, command: &Modify, budget: &StepBudget) -> Result<Evaluation> {
-    let is_collated = command.extension.as_ref().is_some_and(|extension| extension.environment.collation.is_some());
-    if is_collated && let Some(Edit::Update(json, _) | Edit::Computed(json) | Edit::Pipeline(json)) = &command.update {
-        charge_combining_marks(json, budget)?;
-    }
     let program = Program::parse(command, stage.core.feature_level, budget)?;
     if !has_right_collation(stage, &program) {
         return Err(declined().into());
@@ -85,10 +80,6 @@ fn evaluate_within(stage: &mut Stage<'_>, command: &Modify, budget: &StepBudget)
         && 2 * documents::DIFFERENCE_BYTE_STEPS * old.len() as u64 > stage.budget.available()
     {
         stage.budget.require_blocking_thread()?;
-    }
-
-    if is_collated && let Some((_, old)) = &found {
-        charge_combining_marks(old, budget)?;
     }
 
     let time = UpdateTime::at(stage.present_ms(), stage.rev, stage.core.feature_level);

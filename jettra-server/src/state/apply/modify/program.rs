@@ -10,6 +10,7 @@ use bytes::Bytes;
 use serde_json::Value as Json;
 
 use super::{declined, step_limit};
+use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::document::budget::narrow::narrowed;
 use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::environment::PARSE_STEPS;
@@ -37,6 +38,14 @@ impl Edit {
         model: ValueModel,
         budget: &StepBudget,
     ) -> Result<Update> {
+        if environment.collation.is_some() {
+            let (Edit::Update(json, _) | Edit::Computed(json) | Edit::Pipeline(json)) = self;
+            charge_combining_marks(json, budget)?;
+            if let Edit::Update(_, filters) = self {
+                charge_combining_marks(filters, budget)?;
+            }
+        }
+
         let charge = || budget.charge(PARSE_STEPS * self.bytes() as u64);
         let mut update = match self {
             Edit::Update(update, filters) => {

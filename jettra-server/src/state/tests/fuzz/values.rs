@@ -74,7 +74,7 @@ impl Random {
         let spike = self.pick(&[1.0, 0.01]);
         let ring = Vec::from_iter((0..=corners).map(|n| {
             let angle = std::f64::consts::TAU * (n % corners) as f64 / corners as f64;
-            let distance = if n % corners % 2 == 0 { radius } else { radius * spike };
+            let distance = if (n % corners).is_multiple_of(2) { radius } else { radius * spike };
             json!([distance * angle.cos(), distance * angle.sin()])
         }));
         match self.below(5) {
