@@ -4,7 +4,7 @@
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
     guest deployment platforms:{aarch64,macos,portable,windows} mongodb-applications application shell-soak
     shipped)
-random_steps=(properties tree simulation determinism system-soak service-soak power-soak
+random_steps=(properties tree apply-fuzz simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} degraded:{system,shell,drivers}
     bit-flips differential released openapi mongodb migrate)
 # Their results depend on a corpus or a database outside the checkout, so they are not gates.
@@ -38,7 +38,7 @@ inputs_of() {
 
     local inputs=("${product[@]}")
     case $1 in
-        properties | tree | platforms:aarch64 | platforms:macos | platforms:portable) ;;
+        properties | tree | apply-fuzz | platforms:aarch64 | platforms:macos | platforms:portable) ;;
         *) inputs+=("${without_unit_tests[@]}") ;;
     esac
 
@@ -47,7 +47,7 @@ inputs_of() {
         rustdoc) ;;
         fuzz) inputs+=(fuzz) ;;
         bench) inputs+=(bench/{Cargo.toml,Cargo.lock,src}) ;;
-        tree) inputs+=("${unit_tests[@]}") ;;
+        tree | apply-fuzz) inputs+=("${unit_tests[@]}") ;;
         properties) inputs+=("${unit_tests[@]}" "${faults[@]}" "${shell[@]}") ;;
         simulation | determinism | injected-bugs:simulation) inputs+=("${simulation[@]}") ;;
         power-soak | injected-bugs:power) inputs+=("${rust[@]}" tests/{power,workload/seed.rs}) ;;

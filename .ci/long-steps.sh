@@ -59,6 +59,11 @@ step_properties() {
 
 step_tree() { cargo test --workspace --locked --lib -- --ignored --nocapture soak_tree_histories; }
 
+step_apply_fuzz() {
+    export JETTRA_FUZZ_SEED=$seed JETTRA_FUZZ_SECONDS=${JETTRA_FUZZ_SECONDS:-1800}
+    cargo test --workspace --locked --lib -- --ignored --nocapture soak_generated_entries
+}
+
 step_simulation() { soak simulation campaign::soak_explore; }
 step_determinism() { soak simulation campaign::determinism::soak_; }
 

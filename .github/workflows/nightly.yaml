@@ -27,7 +27,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - properties tree advisories
+          - properties tree apply-fuzz advisories
           - simulation determinism
           - power-soak bit-flips
           - faults
