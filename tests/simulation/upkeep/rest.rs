@@ -15,6 +15,8 @@ use crate::world::{Machine, World};
 /// Covers the longest timeout that ends an abandoned piece of work: that of a reservation of memory.
 const LIMIT: Duration = Duration::from_secs(70);
 const POLL_INTERVAL: Duration = Duration::from_millis(230);
+/// Covers the period in which a node looks for idle transactions.
+const EXPIRY_DELAY: Duration = Duration::from_secs(10);
 const UNFINISHED: &str = "interrupted work finishes";
 
 /// The faults must have healed. It may commit abandoned transactions, so the history must have been checked.
@@ -24,9 +26,10 @@ pub async fn check_rest(world: &World) {
         let measure = async || Some(machine.inspect()?.unfinished_work(world.time().unix_ms()));
         wait_for_zero(world, UNFINISHED, machine.name(), measure)
     });
+    let start = world.now();
     let resources = members.iter().map(|machine| {
-        let measure = async || {
-            end_transactions(world, machine).await;
+        let measure = async move || {
+            end_transactions(world, machine, start).await;
             Some(machine.inspect()?.held_resources())
         };
         wait_for_zero(world, "a node without clients holds nothing", machine.name(), measure)
@@ -63,19 +66,26 @@ async fn wait_for_zero(world: &World, check: &'static str, owner: &str, measure:
     }
 }
 
-/// Ends the transactions that clients have abandoned, unless the node's limit is short enough to wait for.
-async fn end_transactions(world: &World, machine: &Machine) {
-    if world.settings().transaction_idle.is_some() {
+/// Ends the transactions that clients had abandoned by `start`. If the node's idle limit is short enough to wait for, the node
+/// must have ended all but those whose commit has an unknown outcome, which it keeps for half an hour.
+async fn end_transactions(world: &World, machine: &Machine, start: Duration) {
+    let idle_limit = world.settings().transaction_idle;
+    if idle_limit.is_some_and(|limit| world.now() < start + limit + EXPIRY_DELAY) {
         return;
     }
+
     for id in machine.inspect().map(|node| node.open_transactions()).unwrap_or_default() {
         let end = async |call: &str| {
             let url = format!("{}/api/tx/{call}?txID={id}", machine.url());
             world.http().request("POST", url).send().await.ok()
         };
-        // A commit with an unknown outcome can only be repeated.
-        if end("rollback").await.is_some_and(|response| response.status == 409) {
-            end("commit").await;
+        match end("rollback").await.map(|response| response.status) {
+            // Such a commit can only be repeated.
+            Some(409) => drop(end("commit").await),
+            Some(200) if idle_limit.is_some() => {
+                world.fail(UNFINISHED, format!("{} has not ended the idle transaction {id}", machine.name()));
+            }
+            _ => {}
         }
     }
 }
