@@ -214,9 +214,10 @@ impl<'a> Program<'a> {
 
     /// Declines a new version that the proposer may reject.
     fn checked(&self, new: Result<Vec<u8>>, old: &[u8]) -> Result<Bytes> {
-        // The proposer has checked the keys of any other update.
+        // The proposer has checked the keys of any other update. An upsert also takes names from the paths of its filter.
+        let is_upsert = old.is_empty();
         if self.level >= feature::PRIVATE_KEYS
-            && self.update.as_ref().is_some_and(Update::computes_values)
+            && (is_upsert || self.update.as_ref().is_some_and(Update::computes_values))
             && new.as_ref().is_ok_and(|new| private_keys::check_added(new, old).is_err())
         {
             return Err(declined());
