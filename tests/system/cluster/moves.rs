@@ -170,6 +170,10 @@ async fn if_a_voter_is_lost_an_operator_confirms_the_new_addresses_of_the_others
     let survivors = &mut cluster.nodes[..2];
     start(survivors).await;
 
+    // The doctor's command must go to a URL at which a member runs now.
+    let advice = format!(r#"jettra-shell {} -c \"cluster register {}"#, survivors[0].url(), survivors[1].url());
+    wait_for_text(&survivors[0], "/api/cluster/doctor", &advice).await;
+
     // One command at a time, without a leader and without a password.
     for (via, moved) in [(0, 1), (1, 0)] {
         let command = format!("cluster register {}", survivors[moved].url());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::finding::Found;
-use super::input::{HealthInput, is_headless};
+use super::input::{HealthInput, is_headless, move_of};
 use crate::cluster::local::moves::WaitingMove;
 use crate::cluster::local::split_brain::copy_remedies;
 
@@ -67,6 +67,10 @@ pub(super) fn waiting_move(input: &HealthInput, waiting: &WaitingMove) -> Found 
 /// The confirmation must go to a node that makes the mover wait.
 pub(super) fn move_advice(input: &HealthInput, waiting: &WaitingMove) -> String {
     let others = input.members.iter().filter(|member| member.heard && member.id != waiting.name);
-    let via = others.min_by_key(|member| member.id != input.asked);
-    waiting.advice(via.map_or("<another member>", |member| &member.url))
+    let Some(via) = others.min_by_key(|member| member.id != input.asked) else {
+        return waiting.advice("<another member>");
+    };
+
+    // That member may have left its registered URL too.
+    waiting.advice(move_of(input, via).map_or(&via.url, |own_move| &own_move.url))
 }
