@@ -56,15 +56,7 @@ impl Environment {
         budget.charge(PARSE_STEPS * bytes as u64)?;
 
         let at = self.place(level, model);
-        let parsed = parse(&at);
-        // A pattern costs the greater of parsing it and building its matcher. Parsing counts even if it fails.
-        let pattern_steps = at.together.pattern_steps();
-        if pattern_steps > 0 {
-            budget.charge(pattern_steps)?;
-        }
-        let mut parsed = parsed?;
-        let matcher_steps = COMPILE_STEPS * at.together.regexes.load(Ordering::Relaxed) as u64;
-        budget.charge(matcher_steps.saturating_sub(pattern_steps))?;
+        let mut parsed = charge_patterns(parse(&at), &at, budget)?;
 
         self.collate(&mut parsed, bytes, budget)?;
         Ok(parsed)
@@ -88,4 +80,18 @@ impl Environment {
             ..ParseContext::at_level(model, level)
         }
     }
+}
+
+/// Charges for the patterns that were compiled in `at`, and passes on the result of that parse.
+pub(super) fn charge_patterns<T>(parsed: Result<T>, at: &ParseContext, budget: &StepBudget) -> Result<T> {
+    // A pattern costs the greater of parsing it and building its matcher. Parsing counts even if it fails.
+    let pattern_steps = at.together.pattern_steps();
+    if pattern_steps > 0 {
+        budget.charge(pattern_steps)?;
+    }
+    let parsed = parsed?;
+
+    let matcher_steps = COMPILE_STEPS * at.together.regexes.load(Ordering::Relaxed) as u64;
+    budget.charge(matcher_steps.saturating_sub(pattern_steps))?;
+    Ok(parsed)
 }

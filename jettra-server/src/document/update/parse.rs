@@ -6,8 +6,9 @@ use super::BitOperation;
 use super::arrays::{Addition, Push, Removal};
 use super::positional::ArrayFilters;
 use super::{Action, Changes, Form, Limit, MAX_OPERANDS, Update, is_insert_only};
-use crate::document::budget::steps::Shape;
+use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::date::literal;
+use crate::document::environment::charge_patterns;
 use crate::document::model::caused_by;
 use crate::document::names::quote_for_model;
 use crate::document::number::numeric::Numeric;
@@ -18,6 +19,7 @@ use crate::document::path::Path;
 use crate::document::value::{Kind, Value, private_keys};
 use crate::document::{ParseMode, ValueModel, json};
 use crate::error::{Error, Result, ValueFault};
+use crate::feature;
 
 /// Parses the operand for one path.
 type Parse = fn(Value<'_>, &ParseContext) -> Result<Action>;
@@ -99,6 +101,22 @@ impl Update {
     /// Like [`Update::parse_filtered`] inside `apply`, with the semantics of a feature level.
     pub fn parse_replicated(text: &[u8], array_filters: &[u8], level: u64, model: ValueModel) -> Result<Update> {
         Ok(Update::parse_at(text, array_filters, ParseContext::at_level(model, level))?.at_level(level))
+    }
+
+    /// Like [`Update::parse_replicated`], and charges for the patterns of `$pull` and of the array filters.
+    pub fn parse_within(
+        text: &[u8],
+        array_filters: &[u8],
+        level: u64,
+        model: ValueModel,
+        budget: &StepBudget,
+    ) -> Result<Update> {
+        if level < feature::SCHEMA_DIALECT {
+            return Update::parse_replicated(text, array_filters, level, model);
+        }
+        let at = ParseContext::at_level(model, level);
+        let parsed = Update::parse_at(text, array_filters, at.clone());
+        Ok(charge_patterns(parsed, &at, budget)?.at_level(level))
     }
 
     fn parse_at(text: &[u8], array_filters: &[u8], top: ParseContext) -> Result<Update> {

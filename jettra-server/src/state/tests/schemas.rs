@@ -128,3 +128,16 @@ fn an_update_cannot_compute_a_long_run_of_combining_marks_under_a_collation() {
     apply(2).unwrap();
     assert_eq!(apply(100).unwrap_err().code(), ErrorCode::TooLarge);
 }
+
+#[test]
+fn an_update_is_charged_for_parsing_its_patterns() {
+    let update = json!({ "$pull": { "a": { "$regex": r"(?i:[\s\S]){0}" } } }).to_string();
+    let steps = |level| {
+        let budget = StepBudget::at_level(level);
+        let edit = Edit::Update(update.clone().into(), "[]".into());
+        edit.parse(&Environment::default(), level, ValueModel::Json, &budget).ok();
+        budget.used()
+    };
+    assert!(steps(EARLIER) < 10_000);
+    assert!(steps(feature::LEVEL) > 1_000_000, "{}", steps(feature::LEVEL));
+}

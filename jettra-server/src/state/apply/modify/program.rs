@@ -50,7 +50,7 @@ impl Edit {
         let mut update = match self {
             Edit::Update(update, filters) => {
                 charge()?;
-                Update::parse_replicated(update, filters, level, model)?
+                Update::parse_within(update, filters, level, model, budget)?
             }
             Edit::Computed(assignments) => {
                 charge()?;
