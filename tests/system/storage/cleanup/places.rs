@@ -9,7 +9,7 @@ use crate::common::{Node, read_file};
 const HARNESS_FILES: [&str; 2] = ["config.json", "log"];
 
 /// The paths in the first column of the list, which the long steps cannot read. A `*` stands for any text.
-const PLACES: [&str; 15] = [
+const PLACES: [&str; 17] = [
     "DataDir/state/",
     "DataDir/log/",
     "DataDir/archive-restore/",
@@ -19,10 +19,12 @@ const PLACES: [&str; 15] = [
     "DataDir/.restoring/",
     "DataDir/before-recovery-*/",
     "DataDir/salvage/",
+    "DataDir/skipped/",
     "DataDir/secret",
     "DataDir/*.json",
     "DataDir/*.new",
     "DataDir/log.acked",
+    "DataDir/log.applying",
     "DataDir/lock",
     "BackupDir/",
 ];
