@@ -72,5 +72,6 @@ pub(super) fn move_advice(input: &HealthInput, waiting: &WaitingMove) -> String 
     };
 
     // That member may have left its registered URL too.
-    waiting.advice(move_of(input, via).map_or(&via.url, |own_move| &own_move.url))
+    let moved_to = move_of(input, via).map(|other| &other.url);
+    waiting.advice(if via.id == input.asked { &input.own_url } else { moved_to.unwrap_or(&via.url) })
 }

@@ -15,6 +15,8 @@ pub struct HealthInput {
     pub now_ms: u64,
     /// The name of the observing node.
     pub asked: String,
+    /// The URL at which it runs, which may not be its registered one.
+    pub own_url: String,
     pub standing: NodePhase,
     /// Whether the observing node is the leader.
     pub leads: bool,

@@ -162,6 +162,7 @@ impl Doctor {
         let mut input = HealthInput {
             now_ms: local.environment.clock.now_ms(),
             asked: local.name(),
+            own_url: local.url().to_owned(),
             standing: self.standing(consensus.is_some(), claim.is_some()),
             leads: false,
             leader: None,

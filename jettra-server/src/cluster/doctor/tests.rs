@@ -76,6 +76,7 @@ fn healthy(voters: u64) -> HealthInput {
     HealthInput {
         now_ms: NOW,
         asked: "node1".to_owned(),
+        own_url: "http://n1:8080".to_owned(),
         standing: NodePhase::Member,
         leads: true,
         leader: Some("node1".to_owned()),
