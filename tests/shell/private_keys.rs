@@ -6,7 +6,9 @@ use crate::common::{Cluster, Node};
 use crate::program::{run, timed_shell};
 
 const BACKUP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/0.7.0/private_keys.zip");
-const FORMATS: [&str; 8] = ["table", "json", "ndjson", "csv", "csv-raw", "value", "pretty", "expanded"];
+// Each format prints a document of 1.2 MB several times, so a test takes only half of the formats.
+const DISPLAY_FORMATS: [&str; 4] = ["table", "pretty", "expanded", "value"];
+const EXPORT_FORMATS: [&str; 4] = ["json", "ndjson", "csv", "csv-raw"];
 
 /// The results of a script that succeeds.
 fn printed(node: &Node, db: &str, format: &str, script: &str) -> String {
@@ -16,27 +18,43 @@ fn printed(node: &Node, db: &str, format: &str, script: &str) -> String {
     stdout
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn private_keys_are_printed_as_data_in_every_format() {
+/// Restores the backup as `db`, which is also the name of the value model that it has in the backup.
+async fn assert_printed_as_data(db: &str, formats: [&str; 4]) {
     let cluster = Cluster::start(3).await;
     let node = &cluster.nodes[cluster.followers().await[0]];
+    let backup = std::fs::read(BACKUP).unwrap();
+    node.send(node.request("POST", &format!("/api/restore/upload?db={db}")).body(backup)).await.ok();
 
-    for db in ["json", "bson"] {
-        let backup = std::fs::read(BACKUP).unwrap();
-        node.send(node.request("POST", &format!("/api/restore/upload?db={db}")).body(backup)).await.ok();
+    for format in formats {
+        let script = "find c\nget c deep\ndb.c.findOne({_id: 'deep'});\ndb.c.distinct('v');\nSELECT * FROM c;";
+        let output = printed(node, db, format, &format!("{script}\ndescribe c\nshow options"));
+        assert!(output.contains("second") && !output.contains("ObjectId("), "{format}");
 
-        for format in FORMATS {
-            let script = "find c\nget c deep\ndb.c.findOne({_id: 'deep'});\ndb.c.distinct('v');\nSELECT * FROM c;";
-            let output = printed(node, db, format, &format!("{script}\ndescribe c\nshow options"));
-            assert!(output.contains("second") && !output.contains("ObjectId("), "{db}, {format}");
-
-            for (id, text) in [("admin", "true"), ("oid", "0123456789abcdef01234567")] {
-                let output = printed(node, db, format, &format!("get c {id}"));
-                assert!(output.contains(RAW_VALUE_KEY) && output.contains(text), "{db}, {format}: {output}");
-            }
-        }
-
-        let stored = node.get(&format!("/api/doc?db={db}&col=c&id=deep")).await.body;
-        assert!(printed(node, db, "ndjson", "find c").lines().any(|line| line == stored));
+        let output = printed(node, db, format, "get c admin\nget c oid");
+        assert!(output.matches(RAW_VALUE_KEY).count() >= 2, "{format}: {output}");
+        assert!(output.contains("true") && output.contains("0123456789abcdef01234567"), "{format}: {output}");
     }
+
+    let stored = node.get(&format!("/api/doc?db={db}&col=c&id=deep")).await.body;
+    assert!(printed(node, db, "ndjson", "find c").lines().any(|line| line == stored));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_keys_of_a_json_database_are_displayed_as_data() {
+    assert_printed_as_data("json", DISPLAY_FORMATS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_keys_of_a_json_database_are_exported_as_data() {
+    assert_printed_as_data("json", EXPORT_FORMATS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_keys_of_a_bson_database_are_displayed_as_data() {
+    assert_printed_as_data("bson", DISPLAY_FORMATS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn private_keys_of_a_bson_database_are_exported_as_data() {
+    assert_printed_as_data("bson", EXPORT_FORMATS).await;
 }
