@@ -26,7 +26,8 @@ impl Inspect for Service {
         }
 
         work.insert("the file of addresses".to_owned(), u64::from(!self.has_stored_addresses(&state)));
-        if self.config.distributed && state.feature_level() >= feature::MEMBER_CAPACITY {
+        // The only member of a cluster does not report its capacity.
+        if self.config.distributed && state.feature_level() >= feature::MEMBER_CAPACITY && state.members().len() > 1 {
             let unknown = state.members().iter().filter(|member| member.entry_capacity.is_none()).count();
             work.insert("unreported capacities".to_owned(), unknown as u64);
         }
