@@ -11,7 +11,7 @@ use crate::sys::scheduler::JobKind;
 
 impl Inspect for Service {
     fn discrepancy(&self) -> Option<String> {
-        // A disk that fails is no discrepancy.
+        // A disk failure is not a discrepancy.
         let halt = self.cluster.running()?.state().check_bookkeeping().err()?;
         halt.is_damage().then(|| halt.to_string())
     }

@@ -68,7 +68,7 @@ async fn a_fenced_copy_becomes_the_member_after_a_second_copy() {
         process::copy(&original.dir().join("data"), &copy.dir().join("data"));
         copy.start().await;
         cluster.nodes.push(copy);
-        // The other of two voters is no majority.
+        // The other of two voters is not a majority.
         if voters == 2 {
             cluster.register(1).await;
         }

@@ -91,7 +91,8 @@ impl Batch<'_> {
     /// Adds the write for a result, and returns the bytes that it touches. `None` leaves the result to the next batch.
     fn add(&mut self, row: &Bytes) -> Result<Option<usize>> {
         // Private keys are checked once it is known whether the result is stored, and what it replaces.
-        let (model, new) = (self.writer.model, self.writer.document(row, row)?);
+        let model = self.writer.model;
+        let new = self.writer.document(row, row)?;
         let values = self.key(model.value(&new.json))?;
         let key: Vec<_> = values.iter().map(|value| self.collation().key(*value)).collect();
         // A generated id must not replace that of a matched document.

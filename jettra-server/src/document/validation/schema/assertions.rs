@@ -48,7 +48,8 @@ pub(super) fn is_json(text: &str, mut admit: impl FnMut(usize) -> bool) -> bool 
 
 /// Checks the depth, the numbers and the escapes of grammatical JSON, and adds the embedded texts to `pending`.
 fn check_tokens(text: &str, pending: &mut Vec<Cow<'_, str>>) -> Option<()> {
-    let (mut rest, mut depth) = (text, 0);
+    let mut rest = text;
+    let mut depth = 0;
     while let Some(first) = rest.bytes().next() {
         match first {
             b'[' | b'{' if depth == MAX_DEPTH => return None,
