@@ -158,6 +158,15 @@ impl Cluster {
         .await;
     }
 
+    /// Waits until the node at `place` has stored the address of every node.
+    pub async fn addresses_stored(&self, place: usize) {
+        eventually(LIMIT, "the addresses are stored", async || {
+            let text = std::fs::read_to_string(self.nodes[place].dir().join("data/members.json")).unwrap_or_default();
+            if self.nodes.iter().all(|node| text.contains(&node.peer_url())) { Ok(()) } else { Err(text) }
+        })
+        .await;
+    }
+
     /// Triggers a digest check and waits until it has covered every node. Panics if the replicas differ.
     pub async fn digests_agree(&self) {
         let applied: u64 = self.nodes[self.leader().await].metric("jettra_raft_applied_index").await.unwrap();

@@ -41,7 +41,7 @@ pub async fn corrupt_state(cx: &Injection) -> Option<()> {
     timeout(MAX_WAIT, wait_until_serving(cx, &cx.victim)).await.ok()?;
     let process = cx.claim_process(&cx.victim)?;
 
-    // In its first second, a member knows no source of a state. It then exits instead of leaving the marker and restarting.
+    // In its first second, a founder knows no source of a state. It then exits instead of leaving the marker and restarting.
     if !cx.victim.disk().knows_other_members() {
         return None;
     }

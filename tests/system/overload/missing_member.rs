@@ -39,8 +39,6 @@ async fn large_members(size: usize, backups: &Path) -> Cluster {
         member["entryCapacity"].as_u64().ok_or_else(|| member.to_string())
     })
     .await;
-    let addresses = last.dir().join("data/members.json");
-    eventually(LIMIT, "it has stored the addresses", async || addresses.metadata().map_err(|e| e.to_string())).await;
     cluster
 }
 

@@ -145,10 +145,7 @@ fn places(path: &Path) -> [usize; 3] {
 async fn a_flipped_bit_in_a_small_file_is_found_and_put_back() {
     let mut cluster = members_with_data().await;
     let dir = data(&cluster.nodes[VICTIM]);
-    eventually(LIMIT, "the members are written down", async || {
-        if dir.join("members.json").exists() { Ok(()) } else { Err("not yet".into()) }
-    })
-    .await;
+    cluster.addresses_stored(VICTIM).await;
     cluster.nodes[VICTIM].stop_gracefully().await;
     let durable = in_use(&dir).join("durable");
     for path in [dir.join("node.json"), dir.join("secret"), dir.join("state/CURRENT"), durable] {
@@ -290,12 +287,13 @@ async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_o
     }
     cluster.settled().await;
     let dir = data(&cluster.nodes[VICTIM]);
-    eventually(2 * LIMIT, "the log has let go of its beginning, and the members are written down", async || {
+    cluster.addresses_stored(VICTIM).await;
+    eventually(2 * LIMIT, "the log has let go of its beginning", async || {
         write_some(&cluster, "more").await;
         let metrics = cluster.nodes[VICTIM].try_get("/metrics").await?.body;
         let first = metrics.lines().find_map(|line| line.strip_prefix("jettra_log_first_index ")).unwrap_or("0");
         match first.parse::<u64>() {
-            Ok(1..) if dir.join("members.json").exists() => Ok(()),
+            Ok(1..) => Ok(()),
             _ => Err(format!("the first index is {first}")),
         }
     })
@@ -355,11 +353,7 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
         write_some(&cluster, if gently { "gently" } else { "killed" }).await;
         cluster.nodes[0].post("/api/doc?db=shop&col=things", json!({"_id": "needle", "n": gently})).await.ok();
         cluster.settled().await;
-        eventually(LIMIT, "all addresses are stored", async || {
-            let text = std::fs::read_to_string(&addresses).unwrap_or_default();
-            if text.contains("node3") { Ok(()) } else { Err(text) }
-        })
-        .await;
+        cluster.addresses_stored(VICTIM).await;
         let victim = &mut cluster.nodes[VICTIM];
         if gently {
             victim.stop_gracefully().await;

@@ -267,6 +267,34 @@ async fn a_member_that_keeps_dying_on_an_entry_fetches_a_state_with_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the example fatal_entries, which tests/build builds"]
+async fn a_new_member_that_dies_while_it_catches_up_fetches_a_state() {
+    let mut cluster = Cluster::unregistered(|n| (n <= 3).then(|| member_config(&format!("node{n}"), n == 1))).await;
+    cluster.nodes[2].run_program(Some(faulty_server()));
+    for node in &mut cluster.nodes {
+        node.configure("ClusterSecret", "a-secret-that-two-different-programs-share");
+        node.start().await;
+    }
+    cluster.register(1).await;
+    cluster.nodes[0].post(DOCUMENTS, json!({ "_id": "poison", "text": "FATAL-kill" })).await.ok();
+
+    // It dies before its state lists it as a member.
+    let url = json!({ "url": cluster.nodes[2].peer_url() });
+    tokio::spawn(send(cluster.nodes[0].request("POST", "/api/cluster/register").body(url.to_string())));
+    assert!(!cluster.nodes[2].wait_for_exit(LIMIT).await.success());
+    cluster.addresses_stored(2).await;
+
+    eventually(3 * LIMIT, "the new member has the document", async || {
+        let node = &mut cluster.nodes[2];
+        if node.has_ended() {
+            node.launch();
+        }
+        node.try_get(&format!("{DOCUMENTS}&id=poison&consistency=local")).await?.success()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the example fatal_entries, which tests/build builds"]
 async fn an_acknowledged_entry_is_not_skipped_but_refetched() {
     let (mut cluster, acknowledged, index) = cluster_with_one_victim().await;
     let operator = Operator::with(faulty_server());

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::json_file;
+use crate::state::State;
 use crate::sys::environment::Disk;
 
 /// The content of `members.json`: the last known addresses of the members.
@@ -33,6 +34,15 @@ pub fn path(data_dir: &Path) -> PathBuf {
 }
 
 impl Addresses {
+    /// The addresses of the members that `state` lists.
+    pub fn of(state: &State) -> Addresses {
+        let docs = state.members().into_iter();
+        let mut members: Vec<Address> =
+            docs.map(|doc| Address { raft_id: doc.raft_id, name: doc.id, url: doc.url }).collect();
+        members.sort_by_key(|member| member.raft_id);
+        Addresses { members }
+    }
+
     /// Reads the addresses stored in `data_dir`, or returns `None` if there is no file. Blocks.
     ///
     /// # Errors

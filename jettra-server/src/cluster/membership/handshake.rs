@@ -6,6 +6,7 @@ use jettra_client::wire::ErrorCode;
 use serde_json::Value;
 
 use super::join::JoinRequest;
+use crate::cluster::local::addresses::Addresses;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Refusal, Result};
 use crate::peers::{IdentityAnswer, NodeInfo, OwnProcess, Peer, PeerError, RPC_VERSION, Secret, Target};
@@ -124,6 +125,7 @@ pub async fn send_membership(
         body: JoinRequest {
             raft_id,
             leader: local.member(),
+            members: Addresses::of(&consensus.state()).members,
             feature_level: consensus.state().feature_level(),
             secret: None,
         },

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::changes::Changes;
+use crate::cluster::local::addresses::{Address, Addresses};
 use crate::cluster::local::identity::Membership;
 use crate::cluster::local::lifecycle::Stop;
 use crate::cluster::local::node::LocalNode;
@@ -24,6 +25,9 @@ pub struct JoinRequest {
     pub raft_id: u64,
     /// The leader that sends the request.
     pub leader: Member,
+    /// The members that the leader knows. A leader of 0.7.0 names none.
+    #[serde(default)]
+    pub members: Vec<Address>,
     /// The cluster's feature level.
     #[serde(default)]
     pub feature_level: u64,
@@ -68,6 +72,7 @@ pub async fn accept_membership(
         }
         None => {
             check_offer(local, &offered, request.feature_level)?;
+            store_addresses(local, offered.raft_id, request.members).await?;
 
             // The Raft id must be durable before the node votes or acknowledges an entry under it.
             let secret = request.secret.as_deref().and_then(Secret::new);
@@ -88,6 +93,22 @@ pub async fn accept_membership(
         return Err(Error::internal(error));
     }
     Ok(json!({"status": "joined"}))
+}
+
+/// Stores the addresses of `members` and of this node, which may need another member's state before it has applied an entry.
+async fn store_addresses(local: &LocalNode, raft_id: u64, mut members: Vec<Address>) -> Result<()> {
+    members.retain(|member| member.raft_id != raft_id);
+    if members.is_empty() {
+        return Ok(());
+    }
+
+    let Member { name, url, .. } = local.member();
+    members.push(Address { raft_id, name, url });
+    members.sort_by_key(|member| member.raft_id);
+
+    let addresses = Addresses { members };
+    let stored = local.data_dir.write(move |dir, environment| addresses.store(dir, &*environment.disk));
+    stored.await.map_err(|error| Error::internal(format!("failed to store the members' addresses: {error}")))
 }
 
 /// Checks that this node, which is not a member, may join a cluster at `feature_level` as `offered`.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
-use crate::cluster::local::addresses::{Address, Addresses};
+use crate::cluster::local::addresses::Addresses;
 use crate::cluster::local::task_table::Task;
 use crate::raft::Consensus;
 
@@ -24,14 +24,10 @@ impl PeriodicTask for AddressRecorder {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let docs = consensus.state().members().into_iter();
-        let mut members: Vec<Address> =
-            docs.map(|doc| Address { raft_id: doc.raft_id, name: doc.id, url: doc.url }).collect();
-        members.sort_by_key(|member| member.raft_id);
-        let current = Addresses { members };
+        let current = Addresses::of(&consensus.state());
 
-        // A node that is replaying its log knows no members yet, and must not erase the stored ones.
-        if current.members.is_empty() || self.0.as_ref() == Some(&current) {
+        // A state from before this node joined lists fewer members than the leader has named, or former ones.
+        if current.url_of(consensus.id()).is_none() || self.0.as_ref() == Some(&current) {
             return;
         }
 

@@ -22,8 +22,7 @@ async fn founders() -> Cluster {
 async fn a_corrupt_log_stays_in_place_until_a_majority_has_removed_its_member() {
     let mut cluster = founders().await;
     let data = cluster.nodes[0].dir().join("data");
-    let has_addresses = async || data.join("members.json").metadata().map_err(|error| error.to_string());
-    eventually(LIMIT, "the addresses are stored", has_addresses).await;
+    cluster.addresses_stored(0).await;
     cluster.nodes[..2].iter_mut().for_each(Node::kill);
     let mut files = std::fs::read_dir(data.join("log")).unwrap().map(|entry| entry.unwrap().path());
     let segment = files.find(|path| path.extension().is_some_and(|extension| extension == "wal")).unwrap();

@@ -70,7 +70,13 @@ pub async fn agree(survey: &Survey) -> Result<Option<Envelope<JoinRequest>>, Str
             Step::Found(plan, secret) => {
                 local.promise.set(&plan).await?;
                 let raft_id = plan.raft_id_of(&local.member()).ok_or("the founding plan does not list this node")?;
-                let body = JoinRequest { raft_id, leader: local.member(), feature_level: plan.feature_level, secret };
+                let body = JoinRequest {
+                    raft_id,
+                    leader: local.member(),
+                    members: Vec::new(),
+                    feature_level: plan.feature_level,
+                    secret,
+                };
                 return Ok(Some(Envelope { cluster: plan.cluster_id, from: raft_id, to: 0, body }));
             }
         }
