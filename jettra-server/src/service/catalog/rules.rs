@@ -13,7 +13,7 @@ use crate::feature;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::context::Namespace;
 use crate::service::shared::Service;
-use crate::state::{Action, RULES, State, Write};
+use crate::state::{Action, RESTORING, RULES, State, Write};
 
 /// The error for rules in a `bson` database.
 pub(in crate::service) fn unsupported() -> Error {
@@ -74,6 +74,7 @@ fn compile<'a>(service: &Service, writes: &'a [Write], check: Option<Check>) -> 
             let previous = stored(service, write)?;
             let origin = match check {
                 Some(check) => check(&json).map(|()| Origin::Written { previous: previous.as_deref() })?,
+                None if write.db.as_str().starts_with(RESTORING) => Origin::Restored,
                 None => Origin::Stored,
             };
 

@@ -36,7 +36,11 @@ pub(super) fn change(
     // A restore must accept the rules of its backup. One that fills a live database bypasses validation.
     let is_restored = db.as_str().starts_with(RESTORING);
     let parse = |(body, origin)| {
-        let origin = if is_restored || stage.bypasses_validation { Origin::Stored } else { origin };
+        let origin = match origin {
+            _ if is_restored => Origin::Restored,
+            _ if stage.bypasses_validation => Origin::Stored,
+            origin => origin,
+        };
         Rules::parse_within(body, origin, stage.core.feature_level, &stage.budget, &stage.core.rule_cache)
     };
     let rules = saved.map(parse).transpose()?;

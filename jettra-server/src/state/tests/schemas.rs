@@ -7,6 +7,7 @@ use super::*;
 use crate::document::Environment;
 use crate::document::budget::steps::StepBudget;
 use crate::document::update::UpdateTime;
+use crate::document::validation::rule::Rules;
 use crate::state::command::Head;
 use crate::testing::layered_schema;
 
@@ -83,6 +84,25 @@ fn patterns_that_are_slow_to_parse_are_rejected_before_they_are_parsed() {
         let error = replica.run(op).unwrap_err();
         assert!(error.message().contains("too long to compile"), "{error}");
     }
+}
+
+#[test]
+fn a_stored_rule_that_exceeds_the_new_prices_is_restored() {
+    // The price is an upper bound: it counts each hyphen as the beginning of a range over all characters.
+    let pattern = format!("(?i){}", r"-\x41".repeat(600));
+    let rules = json!({ "c": [{ "a": { "type": "regex", "value": pattern } }] }).to_string();
+    let save_in = |db: &str| Op::Write(write(db, "_rules", save("r", &rules)));
+    Replica::at_level(EARLIER).run(save_in("db")).unwrap();
+
+    let mut replica = Replica::at_level(feature::LEVEL);
+    let error = replica.run(save_in("db")).unwrap_err();
+    assert!(error.message().contains("too long to compile"), "{error}");
+
+    let staging = "restoring.1.0123456789abcdef";
+    Rules::parse(rules.as_bytes()).unwrap();
+    replica.run(save_in(staging)).unwrap();
+    let error = replica.run(Op::Write(write(staging, "c", save("x", r#"{"a":"other"}"#)))).unwrap_err();
+    assert_eq!(error.code(), ErrorCode::ValidationFailed);
 }
 
 #[test]

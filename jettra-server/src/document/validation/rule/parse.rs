@@ -51,6 +51,8 @@ const TYPES: [&str; 15] = [
 pub enum Origin<'a> {
     /// It has been stored before, here or in a backup.
     Stored,
+    /// It is part of a database that is being restored. It costs no more than in the release that accepted it.
+    Restored,
     /// A client writes it. The schemas that it keeps from the `previous` version count as stored.
     Written { previous: Option<&'a [u8]> },
 }
@@ -59,7 +61,8 @@ pub enum Origin<'a> {
 struct Compiler<'a> {
     /// Counts what the expressions of all rules take.
     place: ParseContext,
-    level: u64,
+    /// Whether the prices of [`feature::SCHEMA_DIALECT`] apply.
+    is_strict: bool,
     budget: &'a StepBudget,
     cache: &'a RuleCache,
     /// The schemas that are exempt from the checks of a new one. `None` if all are.
@@ -76,7 +79,7 @@ impl Compiler<'_> {
         let is_new = self.stored_schemas.as_ref().is_some_and(|stored| !stored.contains(json));
         let schema = Schema::parse(json, &self.place, is_new)?;
 
-        if self.level >= feature::SCHEMA_DIALECT {
+        if self.is_strict {
             let charged = SCHEMA_BYTE_STEPS * json.len() as u64;
             self.budget.charge((EXPANDED_BYTE_STEPS * schema.expanded_bytes()).saturating_sub(charged))?;
         }
@@ -130,7 +133,7 @@ impl Rules {
     pub fn parse(document: &[u8]) -> Result<Rules> {
         Rules::parse_within(
             document,
-            Origin::Stored,
+            Origin::Restored,
             feature::LEVEL,
             &StepBudget::new(MAX_STEPS),
             &RuleCache::default(),
@@ -154,7 +157,7 @@ impl Rules {
         budget: &StepBudget,
         cache: &RuleCache,
     ) -> Result<Rules> {
-        let is_strict = level >= feature::SCHEMA_DIALECT;
+        let is_strict = level >= feature::SCHEMA_DIALECT && !matches!(origin, Origin::Restored);
         let stored_schemas = match origin {
             Origin::Written { previous } if is_strict => {
                 Some(previous.into_iter().flat_map(schemas).map(Value::bytes).collect())
@@ -162,7 +165,7 @@ impl Rules {
             _ => None,
         };
         let place = ParseContext { has_metered_patterns: is_strict, ..ParseContext::of_rules() };
-        let mut compiler = Compiler { place, level, budget, cache, stored_schemas, repeated_bytes: 0 };
+        let mut compiler = Compiler { place, is_strict, budget, cache, stored_schemas, repeated_bytes: 0 };
 
         let mut rules = BTreeMap::new();
         let mut memory_bytes = PART_BYTES + 3 * document.len() as u64;
