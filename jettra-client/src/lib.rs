@@ -96,8 +96,8 @@
 // A call builds a `request`, which `exchange` runs until its deadline: `pool` limits the
 // requests in flight, `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides what follows a failure,
 // `session` numbers the writes, and `span` traces the call. `task` has the work that outlasts a canceled future.
-// `codec` converts documents, and `events` parses Server-Sent Events. `json`, `syntax`, `nearest`, `spreadsheet` and
-// `tls_failure` are shared with the server and the shell. `discovery` learns the other members, and `connector` opens
+// `codec` converts documents, and `events` parses Server-Sent Events. `json`, `syntax`, `nearest`, `period`, `spreadsheet`
+// and `tls_failure` are shared with the server and the shell. `discovery` learns the other members, and `connector` opens
 // connections to them only after an `address_check`.
 
 #![deny(missing_docs)]
@@ -109,6 +109,9 @@ pub mod wire;
 #[doc(hidden)]
 pub mod json;
 mod nearest;
+#[cfg(feature = "client")]
+#[doc(hidden)]
+pub mod period;
 #[doc(hidden)]
 pub mod syntax;
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use jettra_client::period;
 use parking_lot::Mutex;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
@@ -88,7 +89,7 @@ impl Retries {
             if pause == FIRST_PAUSE
                 && let Some(warn) = self.warn
             {
-                let limit = humantime::format_duration(self.limit);
+                let limit = period::format_ms(self.limit.as_millis() as u64);
                 warn(&format!("retrying for up to {limit}: {error}"));
             }
             tokio::time::sleep(pause.min(left)).await;

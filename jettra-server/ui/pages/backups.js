@@ -148,7 +148,7 @@ export function backupsPage(main) {
     });
     if (!known) return;
     const { every, keep, to } = known;
-    const choice = h("select", { id: "backup-every" }, [["", "Never"], ["1h", "Every hour"], ["6h", "Every 6 hours"], ["1day", "Every day"], ["7days", "Every week"]].map(([value, text]) => h("option", { value }, text)));
+    const choice = h("select", { id: "backup-every" }, [["", "Never"], ["1h", "Every hour"], ["6h", "Every 6 hours"], ["1d", "Every day"], ["7d", "Every week"]].map(([value, text]) => h("option", { value }, text)));
     if (every && ![...choice.options].some(({ value }) => value === every)) choice.append(h("option", { value: every }, `Every ${every}`));
     choice.value = every ?? "";
     const kept = h("input", { id: "backup-keep", type: "number", min: 1, max: 1000, value: keep || 28 });

@@ -2,13 +2,11 @@
 
 use jettra_client::json::{JsonSlice, to_value};
 use jettra_client::syntax::{self, Language};
+use jiff::Timestamp;
 use serde_json::Value;
 
-use super::time;
-
-/// The first instant of the year 0, in milliseconds since 1970. The calendar repeats after 2,000 years.
+/// The first instant of the year 0, in milliseconds since 1970.
 const YEAR_0: i64 = -62_167_219_200_000;
-const YEAR_2000: i64 = 946_684_800_000;
 
 /// JSON that is safe to print, with constructors in place of Extended JSON. Deprecated types and code keep their wrappers.
 pub fn with_constructors(json: &str) -> String {
@@ -81,9 +79,7 @@ fn date(ms: i64) -> Option<String> {
     if !(YEAR_0..0).contains(&ms) {
         return Some(format!("ISODate({ms})"));
     }
-    let later = time::utc((ms - YEAR_0 + YEAR_2000).unsigned_abs()).replace(' ', "T");
-    let (year, rest) = later.split_once('-')?;
-    Some(format!("ISODate('{:04}-{rest}Z')", year.parse::<u32>().ok()? - 2000))
+    Some(format!("ISODate('{:.3}')", Timestamp::from_millisecond(ms).ok()?))
 }
 
 /// Decodes exactly 16 bytes: 21 digits of six bits, and two bits of the last digit.

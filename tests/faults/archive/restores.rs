@@ -1,8 +1,9 @@
 //! Restores the ends of each restorable period and times within it, and compares the results with the ledger.
 
 use std::path::Path;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::URL;
@@ -36,8 +37,8 @@ fn parse_period(text: &str) -> Period {
 /// Parses `TIME (revision N)`.
 fn parse_point(text: &str) -> Point {
     let (time, rev) = text.trim_end_matches(')').split_once(" (revision ").unwrap();
-    let time = humantime::parse_rfc3339(time).unwrap().duration_since(UNIX_EPOCH).unwrap();
-    Point { rev: rev.parse().unwrap(), time_ms: time.as_millis().try_into().unwrap() }
+    let time = time.parse::<Timestamp>().unwrap();
+    Point { rev: rev.parse().unwrap(), time_ms: time.as_millisecond().try_into().unwrap() }
 }
 
 /// Returns a summary, or the first wrong result.
@@ -53,7 +54,7 @@ pub async fn check(program: &Path, s3: &S3Server, entries: &[Point], seed: &mut 
         times.extend((0..SAMPLES_PER_PERIOD).map(|_| seed.between(first, last)));
 
         for time in times {
-            let at = humantime::format_rfc3339_millis(UNIX_EPOCH + time).to_string();
+            let at = format!("{:.3}", Timestamp::UNIX_EPOCH + time);
             // An entry after the period may share the millisecond of its end.
             let is_included = |entry: &Point| u128::from(entry.time_ms) <= time.as_millis() && entry.rev <= end.rev;
             compare(program, s3, &at, entries.partition_point(is_included)).await?;

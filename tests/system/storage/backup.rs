@@ -332,7 +332,7 @@ async fn a_backup_of_all_shows_earlier_moments_too() {
     // The pauses ensure that no write has the same millisecond timestamp.
     let pause = std::time::Duration::from_millis(2);
     tokio::time::sleep(pause).await;
-    let time = humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string();
+    let time = format!("{:.3}", jiff::Timestamp::now());
     tokio::time::sleep(pause).await;
 
     // Simulate accidental changes, followed by further writes.

@@ -159,7 +159,7 @@ async fn a_restore_without_ttl_keeps_documents_that_have_expired_since_the_backu
     // The documents must outlive the backup.
     let mut lifetime = std::time::Duration::from_secs(1);
     let (file, document) = loop {
-        let at = humantime::format_rfc3339_millis(std::time::SystemTime::now() + lifetime).to_string();
+        let at = format!("{:.3}", jiff::Timestamp::now() + lifetime);
         let document = json!({ "at": at });
         for col in ["plain", "unique"] {
             node.put(&format!("/api/doc?db=d&col={col}&id=x"), &document).await.ok();
@@ -205,7 +205,7 @@ async fn a_restore_to_a_point_before_a_drop_beyond_the_window_fails_and_names_wh
     // No write shares the millisecond of the restore point.
     let pause = std::time::Duration::from_millis(2);
     tokio::time::sleep(pause).await;
-    let time = humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string();
+    let time = format!("{:.3}", jiff::Timestamp::now());
     tokio::time::sleep(pause).await;
 
     save("intact", "later").await;

@@ -1,9 +1,9 @@
 //! Notices: conditions that may be intended, and so do not make a cluster unhealthy.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use jettra_client::wire::{ClusterEvent, Finding};
+use jiff::SignedDuration;
 use parking_lot::Mutex;
 
 use super::input::MemberHealth;
@@ -116,11 +116,11 @@ pub(super) fn cluster_time_ahead(state: &State, clock_ms: u64) -> Option<Finding
         return None;
     }
 
-    let lead = humantime::format_duration(Duration::from_secs((now.cluster_ms - clock_ms) / 1000));
+    let lead = SignedDuration::from_secs(((now.cluster_ms - clock_ms) / 1000).cast_signed());
     let mut finding = Finding {
         since: state.clock_errors().open_since_ms().unwrap_or(clock_ms),
         what: format!(
-            "cluster time is {lead} ahead of the clocks, because they were set back; it stands still until {}",
+            "cluster time is {lead:#} ahead of the clocks, because they were set back; it stands still until {}",
             moment(now.cluster_ms)
         ),
         works: "reads, writes, logins, backups and restores by revision".to_owned(),

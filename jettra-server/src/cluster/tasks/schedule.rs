@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jettra_client::period;
 use jettra_client::wire::{BackupSchedule, ClusterEvent, EventKind, LastBackup};
 use serde_json::Value;
 
@@ -178,7 +179,7 @@ pub async fn backup_schedule(cx: &TaskContext) -> Result<(BackupSchedule, Vec<Lo
     let every = Some(settings.backup_every_ms).filter(|ms| *ms > 0);
     let next = next_ms(&settings, &events, cx.clock.time_ms());
     let to = if settings.backup_to.is_empty() { "dir".to_owned() } else { settings.backup_to.clone() };
-    let every = every.map(|ms| humantime::format_duration(Duration::from_millis(ms)).to_string());
+    let every = every.map(period::format_ms);
     Ok((BackupSchedule { every, keep: settings.backup_keep, to, last: None, next }, made))
 }
 

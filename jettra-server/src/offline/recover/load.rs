@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use jettra_client::period;
 
 use crate::backup::file::Backup;
 use crate::backup::recovery::Progress;
@@ -29,8 +30,12 @@ pub struct KeyArgs {
 #[derive(Debug, Clone, Args)]
 pub struct RetryArgs {
     /// Retry a request for this long while the bucket is unavailable
-    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = parse_period)]
     pub retry_for: Duration,
+}
+
+fn parse_period(text: &str) -> Result<Duration, &'static str> {
+    period::parse(text).ok_or("expected a period such as 90s, 10m or 2h")
 }
 
 pub(super) fn open_source(location: &Path, retry_for: Duration, keys: &KeyArgs) -> Result<Source, String> {

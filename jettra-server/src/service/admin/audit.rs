@@ -1,5 +1,6 @@
 //! Queries on the audit log.
 
+use jettra_client::period;
 use jettra_client::wire::AuditPage;
 
 use crate::document::ValueModel;
@@ -94,11 +95,11 @@ pub fn parse_time(name: &str, text: &str, now_ms: u64) -> Result<u64> {
         return Ok(u64::try_from(moment.ms()).unwrap_or(0));
     }
 
-    let age = humantime::parse_duration(text).map_err(|_| {
+    let age_ms = period::parse_ms(text).ok_or_else(|| {
         Error::bad_request(format!(
             "{name}: {} is not a time such as 2026-12-17T21:44:00Z, an age such as 10m, or milliseconds since 1970",
             quote_truncated(text)
         ))
     })?;
-    Ok(now_ms.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
+    Ok(now_ms.saturating_sub(age_ms))
 }

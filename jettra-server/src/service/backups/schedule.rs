@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jettra_client::period;
 use jettra_client::wire::{BackupPolicy, BackupScheduleChange};
 use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep};
@@ -166,8 +167,7 @@ fn parse_interval(text: &str) -> Result<u64> {
     if text == NEVER {
         return Ok(0);
     }
-    let every = humantime::parse_duration(text).ok().map(|every| every.as_millis());
-    every.and_then(|ms| u64::try_from(ms).ok()).filter(|ms| *ms > 0).ok_or_else(|| {
+    period::parse_ms(text).filter(|ms| *ms > 0).ok_or_else(|| {
         Error::bad_request(format!("every: {} is not a duration like \"6h\", \"30m\" or \"1d\"", quote_truncated(text)))
     })
 }

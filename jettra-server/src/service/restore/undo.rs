@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jettra_client::period;
 use jettra_client::wire::{PastPoint, Undo};
 
 use super::{RestoreOptions, Restored, parse_point_in_time};
@@ -110,8 +111,7 @@ fn point(at: &PastPoint, now_ms: u64) -> Result<When> {
         PastPoint::Revision(rev) => return Ok(When::Rev(*rev)),
         PastPoint::Time(text) => text,
     };
-    let age =
-        || u64::try_from(humantime::parse_duration(text.strip_suffix(" ago").unwrap_or(text)).ok()?.as_millis()).ok();
+    let age = || period::parse_ms(text.trim_suffix(" ago"));
     match parse_point_in_time(text).ok().or_else(|| Some(When::Time(now_ms.saturating_sub(age()?)))) {
         Some(When::Time(ms)) if ms > now_ms => Err(Error::bad_request(format!(
             "at: {} is in the future: the cluster's time is {}",

@@ -1,5 +1,6 @@
 //! `cluster autopilot [voters=N] [replace-after=TIME] [remove-after=TIME] [stable=TIME] [--dry-run]`
 
+use jettra_client::period;
 use jettra_client::wire::AutopilotChange;
 
 use super::autopilot_status::{confirm_steps, report};
@@ -7,7 +8,6 @@ use crate::commands::command::{Argument, Command, flags};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
-use crate::text::time::parse_period;
 
 /// Shows the autopilot, or changes its policy.
 pub const COMMAND: Command = Command {
@@ -39,7 +39,7 @@ fn parse(settings: &[&str]) -> Result<AutopilotChange, Failure> {
     let mut change = AutopilotChange::default();
     for setting in settings {
         let invalid = |expected| Failure::Message(format!("invalid setting {setting:?}: expected {expected}"));
-        let period = |value| parse_period(value).ok_or_else(|| invalid("a time such as 90s, 10m or 2h"));
+        let period = |value| period::parse_ms(value).ok_or_else(|| invalid("a time such as 90s, 10m or 2h"));
         match setting.split_once('=') {
             Some(("voters", value)) => {
                 change.voters = Some(value.parse().map_err(|_| invalid("a number, or 0 for off"))?)

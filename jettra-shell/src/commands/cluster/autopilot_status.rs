@@ -1,12 +1,13 @@
 //! The output of `cluster autopilot` and `cluster placement`.
 
+use jettra_client::period;
 use jettra_client::wire::{AutopilotStatus, AutopilotStep, MemberPlacement, ZoneStatus};
 use serde_json::json;
 
 use crate::failure::Failure;
 use crate::output::{self, Report, table};
 use crate::shell::Shell;
-use crate::text::{self, time::period};
+use crate::text;
 
 /// The members, the policy, the zones and the next steps.
 pub fn report(status: &AutopilotStatus) -> Report {
@@ -18,9 +19,9 @@ pub fn report(status: &AutopilotStatus) -> Report {
         "Replacement is {}: voters={} replace-after={} remove-after={} stable={}",
         if policy.voters == 0 { "off" } else { "on" },
         policy.voters,
-        period(policy.replace_after_ms),
-        period(policy.remove_after_ms),
-        period(policy.stable_ms),
+        period::format_ms(policy.replace_after_ms),
+        period::format_ms(policy.remove_after_ms),
+        period::format_ms(policy.stable_ms),
     ));
     lines.extend(status.zones.iter().map(describe_zone));
 

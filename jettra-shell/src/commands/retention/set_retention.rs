@@ -1,5 +1,6 @@
 //! `set retention <col> [versions=N] [age=TIME] [default]`
 
+use jettra_client::period;
 use jettra_client::wire::Retention;
 use serde_json::json;
 
@@ -8,7 +9,6 @@ use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
 use crate::text;
-use crate::text::time::{parse_period, period};
 
 /// Replaces the retention of a collection.
 pub const COMMAND: Command = Command {
@@ -39,7 +39,7 @@ fn parse(limits: &[&str]) -> Result<Retention, Failure> {
         let invalid = || Failure::Message(format!("invalid limit {limit:?}: write it as versions=10 or age=2h"));
         match limit.split_once('=') {
             Some(("versions", count)) => retention.max_versions = Some(count.parse().map_err(|_| invalid())?),
-            Some(("age", age)) => retention.max_age_ms = Some(parse_period(age).ok_or_else(invalid)?),
+            Some(("age", age)) => retention.max_age_ms = Some(period::parse_ms(age).ok_or_else(invalid)?),
             _ => return Err(invalid()),
         }
     }
@@ -48,7 +48,7 @@ fn parse(limits: &[&str]) -> Result<Retention, Failure> {
 
 /// The limits as this command takes them.
 pub fn describe(retention: Retention) -> String {
-    let age = retention.max_age_ms.map(|age| format!("age={}", period(age)));
+    let age = retention.max_age_ms.map(|age| format!("age={}", period::format_ms(age)));
     let limits: Vec<_> =
         retention.max_versions.map(|count| format!("versions={count}")).into_iter().chain(age).collect();
     if limits.is_empty() { "default".to_owned() } else { limits.join(" ") }
