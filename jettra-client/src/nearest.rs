@@ -1,5 +1,7 @@
 //! Spelling suggestions for mistyped words.
 
+pub use strsim::osa_distance as edit_distance;
+
 /// The maximum length of a word in characters. It limits the cost of computing edit distances.
 const MAX_WORD_CHARS: usize = 64;
 
@@ -17,27 +19,6 @@ pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&
         .min_by_key(|(edits, _)| *edits)
         .filter(|(edits, known)| edits * 3 <= known.chars().count() + 1)
         .map(|(_, known)| known)
-}
-
-/// Returns the number of insertions, deletions, substitutions and swaps of adjacent characters that turn `from` into `to`
-/// (the optimal string alignment distance; Damerau 1964).
-pub fn edit_distance(from: &str, to: &str) -> usize {
-    let from: Vec<char> = from.chars().collect();
-    let to: Vec<char> = to.chars().collect();
-    let mut rows = vec![(0..=to.len()).collect::<Vec<_>>()];
-    for (i, a) in from.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, b) in to.iter().enumerate() {
-            let replaced = rows[i][j] + usize::from(a != b);
-            let mut fewest = replaced.min(rows[i][j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && *a == to[j - 1] && from[i - 1] == *b {
-                fewest = fewest.min(rows[i - 1][j - 1] + 1);
-            }
-            row.push(fewest);
-        }
-        rows.push(row);
-    }
-    rows[from.len()][to.len()]
 }
 
 #[cfg(test)]
