@@ -117,6 +117,31 @@ mod tests {
         }
     }
 
+    /// A library update that changes this digest needs another [`super::super::ANALYZER`], and stored indexes need the old one.
+    #[test]
+    fn the_terms_are_those_of_stored_indexes() {
+        let mut digest = blake3::Hasher::new();
+        let mut add = |language: &Language, text: &str| {
+            for term in language.terms(text, Sensitivity::default()) {
+                digest.update(term.as_bytes()).update(b" ");
+            }
+        };
+
+        // Stop words are short and inflected, so as endings of other words they reach the rules of a stemmer.
+        for language in &LANGUAGES {
+            let mut words: Vec<&str> = stop_words::of(language.code).into_iter().collect();
+            words.sort_unstable();
+            add(language, &words.join(" "));
+            for stem in words.iter().step_by(8) {
+                add(language, &words.iter().flat_map(|ending| [*stem, *ending, " "]).collect::<String>());
+            }
+        }
+        let characters: String = ('\0'..'\u{20000}').flat_map(|character| ['a', character, ' ']).collect();
+        add(Language::named("none").unwrap(), &characters);
+
+        assert_eq!(&digest.finalize().to_hex()[..16], "dace7afe3a667db1");
+    }
+
     proptest! {
         /// `apply` runs the stemmers, so they must accept words of any script.
         #[test]
