@@ -77,6 +77,8 @@ mod tls;
 mod transaction;
 
 pub use jettra_client as client;
+/// The version of the `metrics` crate to whose recorder a node reports.
+pub use metrics;
 
 pub use self::cli::run as program;
 pub use self::node::{Node, NodeBuilder, NodeError};

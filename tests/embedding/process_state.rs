@@ -54,7 +54,7 @@ fn a_node_installs_nothing_in_the_process() {
         assert!(was_called.load(Ordering::Relaxed));
         assert!(rustls::crypto::CryptoProvider::get_default().is_none());
         assert!(!tracing::dispatcher::has_been_set());
-        metrics::set_global_recorder(metrics::NoopRecorder).unwrap();
+        jettra_server::metrics::set_global_recorder(metrics::NoopRecorder).unwrap();
     });
 }
 
