@@ -7,7 +7,7 @@ use super::*;
 use crate::document::Environment;
 use crate::document::budget::steps::StepBudget;
 use crate::document::update::UpdateTime;
-use crate::document::validation::rule::Rules;
+use crate::document::validation::rule::{Origin, RuleCache, Rules};
 use crate::state::command::Head;
 use crate::testing::layered_schema;
 
@@ -67,6 +67,17 @@ fn the_repeated_parts_of_a_schema_count_as_memory() {
     let before = replica.state.occupancy().rule_bytes.used;
     replica.run(Op::RaiseFeatureLevel { level: feature::LEVEL }).unwrap();
     assert!(replica.state.occupancy().rule_bytes.used > 2 * before);
+}
+
+#[test]
+fn a_rejected_schema_is_charged_for_the_references_that_were_followed() {
+    let rules = json!({ "c": [rule(layered_schema(30))] }).to_string();
+    let budget = StepBudget::at_level(feature::LEVEL);
+    let origin = Origin::Written { previous: None };
+
+    let parsed = Rules::parse_within(rules.as_bytes(), origin, feature::LEVEL, &budget, &RuleCache::default());
+    assert_eq!(parsed.unwrap_err().code(), ErrorCode::BadRequest);
+    assert!(budget.used() > 1 << 28, "{}", budget.used());
 }
 
 #[test]

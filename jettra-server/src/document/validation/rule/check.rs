@@ -117,7 +117,7 @@ impl Rule {
             }
             Test::Schema(json, schema) => {
                 let schema = schema.get(&work.steps, || {
-                    let schema = Schema::parse(json, &ParseContext::of_rules(), false)?;
+                    let schema = Schema::parse(json, &ParseContext::of_rules(), false, |_| Ok(()))?;
                     schema.compile().map(|()| schema)
                 })?;
                 work.take(document.len(), schema.tests.saturating_mul(SCHEMA_TEST_BYTE_COST))?;

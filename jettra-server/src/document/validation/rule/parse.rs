@@ -77,12 +77,14 @@ impl Compiler<'_> {
         // The cost is known only after the references have been followed.
         self.budget.require_blocking_thread()?;
         let is_new = self.stored_schemas.as_ref().is_some_and(|stored| !stored.contains(json));
-        let schema = Schema::parse(json, &self.place, is_new)?;
-
-        if self.is_strict {
+        let schema = Schema::parse(json, &self.place, is_new, |expanded_bytes| {
+            if !self.is_strict {
+                return Ok(());
+            }
             let charged = SCHEMA_BYTE_STEPS * json.len() as u64;
-            self.budget.charge((EXPANDED_BYTE_STEPS * schema.expanded_bytes()).saturating_sub(charged))?;
-        }
+            self.budget.charge((EXPANDED_BYTE_STEPS * expanded_bytes).saturating_sub(charged))
+        })?;
+
         // The two estimates differ by less than this factor if nothing is repeated.
         self.repeated_bytes += schema.expanded_bytes().saturating_sub(4 * schema.memory_bytes);
         schema.compile()?;

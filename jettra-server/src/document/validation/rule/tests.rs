@@ -77,7 +77,7 @@ fn schemas_of_trees_are_no_great_work() {
         "b":{{"$id":"http://x/b","$defs":{{"t":{{"anyOf":[{heavy}]}}}}}}}}}}"##
     );
     for _ in 0..20 {
-        let schema = Schema::parse(two.as_bytes(), &ParseContext::of("", ValueModel::Json), true).unwrap();
+        let schema = Schema::parse(two.as_bytes(), &ParseContext::of("", ValueModel::Json), true, |_| Ok(())).unwrap();
         assert!(schema.tests < 10, "{}", schema.tests);
     }
     // A schema that refers to itself for the same value has no bound on its number of tests.

@@ -97,11 +97,17 @@ pub struct Schema {
 
 impl Schema {
     /// Parses a schema and estimates its cost. `place` accumulates the cost of the regular expressions of all rules.
+    /// `charge` gets the [`Self::expanded_bytes`] that the estimate has followed, even if the schema is then rejected.
     ///
     /// # Errors
     /// `too_large` if it is too long; `bad_request` for an invalid regular expression, or if it `is_new` and could not be
     /// enforced as it is written.
-    pub fn parse(json: &[u8], place: &ParseContext, is_new: bool) -> Result<Schema> {
+    pub fn parse(
+        json: &[u8],
+        place: &ParseContext,
+        is_new: bool,
+        charge: impl FnOnce(u64) -> Result<()>,
+    ) -> Result<Schema> {
         if json.len() > MAX_SCHEMA_BYTES {
             return Err(Error::too_large(format!("a schema has {} KiB at most", MAX_SCHEMA_BYTES >> 10)));
         }
@@ -119,6 +125,7 @@ impl Schema {
 
             let schema = graph::with_graph(&json, |graph| {
                 let schema = Schema::estimate(&json, &patterns, graph);
+                charge(schema.expanded_bytes())?;
                 if is_new {
                     schema.check_new(&json, graph)?;
                 }

@@ -12,7 +12,7 @@ const DRAFT_2020: &str = "https://json-schema.org/draft/2020-12/schema";
 const EARLIER: u64 = feature::SCHEMA_DIALECT - 1;
 
 fn compile(json: &str, is_new: bool) -> Result<Schema> {
-    let schema = Schema::parse(json.as_bytes(), &ParseContext::of_rules(), is_new)?;
+    let schema = Schema::parse(json.as_bytes(), &ParseContext::of_rules(), is_new, |_| Ok(()))?;
     schema.compile().map(|()| schema)
 }
 
