@@ -155,12 +155,15 @@ async fn bulk_updates_that_search_for_long_keep_no_other_bulk_write_out() {
 
     // Each of these scans 400 million documents, and proposes nothing.
     let statement = doc! { "q": { "missing": 1 }, "u": { "$set": { "n": 1 } }, "multi": true };
-    let search = Message::new("shop", doc! { "update": "items", "updates": vec![statement; 20_000] });
-    let mut searchers = Vec::new();
-    for _ in 0..SEARCHERS {
-        let mut connection = connect(&node).await;
-        connection.send(&search).await.unwrap();
-        searchers.push(connection);
+    let search = Message::new("shop", doc! { "update": "items", "updates": vec![statement; 20_000] }).encode(1);
+    let mut searchers = join_all((0..SEARCHERS).map(|_| connect(&node))).await;
+
+    // A write waits only if it arrives before the earlier ones have begun to search, so all are completed together.
+    let (start, last_byte) = search.split_at(search.len() - 1);
+    for part in [start, last_byte] {
+        for connection in &mut searchers {
+            connection.send_bytes(part).await.unwrap();
+        }
     }
     eventually(LIMIT, "a bulk write has had to wait", async || {
         node.metric::<usize>("jettra_write_queue_waiting").await
