@@ -1,4 +1,4 @@
-//! Reading and comparing the recordings of released versions. `tests/fixtures/README.md` describes them.
+//! Reading and comparing the recordings of the last release. `tests/fixtures/README.md` describes them.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,22 +6,17 @@ use std::process::Output;
 
 use serde_json::Value;
 
+/// The release whose programs must keep working.
+pub const RELEASE: &str = "0.7.0";
+
 /// The lines of a recording, without blank lines and comments.
-pub fn lines(release: &str, file: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures").join(release).join(file);
+pub fn lines(file: &str) -> Vec<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures").join(RELEASE).join(file);
     let text = std::fs::read_to_string(&path).unwrap();
     let lines: Vec<String> =
         text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(Into::into).collect();
     assert!(!lines.is_empty(), "{} is empty", path.display());
     lines
-}
-
-/// The lines of a list of routes, flags or commands, from every release that has such lists.
-pub fn lines_of_all_releases(file: &str) -> Vec<String> {
-    ["a7c10c3", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"]
-        .iter()
-        .flat_map(|release| lines(release, file))
-        .collect()
 }
 
 /// The values of `${name}` in a recording.

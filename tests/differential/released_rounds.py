@@ -116,7 +116,7 @@ def masked(text: str) -> str:
 class Sql(Round):
     collections = "tu"
 
-    def __init__(self, seed: int, _model: str, _commands: type[Commands]) -> None:
+    def __init__(self, seed: int, _model: str) -> None:
         generator = sql.Generator(seed)
         super().__init__(generator, generator.sample(sql.INDEXES, generator.choice([0, 2, 4])))
         self.data = [[generator.row(str(n)) for n in range(size)] for size in (10, 5)]
@@ -135,16 +135,16 @@ class Sql(Round):
 
 
 class StrictSql(Sql):
-    """The checks of `strict=true` must reject the same statements in every release that has them."""
+    """The checks of `strict=true` must reject the same statements as in the release."""
 
     def execute(self, client: Client, statement: str) -> Outcome:
         return client.command(statement, "&strict=true")
 
 
 class Mongosh(Round):
-    def __init__(self, seed: int, model: str, commands: type[Commands]) -> None:
+    def __init__(self, seed: int, model: str) -> None:
         # Text can express only the values of `json`, so the generator has that model for both databases.
-        generator = commands(seed, "json")
+        generator = CommandsWithConversions(seed, "json")
         self.model, self.data = model, generator.data()
         super().__init__(generator, self.data.indexes)
 
@@ -207,36 +207,13 @@ def plain(value: Any) -> Any:
     return value if is_accepted else type(value).__name__
 
 
-class CommandsOf02(Commands):
-    """Leaves out the features that 0.2.0 lacks, and the patterns that it did not read as PCRE does."""
-
-    NEWER = re.compile(
-        r"(collation|rounded):|\$(bit|pow|degreesTo|radiansTo|bsonSize|binarySize|graphLookup|redact|jsonSchema)"
-        r"|regex: \{\$(concat|literal)"
-    )
-
-    def pattern(self, depth: int = 2) -> str:
-        return self.choice(["b", "[ab]+", "(a|B).?"])
-
-    def data(self) -> Data:
-        data = super().data()
-        data.indexes[:] = [index for index in data.indexes if "collation" not in index and "$**" not in index["key"]]
-        return data
-
-    def command(self, data: Data) -> dict[str, Any]:
-        while True:
-            text = show(command := super().command(data))
-            if not self.NEWER.search(text):
-                return command
-
-
-class CommandsOf03(Commands):
-    """Adds conversions of strings in the notations that 0.4.0 began to accept, in queries and updates."""
+class CommandsWithConversions(Commands):
+    """Adds conversions of strings, and operands that the generator rarely has, in queries and updates."""
 
     DATES = ("03/04/2024", "13/04/2024", "3/4/24", "7.6.2024", "June 15th, 2024", "2024-06-15", "2024-06-15 12:30 EST")
     NUMBERS = ("007", "+5", ".5", "5.", "-", "12", "1e400", "-0x1p3", "0." + "123456789" * 4)
 
-    def changed_expression(self) -> Any:
+    def conversion(self) -> Any:
         text = self.choice(self.DATES)
         local = {"$dateFromString": {"dateString": text, "format": "%d/%m/%Y", "onError": None}}
         target = self.choice(["int", "long", "double", "decimal"])
@@ -246,23 +223,7 @@ class CommandsOf03(Commands):
             {"$convert": {"input": self.choice(self.NUMBERS), "to": target, "onError": "invalid"}},
         ])
 
-    def command(self, data: Data) -> dict[str, Any]:
-        if not self.chance(0.08):
-            return super().command(data)
-
-        stages = [{"$set": {"v": self.changed_expression()}}]
-        if self.chance(0.5):
-            return {"aggregate": "c", "pipeline": stages, "cursor": {}}
-        return {"update": "c", "updates": [{"q": {}, "u": stages, "multi": self.chance(0.5)}]}
-
-
-class CommandsOf04(CommandsOf03):
-    """Also adds expressions that 0.4.0 corrected, and that no setting restores."""
-
-    def changed_expression(self) -> Any:
-        if self.chance(0.5):
-            return super().changed_expression()
-
+    def rare_expression(self) -> Any:
         function = self.choice(["$sin", "$tan", "$acos", "$atan", "$cosh", "$atanh"])
         return self.choice([
             self.choice(["$l.0", "$r.1.x", "$a.0"]),
@@ -270,29 +231,24 @@ class CommandsOf04(CommandsOf03):
             {"$indexOfCP": ["$s", "", self.randint(0, 3)]},
         ])
 
+    def command(self, data: Data) -> dict[str, Any]:
+        if not self.chance(0.08):
+            return super().command(data)
+
+        stages = [{"$set": {"v": self.conversion() if self.chance(0.5) else self.rare_expression()}}]
+        if self.chance(0.5):
+            return {"aggregate": "c", "pipeline": stages, "cursor": {}}
+        return {"update": "c", "updates": [{"q": {}, "u": stages, "multi": self.chance(0.5)}]}
+
 
 def canonical(value: Any) -> str:
     return json_util.dumps(value, json_options=json_util.CANONICAL_JSON_OPTIONS)
 
 
-def vary_one_field(records: Any, model: str) -> None:
-    """A release cannot index an array whose elements differ in two fields. In `bson`, a missing field is a value."""
-    if not isinstance(records, list):
-        return
-    if model == "bson":
-        del records[1:]
-    for record in records[1:]:
-        if isinstance(record, dict):
-            record.pop("y", None)
-
-
 class Driver(Round):
-    def __init__(self, seed: int, model: str, commands: type[Commands]) -> None:
-        generator = commands(seed, "bson")
+    def __init__(self, seed: int, model: str) -> None:
+        generator = CommandsWithConversions(seed, "bson")
         self.model, self.data = model, generator.data()
-        if any({"r.x", "r.y"} <= index["key"].keys() for index in self.data.indexes):
-            for document in self.data.c:
-                vary_one_field(document.get("r"), model)
         super().__init__(generator, self.data.indexes)
         if model == "json":
             for documents in (self.data.c, self.data.d):

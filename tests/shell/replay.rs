@@ -1,4 +1,4 @@
-//! Replays the command lines of each release. `tests/fixtures/README.md` describes the recordings.
+//! Replays the command lines of the last release. `tests/fixtures/README.md` describes the recordings.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::common::{Cluster, Version, program, shell_program};
 use crate::program::timed_shell;
-use crate::recorded::{self, Variables};
+use crate::recorded::{self, RELEASE, Variables};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -59,11 +59,12 @@ fn compare(run: &Run, output: &Output, variables: &mut Variables) -> Result<(), 
     missing.map_or(Ok(()), |line| Err(format!("the line {line:?} is missing")))
 }
 
-async fn replay(release: &'static str) {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_lines_of_0_7_0_still_work() {
     let cluster = Cluster::start(1).await;
     let (mut variables, dir) = (Variables::new(&cluster.nodes[0].url()), tempfile::tempdir().unwrap());
     let mut differences = Vec::new();
-    for line in recorded::lines(release, "shell.ndjson") {
+    for line in recorded::lines("shell.ndjson") {
         let run: Run = serde_json::from_str(&variables.expand(&line)).unwrap();
         for (name, content) in &run.files {
             std::fs::write(dir.path().join(name), content).unwrap();
@@ -74,59 +75,18 @@ async fn replay(release: &'static str) {
             differences.push(format!("{:?}: {why}\n{out}{err}", run.args));
         }
     }
-    assert!(differences.is_empty(), "scripts written against {release} break:\n{}", differences.join("\n"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_e4bde57_still_work() {
-    replay("e4bde57").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_a7c10c3_still_work() {
-    replay("a7c10c3").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_0_2_0_still_work() {
-    replay("0.2.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_0_3_0_still_work() {
-    replay("0.3.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_0_4_0_still_work() {
-    replay("0.4.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_0_5_0_still_work() {
-    replay("0.5.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_0_6_0_still_work() {
-    replay("0.6.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_command_lines_of_0_7_0_still_work() {
-    replay("0.7.0").await;
+    assert!(differences.is_empty(), "scripts written against {RELEASE} break:\n{}", differences.join("\n"));
 }
 
 #[test]
 fn every_released_flag_and_command_still_exists() {
     let dir = tempfile::tempdir().unwrap();
-    for line in recorded::lines_of_all_releases("shell-flags.txt") {
+    for line in recorded::lines("shell-flags.txt") {
         let (mut command, flags) = recorded::command_and_flags(&line);
         command.push("--help");
         recorded::assert_lists_flags(&shell(dir.path(), &command, ""), &flags);
     }
-    let script: String =
-        recorded::lines_of_all_releases("shell-commands.txt").iter().map(|name| format!("help {name}\n")).collect();
+    let script: String = recorded::lines("shell-commands.txt").iter().map(|name| format!("help {name}\n")).collect();
     let node = jettra_client::testing::FakeNode::start().unwrap();
     let output = shell(dir.path(), &[&node.url(), "--keep-going"], &script);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

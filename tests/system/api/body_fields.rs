@@ -80,3 +80,23 @@ async fn every_body_is_inspected_unless_it_is_data() {
     node.post("/api/doc?db=d&col=c", &document).await.ok();
     assert_eq!(node.get("/api/doc?db=d&col=c&id=a").await.ok(), document);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn empty_optional_body_fields_are_ignored() {
+    let node = Node::standalone(json!({})).await;
+    for name in ["txID", "parameters", "transaction", "tx", "timeout", "minIndex", "consistency"] {
+        for empty in ["null", "false", "\"\"", "[ ]", "{}"] {
+            let body = format!(r#"{{"command":"SELECT 1 AS n","{name}": {empty} }}"#);
+            assert_eq!(node.post("/api/command?db=d", body).await.ok(), json!([{ "n": 1 }]));
+        }
+    }
+
+    // Ignoring these could change the request.
+    for (path, body) in [
+        ("/api/command?db=d", r#"{"command":"SELECT 1","txID":null,"txID":"t"}"#),
+        ("/api/command?db=d", r#"{"command":"SELECT 1","txID":null,"parameters":[0]}"#),
+        ("/api/dbs", r#"{"name":"d","foward":false}"#),
+    ] {
+        assert!(node.post(path, body).await.error("bad_request").to_string().contains("did you mean"));
+    }
+}

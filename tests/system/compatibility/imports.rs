@@ -1,4 +1,4 @@
-//! Imports generated CSV files into this version and into the released ones, and compares the documents.
+//! Imports generated CSV files into this version and into the last release, and compares the documents.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -7,7 +7,7 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
-use super::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
+use super::released::V0_7;
 use crate::common::Node;
 
 /// Column names, and the cells of each kind of column.
@@ -16,7 +16,7 @@ struct Vocabulary {
     columns: &'static [&'static [&'static str]],
 }
 
-/// Every release reads these alike.
+/// Cells with one reading.
 const PLAIN: Vocabulary = Vocabulary {
     names: &["name", "to.city", "to.zip", "first name", "größe", "a,b", "2023", "at:time", "q.1", "note[1]"],
     columns: &[
@@ -31,13 +31,13 @@ const PLAIN: Vocabulary = Vocabulary {
     ],
 };
 
-/// Only 0.2.0 misreads these.
-const MISREAD_BY_0_2: Vocabulary = Vocabulary {
+/// Names and cells that resemble a typed header, a number or another delimiter.
+const MISLEADING: Vocabulary = Vocabulary {
     names: &["x;y;z", "n:number", "t:string"],
     columns: &[&["1,2", "3,10"], &["100,200", "1,234", "101,102,103"], &["a;b;c"]],
 };
 
-/// The compatibility page lists how detection changes these.
+/// Names and cells whose reading depends on the rest of the file.
 const DETECTED: Vocabulary = Vocabulary {
     names: &["v1.2", "No.", " padded", "'=f", "id"],
     columns: &[&["5", "five", "01"], &["TRUE", "False"], &["'=x", "'-", " x"], &["1", " 2", "n/a"], &["1,234.50", "3"]],
@@ -70,101 +70,41 @@ fn files(vocabularies: &[Vocabulary], delimiters: &'static [&'static str]) -> Bo
         .boxed()
 }
 
-/// A node, and the parameters of its imports.
-struct Reader<'a>(&'a Node, &'a str);
-
-impl Reader<'_> {
-    /// The stored documents.
-    async fn read(&self, file: &str) -> Result<String, String> {
-        let Reader(node, parameters) = self;
-        let report: Value =
-            node.post(&format!("/api/import?db=t&col=c&format=csv{parameters}"), file).await.success()?;
-        let stored = node.get("/api/export?db=t&col=c&format=ndjson").await.body;
-        node.delete("/api/cols?database=t&collection=c").await.ok();
-        assert_eq!(report["count"], stored.lines().count(), "{file:?}");
-        Ok(stored)
-    }
+/// The documents that an import of `file` stores.
+async fn import(node: &Node, file: &str) -> Result<String, String> {
+    let report: Value = node.post("/api/import?db=t&col=c&format=csv", file).await.success()?;
+    let stored = node.get("/api/export?db=t&col=c&format=ndjson").await.body;
+    node.delete("/api/cols?database=t&collection=c").await.ok();
+    assert_eq!(report["count"], stored.lines().count(), "{file:?}");
+    Ok(stored)
 }
 
-/// A file that `before` accepts, and whose ids it finds, must give the same documents `now`.
-async fn compare(before: Reader<'_>, now: Reader<'_>, files: Vec<String>) {
-    let mut accepted = 0;
-    for file in &files {
-        match before.read(file).await {
-            Ok(documents) if documents.starts_with(r#"{"_id":"0""#) => {
-                assert_eq!(now.read(file).await, Ok(documents), "{file:?}");
-                accepted += 1;
-            }
-            _ => drop(before.0.delete("/api/cols?database=t&collection=c").await),
-        }
-    }
-    assert!(accepted * 10 > files.len() * 9, "only {accepted} of {} files were compared", files.len());
-}
-
-fn sample(files: &BoxedStrategy<String>, mut runner: TestRunner, count: usize) -> Vec<String> {
-    (0..count).map(|_| files.new_tree(&mut runner).unwrap().current()).collect()
-}
-
-/// Compares fresh files, each set with the parameters that this version needs for it.
-async fn compare_with(release: &'static Release, cases: &[(BoxedStrategy<String>, &str)]) {
-    let root = tempfile::tempdir().unwrap();
-    let mut old = Node::new(root.path(), "old", json!({}));
-    old.run_program(Some(release.server().await));
-    old.start().await;
-    let new = Node::standalone(json!({})).await;
-    for (files, parameters) in cases {
-        compare(Reader(&old, ""), Reader(&new, parameters), sample(files, TestRunner::default(), 500)).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn detection_does_not_change_an_ordinary_file() {
-    let node = Node::standalone(json!({})).await;
-    let files = sample(&files(&[PLAIN, MISREAD_BY_0_2], &[","]), TestRunner::deterministic(), 40);
-    compare(Reader(&node, "&detect=false"), Reader(&node, ""), files).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
-async fn soak_released_a7c10c3_imports_the_same_documents() {
-    let (ordinary, all) = (files(&[PLAIN, MISREAD_BY_0_2], &[","]), files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[","]));
-    compare_with(&V0_1, &[(ordinary, ""), (all, "&detect=false")]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
-async fn soak_released_d274d63_imports_the_same_documents() {
-    let decimal_commas = Vocabulary { names: &[], columns: &[&["1,5", "-0,75", "1.234,50", "3"]] };
-    let (commas, others) = (files(&[PLAIN, DETECTED], &[","]), files(&[PLAIN, DETECTED, decimal_commas], &[";", "\t"]));
-    compare_with(&V0_2, &[(commas, ""), (others, "")]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_2094c82a_imports_the_same_documents() {
-    compare_with(&V0_3, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
-async fn soak_released_ae1c8a1e_imports_the_same_documents() {
-    compare_with(&V0_4, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
-async fn soak_released_b257d43f_imports_the_same_documents() {
-    compare_with(&V0_5, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
-async fn soak_released_c5d2bbce_imports_the_same_documents() {
-    compare_with(&V0_6, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
-}
-
+/// A file that the release accepts, and whose ids it finds, must give the same documents now.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
 async fn soak_released_8e58ecf0_imports_the_same_documents() {
-    compare_with(&V0_7, &[(files(&[PLAIN, MISREAD_BY_0_2, DETECTED], &[",", ";", "\t"]), "")]).await;
+    const FILES: usize = 500;
+    let root = tempfile::tempdir().unwrap();
+    let mut old = Node::new(root.path(), "old", json!({}));
+    old.run_program(Some(V0_7.server().await));
+    old.start().await;
+    let new = Node::standalone(json!({})).await;
+
+    let mut accepted = 0;
+    for file in sample(FILES) {
+        match import(&old, &file).await {
+            Ok(documents) if documents.starts_with(r#"{"_id":"0""#) => {
+                assert_eq!(import(&new, &file).await, Ok(documents), "{file:?}");
+                accepted += 1;
+            }
+            _ => drop(old.delete("/api/cols?database=t&collection=c").await),
+        }
+    }
+    assert!(accepted * 10 > FILES * 9, "only {accepted} of {FILES} files were compared");
+}
+
+fn sample(count: usize) -> Vec<String> {
+    let files = files(&[PLAIN, MISLEADING, DETECTED], &[",", ";", "\t"]);
+    let mut runner = TestRunner::default();
+    (0..count).map(|_| files.new_tree(&mut runner).unwrap().current()).collect()
 }

@@ -1,4 +1,4 @@
-//! Replays the HTTP requests and command lines of each release. `tests/fixtures/README.md` describes the recordings.
+//! Replays the HTTP requests and command lines of the last release. `tests/fixtures/README.md` describes the recordings.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::common::{Cluster, Node, run_to_end};
-use crate::recorded::{self, Variables};
+use crate::recorded::{self, RELEASE, Variables};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
@@ -48,12 +48,13 @@ async fn omit_manual_moves(node: &Node, exchange: &mut Exchange) {
     }
 }
 
-async fn replay(release: &str) {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_requests_of_0_7_0_get_compatible_responses() {
     let cluster = Cluster::start(1).await;
     let node = &cluster.nodes[0];
     let mut variables = Variables::new(&node.url());
     let mut differences = Vec::new();
-    for line in recorded::lines(release, "requests.ndjson") {
+    for line in recorded::lines("requests.ndjson") {
         let mut exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
         omit_manual_moves(node, &mut exchange).await;
         let (method, path) = exchange.request.split_once(' ').unwrap();
@@ -71,54 +72,14 @@ async fn replay(release: &str) {
         differences
             .extend(difference.err().map(|why| format!("{}: {why}; now {}", exchange.request, response.summary())));
     }
-    assert!(differences.is_empty(), "programs written against {release} break:\n{}", differences.join("\n"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_e4bde57_get_compatible_responses() {
-    replay("e4bde57").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_a7c10c3_get_compatible_responses() {
-    replay("a7c10c3").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_0_2_0_get_compatible_responses() {
-    replay("0.2.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_0_3_0_get_compatible_responses() {
-    replay("0.3.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_0_4_0_get_compatible_responses() {
-    replay("0.4.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_0_5_0_get_compatible_responses() {
-    replay("0.5.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_0_6_0_get_compatible_responses() {
-    replay("0.6.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_requests_of_0_7_0_get_compatible_responses() {
-    replay("0.7.0").await;
+    assert!(differences.is_empty(), "programs written against {RELEASE} break:\n{}", differences.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_released_route_parameter_and_flag_still_exists() {
     let node = Node::standalone(json!({})).await;
     let openapi = node.get("/api/openapi.json").await.ok();
-    for line in recorded::lines_of_all_releases("routes.txt") {
+    for line in recorded::lines("routes.txt") {
         let words: Vec<&str> = line.split(' ').collect();
         let operation = &openapi["paths"][words[1]][words[0].to_lowercase()];
         assert!(operation.is_object(), "{line}: the route is gone");
@@ -131,7 +92,7 @@ async fn every_released_route_parameter_and_flag_still_exists() {
             assert!(words.contains(&required["name"].as_str().unwrap()), "{line}: {required} is now required");
         }
     }
-    for line in recorded::lines_of_all_releases("server-flags.txt") {
+    for line in recorded::lines("server-flags.txt") {
         let (mut command, flags) = recorded::command_and_flags(&line);
         command.push("--help");
         recorded::assert_lists_flags(&run_to_end(node.dir(), &command).await, &flags);

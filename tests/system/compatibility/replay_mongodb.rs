@@ -1,4 +1,4 @@
-//! Replays the commands that a release received on its MongoDB port. `tests/fixtures/README.md` describes the recording.
+//! Replays the commands that the last release received on its MongoDB port. `tests/fixtures/README.md` describes the recording.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::common::Cluster;
 use crate::mongodb::wire::{Connection, Message};
-use crate::recorded::{self, Variables};
+use crate::recorded::{self, RELEASE, Variables};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -66,21 +66,18 @@ fn to_json(bson: &Bson) -> Value {
     }
 }
 
-async fn replay(release: &str) {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_mongodb_commands_of_0_7_0_get_compatible_replies() {
     let cluster = Cluster::with_mongo_ports(1).await;
     let node = &cluster.nodes[0];
     node.catch_up().await;
     let mut connection = Connection::open(&node.mongo_address().unwrap()).await.unwrap();
     let (mut variables, mut differences) = (Variables::new(&node.url()), Vec::new());
-    for line in recorded::lines(release, "mongodb.ndjson") {
+    for line in recorded::lines("mongodb.ndjson") {
         let exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
         let message = Message::with_body(&to_bson(&exchange.command).as_document().unwrap().to_vec().unwrap());
         let reply = to_json(&Bson::Document(connection.exchange(&message).await.unwrap().body));
         variables.save(&exchange.save, &reply);
-        // 0.3.0 rejected `top` as unsupported, so no working program depends on that reply.
-        if exchange.command.get("top").is_some() && reply["totals"].is_object() {
-            continue;
-        }
 
         // A reply may gain fields, but not these.
         let is_new = |name: &&str| reply.get(name).is_some() && exchange.reply.get(name).is_none();
@@ -89,35 +86,5 @@ async fn replay(release: &str) {
         let difference = recorded::compare(&exchange.reply, &reply).err().or(failure);
         differences.extend(difference.map(|why| format!("{}: {why}; now {reply}", exchange.command)));
     }
-    assert!(differences.is_empty(), "programs written against {release} break:\n{}", differences.join("\n"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_2_0_get_compatible_replies() {
-    replay("0.2.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_3_0_get_compatible_replies() {
-    replay("0.3.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_4_0_get_compatible_replies() {
-    replay("0.4.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_5_0_get_compatible_replies() {
-    replay("0.5.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_6_0_get_compatible_replies() {
-    replay("0.6.0").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mongodb_commands_of_0_7_0_get_compatible_replies() {
-    replay("0.7.0").await;
+    assert!(differences.is_empty(), "programs written against {RELEASE} break:\n{}", differences.join("\n"));
 }

@@ -85,3 +85,24 @@ async fn invalid_geometry_fails_its_statement_and_equal_geometry_does_not() {
     let reply = connection.run("bson", in_transaction(line(0), &session, 1, false)).await;
     assert!(reply.error(16755).contains("fewer than two different vertices"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_on_id_accepts_the_options_that_it_satisfies() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    node.post("/api/dbs", json!({ "name": "json" })).await.ok();
+
+    for db in ["json", "bson"] {
+        for mut index in
+            [doc! { "unique": true }, doc! { "sparse": true }, doc! { "partialFilterExpression": { "a": 1 } }]
+        {
+            index.extend(doc! { "key": { "_id": 1 }, "name": "_id_1" });
+            connection.run(db, doc! { "createIndexes": "c", "indexes": [index] }).await.ok();
+        }
+        connection.run(db, doc! { "insert": "c", "documents": [{ "_id": "a" }] }).await.ok();
+        assert_eq!(connection.run(db, doc! { "listIndexes": "c" }).await.batch().1.len(), 1);
+
+        let statement = json!({ "command": "db.c.createIndex({_id: 1}, {unique: true})" });
+        node.post(&format!("/api/command?db={db}"), statement).await.ok();
+    }
+}

@@ -1,5 +1,6 @@
 //! Import and export of files, including invalid rows and failures during an import.
 
+mod columns;
 mod detection;
 mod export;
 mod limits;
