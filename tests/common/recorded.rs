@@ -9,6 +9,14 @@ use serde_json::Value;
 /// The release whose programs must keep working.
 pub const RELEASE: &str = "0.7.0";
 
+/// The configuration keys that the release reports and this version lacks, with their flags. Each has an upgrade step in
+/// `CHANGELOG.md`.
+pub const REMOVED_KEYS: [(&str, &str); 3] = [
+    ("StrictStringConversions", "--strict-string-conversions"),
+    ("SqlExactArithmetic", "--sql-exact-arithmetic"),
+    ("MongoDeferUniqueChecks", "--mongo-defer-unique-checks"),
+];
+
 /// The lines of a recording, without blank lines and comments.
 pub fn lines(file: &str) -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures").join(RELEASE).join(file);
@@ -17,6 +25,13 @@ pub fn lines(file: &str) -> Vec<String> {
         text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(Into::into).collect();
     assert!(!lines.is_empty(), "{} is empty", path.display());
     lines
+}
+
+/// Deletes [`REMOVED_KEYS`] from a recorded configuration.
+pub fn omit_removed_keys(recorded: &mut Value) {
+    if let Some(members) = recorded.as_object_mut() {
+        members.retain(|name, _| REMOVED_KEYS.iter().all(|(key, _)| name != key));
+    }
 }
 
 /// The values of `${name}` in a recording.

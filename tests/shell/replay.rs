@@ -65,7 +65,10 @@ async fn the_command_lines_of_0_7_0_still_work() {
     let (mut variables, dir) = (Variables::new(&cluster.nodes[0].url()), tempfile::tempdir().unwrap());
     let mut differences = Vec::new();
     for line in recorded::lines("shell.ndjson") {
-        let run: Run = serde_json::from_str(&variables.expand(&line)).unwrap();
+        let mut run: Run = serde_json::from_str(&variables.expand(&line)).unwrap();
+        if let Some(Value::Array(printed)) = &mut run.json {
+            printed.iter_mut().for_each(recorded::omit_removed_keys);
+        }
         for (name, content) in &run.files {
             std::fs::write(dir.path().join(name), content).unwrap();
         }

@@ -7,7 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Parser, Subcommand};
 
 use crate::cli::import_legacy::ImportArgs;
-use crate::config::{Flags, KEYS, Key, Kind};
+use crate::config::{Flags, KEYS, Key, Kind, REMOVED_KEYS};
 use crate::offline::recover::backup::{BackupTask, RestoreArgs};
 use crate::offline::recover::{CloneArgs, RecoverArgs};
 use crate::offline::repair::RepairArgs;
@@ -125,10 +125,13 @@ fn path_of_a_file(text: &str) -> Result<PathBuf, String> {
     Err(format!("expected a command (see --help) or the path of a configuration file, such as ./{text} or {text}.json"))
 }
 
-/// Generates a flag for each key in [`KEYS`] that has one.
+/// Generates a flag for each key in [`KEYS`] that has one. The flags of removed keys are hidden, and are parsed only so that
+/// their error can name the remedy.
 impl Args for Flags {
     fn augment_args(command: Command) -> Command {
-        KEYS.iter().filter_map(|key| argument(key)).fold(command, Command::arg)
+        let current = KEYS.iter().filter_map(|key| argument(key));
+        let removed = REMOVED_KEYS.iter().filter_map(|key| argument(key)).map(|arg| arg.hide(true));
+        current.chain(removed).fold(command, Command::arg)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -144,7 +147,7 @@ impl FromArgMatches for Flags {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        for key in KEYS.iter().filter(|key| key.flag.is_some()) {
+        for key in KEYS.iter().chain(REMOVED_KEYS).filter(|key| key.flag.is_some()) {
             if let Some(text) = matches.get_one::<String>(key.name) {
                 self.set(key, text);
             }

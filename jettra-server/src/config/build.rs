@@ -41,7 +41,7 @@ impl Config {
             None => (Vec::new(), None),
         };
         warnings.extend(values.add_env(env)?);
-        values.add_flags(flags);
+        values.add_flags(flags)?;
         let mut config = build(&values)?;
         warnings.extend(memory::fit(&mut config, &values)?);
         warnings.extend(without_effect(&config));
@@ -101,10 +101,7 @@ fn defaults_within(memory: usize) -> Config {
         allowed_hosts: Vec::new(),
         trusted_proxies: Vec::new(),
         metrics_public: false,
-        strict_string_conversions: false,
         sql_case_guard: true,
-        sql_exact_arithmetic: false,
-        mongo_defer_unique_checks: false,
         mongo_vector_scores: false,
         mongo_list_system_names: false,
         heartbeat: timings.heartbeat,
@@ -176,14 +173,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         allowed_hosts: allowed_hosts(values)?,
         trusted_proxies: trusted_proxies(values)?,
         metrics_public: values.switch(keys::METRICS_PUBLIC)?.unwrap_or(default.metrics_public),
-        strict_string_conversions: values
-            .switch(keys::STRICT_STRING_CONVERSIONS)?
-            .unwrap_or(default.strict_string_conversions),
         sql_case_guard: values.switch(keys::SQL_CASE_GUARD)?.unwrap_or(default.sql_case_guard),
-        sql_exact_arithmetic: values.switch(keys::SQL_EXACT_ARITHMETIC)?.unwrap_or(default.sql_exact_arithmetic),
-        mongo_defer_unique_checks: values
-            .switch(keys::MONGO_DEFER_UNIQUE_CHECKS)?
-            .unwrap_or(default.mongo_defer_unique_checks),
         mongo_vector_scores: values.switch(keys::MONGO_VECTOR_SCORES)?.unwrap_or(default.mongo_vector_scores),
         mongo_list_system_names: values
             .switch(keys::MONGO_LIST_SYSTEM_NAMES)?

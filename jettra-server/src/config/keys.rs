@@ -150,14 +150,8 @@ keys! {
         "Size in bytes of the Raft log retained; the default grows while a member is behind [default: 268435456]";
     DISK_RESERVE_BYTES = "DiskReserveBytes", "JETTRA_DISK_RESERVE_BYTES", Some("disk-reserve-bytes"), Kind::Number(0..=BYTES_MAX),
         "Free disk space in bytes below which writes fail with `storage_full` [default: 268435456]";
-    STRICT_STRING_CONVERSIONS = "StrictStringConversions", "JETTRA_STRICT_STRING_CONVERSIONS", Some("strict-string-conversions"), Kind::Switch,
-        "Convert only the dates and numbers in strings that 0.3.0 accepted; set it on all nodes [default: false]";
     SQL_CASE_GUARD = "SqlCaseGuard", "JETTRA_SQL_CASE_GUARD", Some("sql-case-guard"), Kind::Switch,
         "Reject an SQL write that reads a field which is stored only in another case; set it on all nodes [default: true]";
-    SQL_EXACT_ARITHMETIC = "SqlExactArithmetic", "JETTRA_SQL_EXACT_ARITHMETIC", Some("sql-exact-arithmetic"), Kind::Switch,
-        "SQL computes with exact decimals in bson databases too, as in 0.2.0; set it on all nodes [default: false]";
-    MONGO_DEFER_UNIQUE_CHECKS = "MongoDeferUniqueChecks", "JETTRA_MONGO_DEFER_UNIQUE_CHECKS", Some("mongo-defer-unique-checks"), Kind::Switch,
-        "Check a driver's transaction for duplicate keys at commit, as in 0.2.0; set it on all nodes [default: false]";
     MONGO_VECTOR_SCORES = "MongoVectorScores", "JETTRA_MONGO_VECTOR_SCORES", Some("mongo-vector-scores"), Kind::Switch,
         "Compute vectorSearchScore with MongoDB's formulas; set it on all nodes [default: false]";
     MONGO_LIST_SYSTEM_NAMES = "MongoListSystemNames", "JETTRA_MONGO_LIST_SYSTEM_NAMES", Some("mongo-list-system-names"), Kind::Switch,

@@ -3,6 +3,7 @@
 //! # Layout
 //!
 //! - `keys`: the table of all keys, each with its environment variable, flag, type and help text
+//! - `removed`: the keys that stop the start because they no longer exist
 //! - `values`: merges the layers, and records the source of each value for error messages
 //! - `build`: validates the merged values and builds a [`Config`]
 //! - `file`: finds and reads `config.json` and the environment
@@ -17,6 +18,7 @@ mod file;
 mod keys;
 mod memory;
 mod mongo_version;
+mod removed;
 #[cfg(test)]
 mod tests;
 mod timings;
@@ -35,6 +37,7 @@ pub use crate::storage::EngineKind;
 pub(crate) use build::{check_log_level, check_zone};
 pub use keys::{KEYS, Key, Kind};
 pub use mongo_version::MongoVersion;
+pub(crate) use removed::REMOVED_KEYS;
 pub use types::{NodeName, NodeUrl, PASSWORD_BYTES, Secret};
 pub use values::{FileText, Flags, Source};
 
@@ -158,14 +161,8 @@ pub struct Config {
     pub log_retain_bytes: u64,
     /// The free disk space below which writes fail with `storage_full`, in bytes.
     pub disk_reserve_bytes: u64,
-    /// Whether conversions accept only the dates and numbers in strings that release 0.3.0 did.
-    pub strict_string_conversions: bool,
     /// Whether an SQL write is rejected if it reads a field that is stored only in another case.
     pub sql_case_guard: bool,
-    /// Whether SQL computes with exact decimals in `bson` databases too.
-    pub sql_exact_arithmetic: bool,
-    /// Whether unique indexes are checked at the commit of a driver's transaction instead of at each statement.
-    pub mongo_defer_unique_checks: bool,
     /// Whether `vectorSearchScore` follows MongoDB's formulas.
     pub mongo_vector_scores: bool,
     /// Whether a driver's lists include `admin`, `config`, `local` and `system.views` without naming them.

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 
 use super::ConfigError;
 use super::keys::{KEYS, Key, Kind};
+use super::removed::{self, REMOVED_KEYS};
 use super::types::Secret;
 use super::variables;
 
@@ -90,6 +91,9 @@ impl Values {
                     self.0.insert(key.name, (value, Source::File(file.path.clone())));
                 }
                 None => {
+                    if let Some(key) = REMOVED_KEYS.iter().find(|key| key.name == name) {
+                        return Err(removed::error(key, value, Source::File(file.path.clone())));
+                    }
                     if let Some(key) = Key::of_secret_meant_by(&name) {
                         return Err(ConfigError::Misspelt {
                             name,
@@ -119,6 +123,9 @@ impl Values {
     pub(super) fn add_env(&mut self, env: &BTreeMap<String, String>) -> Result<Vec<String>, ConfigError> {
         let given = env.iter().filter(|(_, text)| !text.is_empty()).map(|(name, _)| name);
         for name in given.filter(|name| KEYS.iter().all(|key| key.env != *name)) {
+            if let Some(key) = REMOVED_KEYS.iter().find(|key| key.env == name) {
+                return Err(removed::error(key, &env[name], Source::Env(key.env)));
+            }
             if let Some(key) = Key::of_variable_meant_by(name) {
                 return Err(ConfigError::Misspelt { name: name.clone(), origin: Source::Environment, meant: key.env });
             }
@@ -138,12 +145,19 @@ impl Values {
     }
 
     /// Adds the values of the command-line flags.
-    pub(super) fn add_flags(&mut self, flags: &Flags) {
+    pub(super) fn add_flags(&mut self, flags: &Flags) -> Result<(), ConfigError> {
+        for key in REMOVED_KEYS {
+            if let (Some(flag), Some(text)) = (key.flag, flags.get(key)) {
+                return Err(removed::error(key, text, Source::Flag(flag)));
+            }
+        }
+
         for key in KEYS {
             if let (Some(flag), Some(text)) = (key.flag, flags.get(key)) {
                 self.0.insert(key.name, (from_text(key, text), Source::Flag(flag)));
             }
         }
+        Ok(())
     }
 
     /// Returns the source of each key that was set.

@@ -7,7 +7,7 @@ use super::comparisons::TypeCheck;
 use super::diagnostics::{AliasCandidate, AliasDecisions, GuardLevel, References, Strictness, WriteGuard};
 use super::operation::Statement;
 use super::scalar::ConstantBudget;
-use crate::document::{CollectionName, Notations, ValueModel};
+use crate::document::{CollectionName, ValueModel};
 
 /// A parsed statement, and the facts from which its warnings follow.
 pub struct Parsed {
@@ -108,7 +108,4 @@ pub struct Environment {
     /// The value of `new Date()`, in milliseconds since 1970.
     pub now_ms: u64,
     pub model: ValueModel,
-    /// Whether SQL computes with exact decimals in a `bson` database too.
-    pub has_exact_arithmetic: bool,
-    pub notations: Notations,
 }

@@ -1,12 +1,12 @@
 //! What an update statement does to each document.
 
 use super::scalar::Scalar;
+use crate::document::ValueModel;
 use crate::document::path::Path;
 use crate::document::update::Update;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::private_keys;
 use crate::document::value::{Kind, Value};
-use crate::document::{ParseMode, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Pipeline;
 
@@ -51,18 +51,17 @@ impl Change {
     ///
     /// # Errors
     /// `bad_request`, or `too_large` for too many path components.
-    pub fn editor(&self, mode: impl Into<ParseMode>) -> Result<Update> {
-        let mode: ParseMode = mode.into();
+    pub fn editor(&self, model: ValueModel) -> Result<Update> {
         if let Change::Operators(operators) | Change::Filtered { operators, .. } = self {
-            check_path_components(mode.model.value(operators))?;
+            check_path_components(model.value(operators))?;
         }
         match self {
-            Change::Operators(json) | Change::Replacement(json) => Update::parse(json, mode),
-            Change::Filtered { operators, array_filters } => Update::parse_filtered(operators, array_filters, mode),
+            Change::Operators(json) | Change::Replacement(json) => Update::parse(json, model),
+            Change::Filtered { operators, array_filters } => Update::parse_filtered(operators, array_filters, model),
             Change::Assignments(assignments) => Ok(assignments.update().clone()),
             Change::Pipeline(json) => {
                 private_keys::check(json)?;
-                Ok(Update::pipeline(Pipeline::parse_update(json, mode)?, mode.model))
+                Ok(Update::pipeline(Pipeline::parse_update(json, model)?, model))
             }
         }
     }

@@ -32,7 +32,7 @@ pub(super) fn aggregate(reader: &mut Reader<'_>, now_ms: u64) -> Result<Statemen
     reader.keyword("PIPELINE")?;
     let pipeline =
         value_of(reader, Dates { position: Position::Query, now_ms }, Kind::Array, "a list of stages in brackets")?;
-    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, reader.mode())?))
+    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, reader.model)?))
 }
 
 /// Reads a collection name, which is either quoted or ends at the next space. `keyword` follows it.

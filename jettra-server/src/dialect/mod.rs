@@ -82,11 +82,10 @@ pub struct Converted<T> {
     pub loses_types: bool,
 }
 
-/// [`parse_in`] with the default configuration, for a statement that is an operation.
+/// [`parse_in`] without a catalog, for a statement that is an operation.
 #[cfg(any(test, feature = "fuzzing"))]
 pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
-    let environment =
-        Environment { now_ms, model, has_exact_arithmetic: false, notations: crate::document::Notations::Common };
+    let environment = Environment { now_ms, model };
     match parse_in(text, parameters, environment, Catalog::default())?.value {
         Action::Operation(statement, _) => Ok(*statement),
         _ => Err(SourcePosition::START.error("the statement needs a node")),
@@ -147,7 +146,6 @@ fn parse_in_model(
         parameters.iter().enumerate().map(|(n, json)| parameter(n + 1, json, model)).collect::<Result<Vec<_>>>()?;
 
     let mut mongosh = Reader::new(text, &parameters, model);
-    mongosh.notations = environment.notations;
     if is_mongosh {
         let action = mongo::parse(&mut mongosh, now_ms, catalog)?;
         return Ok(converted(action, &mongosh));

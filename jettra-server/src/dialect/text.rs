@@ -8,8 +8,8 @@ use jettra_client::syntax::{self, Kind, Language};
 use sqlparser::tokenizer::Location;
 
 use super::parameters::{Dollars, Parameters};
+use crate::document::ValueModel;
 use crate::document::names::quote_truncated;
-use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
 /// A position in a text. Lines and columns start at 1, and columns count characters.
@@ -94,7 +94,6 @@ pub(super) struct Reader<'a> {
     /// Whether arithmetic is allowed. In a file of data, `555-1234` is a mistake.
     pub computes: bool,
     pub model: ValueModel,
-    pub notations: Notations,
     pub conversions: Conversions,
 }
 
@@ -111,13 +110,8 @@ impl<'a> Reader<'a> {
             computes: true,
             dollars: Dollars::Plain,
             model,
-            notations: Notations::Common,
             conversions: Conversions::default(),
         }
-    }
-
-    pub fn mode(&self) -> ParseMode {
-        ParseMode { model: self.model, notations: self.notations }
     }
 
     /// Consumes a placeholder and returns its value.

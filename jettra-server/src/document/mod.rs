@@ -49,7 +49,6 @@ pub use filter::Filter;
 pub use index::IndexDefinition;
 pub use model::ValueModel;
 pub use names::{CollectionName, DatabaseName, DocumentId, NodeName};
-pub use parsing::mode::{Notations, ParseMode};
 pub use sort::Sort;
 pub use update::patch::MergePatch;
 pub use value::Value;

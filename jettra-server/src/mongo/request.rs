@@ -99,8 +99,7 @@ impl<'a> Request<'a> {
             time = Some(CommandTime { cluster_time: Some((recent.seconds, recent.increment)), ..CommandTime::now() });
         }
 
-        let mode = self.service.parse_mode(model);
-        let parser = || time.map_or_else(|| Parser::new(mode, command), |time| Parser::at_time(mode, command, time));
+        let parser = || time.map_or_else(|| Parser::new(model, command), |time| Parser::at_time(model, command, time));
         let variables = command.get("let").and_then(RawBsonRef::as_document);
         if !variables.is_some_and(|variables| variables.as_bytes().contains(&b'$')) {
             return parser();

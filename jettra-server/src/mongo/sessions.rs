@@ -124,7 +124,7 @@ impl Transactions {
         }
         let commit_key = service.config.mongo_replica_set.is_some().then(|| session.key(&context.principal));
         let options = transaction::Options {
-            checks_statements: !service.config.mongo_defer_unique_checks,
+            checks_statements: true,
             commit_key,
             tag: session.uuid.map(|uuid| transaction_tag::encode(uuid, session.number, &context.principal)),
         };

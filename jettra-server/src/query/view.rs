@@ -18,7 +18,7 @@ use crate::document::index::contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::{Scoring, VectorField};
-use crate::document::{DatabaseName, Notations, ValueModel};
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CappedOrder, CollectionView, Doc, Halt, InsertPosition, Pin, State, VectorReader};
 use crate::storage::keys::{CollectionId, after_prefix};
@@ -208,7 +208,6 @@ type OpenCollection = Box<dyn Fn(&str) -> Arc<dyn Source> + Send + Sync>;
 pub struct Database {
     open: OpenCollection,
     reporter: Option<Arc<Reporter>>,
-    notations: Notations,
     scoring: Scoring,
     sources: Mutex<BTreeMap<SmolStr, Arc<dyn Source>>>,
     model: ValueModel,
@@ -217,25 +216,12 @@ pub struct Database {
 impl Database {
     /// The collections that `open` returns, such as those of a transaction.
     pub fn new(model: ValueModel, open: impl Fn(&str) -> Arc<dyn Source> + Send + Sync + 'static) -> Self {
-        Database {
-            open: Box::new(open),
-            reporter: None,
-            scoring: Scoring::Native,
-            notations: Notations::Common,
-            sources: Mutex::default(),
-            model,
-        }
+        Database { open: Box::new(open), reporter: None, scoring: Scoring::Native, sources: Mutex::default(), model }
     }
 
     /// The stored collections of `db` at the revision of `pin`.
     pub fn at(state: State, db: DatabaseName, pin: Pin, model: ValueModel) -> Self {
         Database::new(model, move |name| Arc::new(Pinned::new(state.collection_at(&db, name, &pin), model)))
-    }
-
-    /// Sets the notations that views convert.
-    #[must_use]
-    pub fn with_notations(self, notations: Notations) -> Self {
-        Database { notations, ..self }
     }
 
     /// Lets plans read statistics.
@@ -306,10 +292,7 @@ impl Database {
     pub(super) fn executor_on(self: &Arc<Self>, stored: Arc<dyn Collections>, budget: Budget) -> Executor {
         let database = self.clone();
         let options_of = Arc::new(move |name: &str| database.source(name).options().cloned());
-        Executor::new(
-            Arc::new(WithViews::new(stored, options_of, self.reporter.clone(), self.notations, self.scoring)),
-            budget,
-        )
+        Executor::new(Arc::new(WithViews::new(stored, options_of, self.reporter.clone(), self.scoring)), budget)
     }
 
     pub fn is_view(&self, name: &str) -> bool {

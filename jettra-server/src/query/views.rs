@@ -17,7 +17,7 @@ use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
 use crate::document::path::set::PathSet;
 use crate::document::vector::{Scoring, VectorField};
-use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
+use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 
 /// The number of views that may be defined on each other.
@@ -39,7 +39,6 @@ pub(super) struct WithViews {
     reporter: Option<Arc<Reporter>>,
     scoring: Scoring,
     time: OnceLock<CommandTime>,
-    notations: Notations,
     depth: usize,
 }
 
@@ -48,19 +47,9 @@ impl WithViews {
         stored: Arc<dyn Collections>,
         options_of: Arc<OptionsOf>,
         reporter: Option<Arc<Reporter>>,
-        notations: Notations,
         scoring: Scoring,
     ) -> Self {
-        WithViews {
-            stored,
-            options_of,
-            parsed: Arc::default(),
-            reporter,
-            scoring,
-            time: OnceLock::new(),
-            notations,
-            depth: 0,
-        }
+        WithViews { stored, options_of, parsed: Arc::default(), reporter, scoring, time: OnceLock::new(), depth: 0 }
     }
 
     fn is_view(&self, name: &str) -> bool {
@@ -76,7 +65,7 @@ impl WithViews {
         let model = scan.filter.model();
         let time = *self.time.get_or_init(|| scan.time.unwrap_or_else(CommandTime::now));
         let json = Variables::built_in(time, model).bind_pipeline(view.pipeline.to_vec())?;
-        let pipeline = Pipeline::parse_view(&json, ParseMode { model, notations: self.notations })?;
+        let pipeline = Pipeline::parse_view(&json, model)?;
         budget.take(Plan::aggregate(view.source.as_str(), pipeline.clone()).memory(), "the definition of a view")?;
         parsed.insert(scan.collection.clone(), pipeline.clone());
         Ok(pipeline)
@@ -124,8 +113,7 @@ impl Collections for WithViews {
         }
 
         // The view's own conditions narrow every search alike, so only the part of `filter` that reaches the source counts.
-        let mode = ParseMode { model: filter.model(), notations: self.notations };
-        let mut pipeline = Pipeline::parse_view(&view.pipeline, mode)?;
+        let mut pipeline = Pipeline::parse_view(&view.pipeline, filter.model())?;
         pipeline.stages.retain(|stage| !matches!(stage.operator, Operator::Match(_)));
         let mut plan = expand(&Scan::new(collection, filter.clone()), view, pipeline)?;
         optimize(&mut plan);
@@ -245,7 +233,7 @@ fn too_deep(name: &str) -> Error {
 /// reads have its collation. The options of a collection always pass.
 pub fn check_view(name: &str, options: &CollectionOptions, options_of: &OptionsOf) -> Result<()> {
     let (Some(view), model) = (&options.view, options.model) else { return Ok(()) };
-    Pipeline::parse_view(&view.pipeline, model.into())?;
+    Pipeline::parse_view(&view.pipeline, model)?;
     let mut level = dependencies(view, model).collections;
     let conflicts = |other: Arc<CollectionOptions>| other.view.is_some() && other.collation != options.collation;
     if let Some(other) = level.iter().find(|source| options_of(source).is_some_and(conflicts)) {

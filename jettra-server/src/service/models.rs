@@ -11,7 +11,7 @@ use jettra_client::wire::ErrorCode;
 use super::{Context, Service, relay};
 use crate::cluster::Consistency;
 use crate::document::extended::id;
-use crate::document::{CollectionName, DatabaseName, Notations, ParseMode, ValueModel};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -19,16 +19,6 @@ use crate::feature;
 const MAX_RESTARTS: usize = 3;
 
 impl Service {
-    /// The notations of dates and numbers in strings that this node converts.
-    pub fn notations(&self) -> Notations {
-        if self.config.strict_string_conversions { Notations::Strict } else { Notations::Common }
-    }
-
-    /// How this node parses a request on a database of the given model.
-    pub fn parse_mode(&self, model: ValueModel) -> ParseMode {
-        ParseMode { model, notations: self.notations() }
-    }
-
     /// The value model of a database; `None` if it does not exist. The request must be parsed in that model.
     pub async fn model(&self, context: &Context, db: &DatabaseName) -> Option<ValueModel> {
         // Below `CARRIED_MODELS`, a mismatch is recorded as the result of a keyed write, which then cannot start again.

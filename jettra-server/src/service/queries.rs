@@ -10,7 +10,7 @@ use super::shared::Service;
 use super::stream::Output;
 use super::{access, relay};
 use crate::dialect::{Find, Operation, Statement};
-use crate::document::{Collation, DatabaseName, ParseMode, ValueModel};
+use crate::document::{Collation, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
@@ -38,8 +38,8 @@ pub async fn find(
         return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
     }
     let (cost, at) = (spec.cost(), spec.at);
-    let parse = |mode: ParseMode| {
-        let (scan, fields) = spec.parse(&col, mode)?;
+    let parse = |model: ValueModel| {
+        let (scan, fields) = spec.parse(&col, model)?;
         Ok(explain_if(is_explained, Operation::Find(Box::new(Find { scan, fields, is_one: false }))))
     };
     let delivery = batch.map_or(Delivery::Page { at }, |size| Delivery::Batches { size, at });
@@ -99,9 +99,9 @@ async fn execute_count(
     CountSpec { filter, hint, collation, at }: CountSpec,
     is_explained: bool,
 ) -> Result<Outcome> {
-    let parse = |mode: ParseMode| {
+    let parse = |model: ValueModel| {
         let collation = Collation::of_text(collation.as_deref())?;
-        let scan = Scan::new(col.as_str(), parse_filter(filter.as_deref(), mode)?);
+        let scan = Scan::new(col.as_str(), parse_filter(filter.as_deref(), model)?);
         Ok(explain_if(
             is_explained,
             Operation::Count(Scan { hint: hint.map(IndexChoice::Name), ..scan }).with_collation(collation),
@@ -136,10 +136,10 @@ pub async fn aggregate(
         return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
     }
     let collation = Collation::of_text(collation.as_deref())?;
-    let parse = |mode: ParseMode| {
+    let parse = |model: ValueModel| {
         Ok(explain_if(
             is_explained,
-            Operation::aggregate(&collection, Pipeline::parse(json, mode)?).with_collation(collation),
+            Operation::aggregate(&collection, Pipeline::parse(json, model)?).with_collation(collation),
         ))
     };
     let delivery = Delivery::of_batch_size(batch);
@@ -174,7 +174,7 @@ async fn parse_and_execute(
     context: &Context,
     db: DatabaseName,
     cost: ParseCost,
-    parse: impl FnOnce(ParseMode) -> Result<Operation<'static>>,
+    parse: impl FnOnce(ValueModel) -> Result<Operation<'static>>,
     delivery: Delivery<'_>,
 ) -> Result<Outcome> {
     let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
@@ -182,6 +182,6 @@ async fn parse_and_execute(
         access::check_any(&context.principal, &db)?;
     }
     let _permit = service.admit_parse(cost, context.call.left()).await?;
-    let operation = cost.run(|| parse(service.parse_mode(model)))?;
+    let operation = cost.run(|| parse(model))?;
     execute(service, context, (db, model), operation, delivery).await
 }

@@ -167,13 +167,7 @@ impl Source {
         Facts { indexes, aliases }: Facts<'_>,
         constants: &dyn ConstantBudget,
     ) -> Result<Parsed> {
-        let has_exact_arithmetic = service.config.sql_exact_arithmetic;
-        let environment = Environment {
-            now_ms: self.now_ms.unwrap_or_else(|| service.cluster.time_ms()),
-            model,
-            has_exact_arithmetic,
-            notations: service.notations(),
-        };
+        let environment = Environment { now_ms: self.now_ms.unwrap_or_else(|| service.cluster.time_ms()), model };
         let catalog = Catalog { database: self.db.as_str(), indexes, aliases, constants: Some(constants) };
         self.cost.run(|| dialect::parse_in(&self.text, &self.parameters, environment, catalog))
     }

@@ -43,6 +43,7 @@ mod sql_scopes;
 mod sql_windows;
 mod statements;
 mod steps;
+mod string_conversions;
 mod transactions;
 mod type_loss;
 mod validation;

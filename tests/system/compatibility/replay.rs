@@ -57,6 +57,7 @@ async fn the_requests_of_0_7_0_get_compatible_responses() {
     for line in recorded::lines("requests.ndjson") {
         let mut exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
         omit_manual_moves(node, &mut exchange).await;
+        recorded::omit_removed_keys(&mut exchange.response);
         let (method, path) = exchange.request.split_once(' ').unwrap();
         let request = node.request(method, path).body(exchange.body);
         let response = node.send(exchange.headers.iter().fold(request, |request, (k, v)| request.header(k, v))).await;
@@ -93,7 +94,8 @@ async fn every_released_route_parameter_and_flag_still_exists() {
         }
     }
     for line in recorded::lines("server-flags.txt") {
-        let (mut command, flags) = recorded::command_and_flags(&line);
+        let (mut command, mut flags) = recorded::command_and_flags(&line);
+        flags.retain(|flag| recorded::REMOVED_KEYS.iter().all(|(_, removed)| flag != removed));
         command.push("--help");
         recorded::assert_lists_flags(&run_to_end(node.dir(), &command).await, &flags);
     }

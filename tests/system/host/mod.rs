@@ -2,6 +2,7 @@
 
 mod leader_probe;
 mod log_level;
+mod removed_keys;
 mod startup;
 mod surroundings;
 mod variables;

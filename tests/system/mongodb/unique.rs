@@ -6,6 +6,7 @@ use serde_json::json;
 use super::wire::{code, in_transaction, session_id};
 use super::{connect, contents, insert, update};
 use crate::common::Node;
+use crate::requests::run_ok;
 
 fn index(mut options: Document) -> Document {
     options.extend(doc! { "key": { "k": 1 }, "name": "k_1" });
@@ -105,4 +106,24 @@ async fn an_index_on_id_accepts_the_options_that_it_satisfies() {
         let statement = json!({ "command": "db.c.createIndex({_id: 1}, {unique: true})" });
         node.post(&format!("/api/command?db={db}"), statement).await.ok();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_http_transaction_can_swap_unique_keys_directly() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    let item = |id: &str, key: i32| doc! { "_id": id, "k": key };
+    connection.run("shop", index(doc! { "unique": true })).await.ok();
+    connection.run("shop", doc! { "insert": "items", "documents": [item("a", 1), item("b", 2)] }).await.ok();
+
+    let first_half = in_transaction(update("a", doc! { "$set": { "k": 2 } }), &session_id(), 1, true);
+    connection.run("shop", first_half).await.error(code::DUPLICATE_KEY);
+
+    let begun = node.post("/api/tx/begin", "").await.ok();
+    let id = begun["txID"].as_str().unwrap();
+    for statement in ["UPDATE items SET k = 2 WHERE _id = 'a'", "UPDATE items SET k = 1 WHERE _id = 'b'"] {
+        run_ok(&node, &format!("shop&tx={id}"), statement).await;
+    }
+    node.post(&format!("/api/tx/commit?txID={id}"), "").await.ok();
+    assert_eq!(contents(&mut connection, "shop", "items").await, [item("a", 2), item("b", 1)]);
 }

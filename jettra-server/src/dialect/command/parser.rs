@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::arguments::{Argument, Arguments, Usage};
 use crate::document::value::Kind;
 use crate::document::value::private_keys;
-use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
+use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{CommandTime, FindProjection, Variables};
 use crate::sys::blocking::off_runtime;
@@ -16,33 +16,27 @@ const MAX_SCALAR_LET_BYTES: usize = 4 << 10;
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
 pub struct Parser {
     pub model: ValueModel,
-    notations: Notations,
     pub variables: Variables,
 }
 
 impl Parser {
-    pub fn new(mode: ParseMode, command: &dyn Arguments) -> Result<Parser> {
-        Parser::at_time(mode, command, CommandTime::now())
+    pub fn new(model: ValueModel, command: &dyn Arguments) -> Result<Parser> {
+        Parser::at_time(model, command, CommandTime::now())
     }
 
     /// A parser with given values of `$$NOW` and `$$CLUSTER_TIME`.
-    pub fn at_time(mode: ParseMode, command: &dyn Arguments, time: CommandTime) -> Result<Parser> {
-        let ParseMode { model, notations } = mode;
+    pub fn at_time(model: ValueModel, command: &dyn Arguments, time: CommandTime) -> Result<Parser> {
         let variables = if command.has("let") {
-            evaluate_let(command, mode, time).map_err(|error| command.locate("let", error))?
+            evaluate_let(command, model, time).map_err(|error| command.locate("let", error))?
         } else {
             Variables::built_in(time, model)
         };
-        Ok(Parser { model, notations, variables })
-    }
-
-    pub fn mode(&self) -> ParseMode {
-        ParseMode { model: self.model, notations: self.notations }
+        Ok(Parser { model, variables })
     }
 
     pub fn filter(&self, fields: &dyn Arguments, name: &str) -> Result<Filter> {
         let json = self.variables.bind_filter(fields.to_object(name, Usage::Query(self.model))?)?;
-        Filter::parse(&json, self.mode()).map_err(|error| fields.locate(name, error))
+        Filter::parse(&json, self.model).map_err(|error| fields.locate(name, error))
     }
 
     pub fn projection(&self, fields: &dyn Arguments, name: &str) -> Result<FindProjection> {
@@ -50,7 +44,7 @@ impl Parser {
             return Ok(FindProjection::whole(self.model));
         }
         let json = self.variables.bind_projection(fields.to_object(name, Usage::Query(self.model))?)?;
-        FindProjection::of_json(self.model.value(&json), self.notations).map_err(|error| fields.locate(name, error))
+        FindProjection::of_json(self.model.value(&json)).map_err(|error| fields.locate(name, error))
     }
 
     /// The argument `sort`. Without it, a `$natural` hint stands for that sort.
@@ -69,11 +63,11 @@ impl Parser {
     }
 }
 
-fn evaluate_let(command: &dyn Arguments, mode: ParseMode, time: CommandTime) -> Result<Variables> {
-    let json = command.to_object("let", Usage::Query(mode.model))?;
+fn evaluate_let(command: &dyn Arguments, model: ValueModel, time: CommandTime) -> Result<Variables> {
+    let json = command.to_object("let", Usage::Query(model))?;
     private_keys::check(&json)?;
-    let definitions = mode.model.value(&json);
-    let evaluate = || Variables::parse(definitions, time, mode.notations);
+    let definitions = model.value(&json);
+    let evaluate = || Variables::parse(definitions, time);
 
     // Even a short expression can take long.
     let is_scalar = json.len() <= MAX_SCALAR_LET_BYTES

@@ -64,7 +64,7 @@ pub fn parse_aggregate(
     fields: &dyn Arguments,
     hint: Hint,
 ) -> Result<Statement> {
-    let pipeline = Pipeline::parse(pipeline, parser.mode())?;
+    let pipeline = Pipeline::parse(pipeline, parser.model)?;
     let order = hint.order_or(parser.sort(fields)?);
 
     let mut scan = hinted_scan(parser, collection, Filter::all(parser.model), hint);

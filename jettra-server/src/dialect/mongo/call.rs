@@ -9,10 +9,10 @@ use crate::dialect::operation::IndexChoice;
 use crate::dialect::parameters::Dollars;
 use crate::dialect::relaxed::{self, Dates, Position};
 use crate::dialect::text::{Reader, SourcePosition};
+use crate::document::ValueModel;
 use crate::document::index::pattern::KeyPattern;
 use crate::document::names::quote_truncated;
 use crate::document::value::Kind;
-use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::Result;
 use crate::query::logical::CommandTime;
 
@@ -29,7 +29,6 @@ pub(super) struct Call {
     pub place: SourcePosition,
     arguments: VecDeque<Located>,
     pub model: ValueModel,
-    notations: Notations,
     /// The options that the cursor methods after this call have set.
     pub chained: Options,
     /// Set by [`Call::options`].
@@ -60,32 +59,26 @@ impl Call {
         }
         Ok(Call {
             time: CommandTime { now_ms, cluster_time: None },
-            ..Call::of(method, place, arguments, reader.mode())
+            ..Call::of(method, place, arguments, reader.model)
         })
     }
 
-    pub fn of(method: &str, place: SourcePosition, arguments: Vec<Located>, mode: ParseMode) -> Call {
-        let ParseMode { model, notations } = mode;
+    pub fn of(method: &str, place: SourcePosition, arguments: Vec<Located>, model: ValueModel) -> Call {
         let chained = Options::new(model);
         Call {
             method: method.to_owned(),
             place,
             arguments: arguments.into(),
             model,
-            notations,
             chained,
             settings: Settings::default(),
             time: CommandTime::now(),
         }
     }
 
-    pub fn mode(&self) -> ParseMode {
-        ParseMode { model: self.model, notations: self.notations }
-    }
-
     /// A parser for a query, whose views get the time of this call.
     pub fn parser(&self, options: &Options) -> Result<command::Parser> {
-        command::Parser::at_time(self.mode(), options, self.time)
+        command::Parser::at_time(self.model, options, self.time)
     }
 
     /// Fails if an argument is left, so that none is ignored.

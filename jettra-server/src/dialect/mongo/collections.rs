@@ -39,7 +39,7 @@ pub(super) fn create_view(call: &mut Call, _: Catalog<'_>) -> Result<Action> {
 pub(super) fn list(call: &mut Call, _: Catalog<'_>) -> Result<Action> {
     let mut options = Options::new(call.model);
     options.set("filter", call.object()?);
-    Ok(Statement::ListCollections(Parser::new(call.mode(), &options)?.filter(&options, "filter")?).into())
+    Ok(Statement::ListCollections(Parser::new(call.model, &options)?.filter(&options, "filter")?).into())
 }
 
 pub(super) fn rename(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {

@@ -7,7 +7,7 @@ use crate::dialect::action::{Action, Settings};
 use crate::dialect::command::{self, Argument, Arguments, Parser};
 use crate::dialect::operation::{BulkOperation, Modification, Statement};
 use crate::dialect::text::SourcePosition;
-use crate::document::ParseMode;
+use crate::document::ValueModel;
 use crate::document::names::quote_truncated;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
@@ -147,7 +147,7 @@ fn modification(parser: &Parser, mut statement: Options, target: &mut Target<'_>
 
 /// An invalid change fails the whole text, before anything is written.
 fn check_change(parser: &Parser, modification: &Modification) -> Result<()> {
-    modification.change.iter().try_for_each(|change| change.editor(parser.mode()).map(drop))
+    modification.change.iter().try_for_each(|change| change.editor(parser.model).map(drop))
 }
 
 /// `findOneAndUpdate`, `findOneAndReplace` and `findOneAndDelete`.
@@ -181,7 +181,7 @@ pub(super) fn find_and_modify(call: &mut Call, target: &mut Target<'_>) -> Resul
 }
 
 fn modify_and_return(call: &Call, mut fields: Options, target: &mut Target<'_>) -> Result<Action> {
-    let parser = Parser::new(call.mode(), &fields)?;
+    let parser = Parser::new(call.model, &fields)?;
     let mut modification =
         command::parse_find_and_modify(&parser, &fields).map_err(|error| call.place.named_in(error))?;
     check_change(&parser, &modification).map_err(|error| fields.locate("update", error))?;
@@ -193,7 +193,7 @@ fn modify_and_return(call: &Call, mut fields: Options, target: &mut Target<'_>) 
 pub(super) fn bulk(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
     let (place, json) = call.value(&[Kind::Array], "a list of operations")?;
     let options = call.options(&[&["ordered"], COMMAND_OPTIONS].concat())?;
-    let parser = Parser::new(call.mode(), &options)?;
+    let parser = Parser::new(call.model, &options)?;
 
     if call.model.value(&json).elements().nth(BULK_DOCUMENTS).is_some() {
         return Err(Error::too_large(format!("bulkWrite takes at most {BULK_DOCUMENTS} operations")));
@@ -201,7 +201,7 @@ pub(super) fn bulk(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
 
     let mut operations = Vec::new();
     for (n, operation) in call.model.value(&json).elements().enumerate() {
-        let parsed = bulk_operation(&parser, bulk_call(n, place, operation, call.mode())?, target);
+        let parsed = bulk_operation(&parser, bulk_call(n, place, operation, call.model)?, target);
         operations.push(parsed.map_err(|error| error.with_operation(n as u64))?);
     }
     if operations.is_empty() {
@@ -214,7 +214,7 @@ pub(super) fn bulk(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
 }
 
 /// Operation `n` of `bulkWrite` as a call of the method with its name.
-fn bulk_call(n: usize, place: SourcePosition, operation: Value<'_>, mode: ParseMode) -> Result<Call> {
+fn bulk_call(n: usize, place: SourcePosition, operation: Value<'_>, model: ValueModel) -> Result<Call> {
     let found = BULK_OPERATIONS.iter().find_map(|(method, names)| Some((method, names, operation.member(method)?)));
     let Some((method, names, members)) = found.filter(|_| operation.members().count() == 1) else {
         let known = BULK_OPERATIONS.map(|(name, _)| name).join(", ");
@@ -228,7 +228,7 @@ fn bulk_call(n: usize, place: SourcePosition, operation: Value<'_>, mode: ParseM
         arguments.push(members.remove(name).ok_or_else(missing)?);
     }
     arguments.push((place, members.to_document(None)));
-    Ok(Call::of(method, place, arguments, mode))
+    Ok(Call::of(method, place, arguments, model))
 }
 
 fn bulk_operation(parser: &Parser, mut call: Call, target: &mut Target<'_>) -> Result<BulkOperation> {

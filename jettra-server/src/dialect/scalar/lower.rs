@@ -28,12 +28,7 @@ impl Scalar {
         };
 
         let operands = self.operands().iter().map(|operand| operand.term(model)).collect();
-        match self {
-            Scalar::Call(Function::Exact { keeps_types, .. }, _) => {
-                Term::exact(definition, parameter, operands, *keeps_types)
-            }
-            _ => Term::call(definition, parameter, operands),
-        }
+        Term::call(definition, parameter, operands)
     }
 }
 
@@ -41,7 +36,6 @@ impl Function {
     fn operator(&self) -> (&'static Definition, Parameter) {
         match *self {
             Function::Arithmetic(ref operators) => (&numbers::ARITHMETIC, Parameter::Arithmetic(operators.clone())),
-            Function::Exact { ref function, .. } => function.operator(),
             Function::DateArithmetic(ref operators) => (&DATE_ARITHMETIC, Parameter::DateArithmetic(operators.clone())),
             Function::Convert(conversion) => (conversion.definition(), Parameter::None),
             Function::Grouping(_) => (&logic::UNRESOLVED, Parameter::None),

@@ -82,12 +82,6 @@ pub(super) enum Function {
         /// Whether the result is NULL if the conversion fails.
         is_lenient: bool,
     },
-    /// A function that computes with exact decimals in a `bson` database.
-    Exact {
-        function: Box<Function>,
-        /// Whether the result keeps the type of an int64 or decimal128 operand.
-        keeps_types: bool,
-    },
 }
 
 impl Function {
@@ -121,7 +115,7 @@ impl Function {
             Function::Cast { to, .. } => {
                 matches!(to, Type::Whole | Type::Long | Type::Number | Type::Double | Type::Decimal { .. })
             }
-            Function::Case | Function::Switch | Function::Exact { .. } => false,
+            Function::Case | Function::Switch => false,
         }
     }
 }

@@ -10,11 +10,6 @@ impl Scalar {
             | Scalar::Call(Function::Arithmetic(_) | Function::DateArithmetic(_), _) => {
                 format!("({})", operand.redacted(groups))
             }
-            Scalar::Call(Function::Exact { function, .. }, _)
-                if matches!(**function, Function::Arithmetic(_) | Function::DateArithmetic(_)) =>
-            {
-                format!("({})", operand.redacted(groups))
-            }
             _ => operand.redacted(groups),
         };
         let operands = self.operands().iter().map(operand).collect();
@@ -34,7 +29,6 @@ fn call(function: &Function, operands: Vec<String>) -> String {
             let signs = operators.iter().map(|operator| format!(" {} ", operator.symbol())).chain([String::new()]);
             return operands.into_iter().zip(signs).map(|(operand, sign)| operand + &sign).collect();
         }
-        Function::Exact { function, .. } => return call(function, operands),
         Function::Convert(_) | Function::Listing(_) => return operands.concat(),
         Function::Grouping(_) => "GROUPING",
         Function::Array => "ARRAY",

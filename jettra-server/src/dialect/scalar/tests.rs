@@ -4,8 +4,7 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 
 use crate::dialect::operation::Condition;
-use crate::dialect::{Action, Catalog, Change, Environment, Statement, parse, parse_in};
-use crate::document::Notations;
+use crate::dialect::{Change, Statement, parse};
 use crate::document::ValueModel::{self, Bson, Json};
 use crate::document::budget::steps::Shape;
 use crate::document::filter::Filter;
@@ -208,26 +207,18 @@ fn equalities_on_the_id_are_exact_filters() {
 }
 
 #[test]
-fn exact_assignments_keep_their_meaning_in_the_log_and_need_level_10() {
-    let environment = Environment { now_ms: 0, model: Bson, has_exact_arithmetic: true, notations: Notations::Common };
-    for (value, form, result) in [
-        ("n + 0.2", r#"["exact",["ARITHMETIC",["+"],["field","n"],["value","0.2"]]]"#, "20.19"),
-        ("-n", r#"["exact",["NEGATE",[],["field","n"]]]"#, "-19.99"),
-        ("n || 1.50", r#"["CONCAT",[],["field","n"],["digits","1.50"]]"#, r#""19.991.50""#),
+fn exact_assignments_in_an_old_log_keep_their_meaning() {
+    for (form, result) in [
+        (r#"["exact",["ARITHMETIC",["+"],["field","n"],["value","0.2"]]]"#, "20.19"),
+        (r#"["exact",["ARITHMETIC",["+"],["field","l"],["value","1"]]]"#, r#"{"$numberLong":"4"}"#),
+        (r#"["exact",["NEGATE",[],["field","n"]]]"#, "-19.99"),
+        (r#"["CONCAT",[],["field","n"],["digits","1.50"]]"#, r#""19.991.50""#),
     ] {
-        let parsed = parse_in(&format!("UPDATE c SET n = {value} WHERE TRUE"), &[], environment, Catalog::default());
-        let Action::Operation(statement, _) = parsed.unwrap().value else { panic!("{value}") };
-        let statement = *statement;
-        let Statement::Modify { modification, .. } = statement else { panic!("not an update") };
-        let Some(Change::Assignments(assignments)) = &modification.change else { panic!("not computed") };
-        let local = assignments.update();
-        assert!(!local.is_encodable_at(9) && local.is_encodable_at(10), "{value}");
+        let update = Update::decode_computed(format!(r#"[["n",{form}]]"#).as_bytes(), Bson).unwrap();
+        assert!(update.is_replicable(), "{form}");
 
-        let encoded = local.encode_computed().unwrap();
-        assert_eq!(String::from_utf8_lossy(&encoded), format!(r#"[["n",{form}]]"#));
-        for update in [local, &Update::decode_computed(&encoded, Bson).unwrap()] {
-            let updated = update.apply(br#"{"_id":1,"n":19.99}"#, 0).unwrap();
-            assert_eq!(String::from_utf8_lossy(&updated), format!(r#"{{"_id":1,"n":{result}}}"#));
-        }
+        let updated = update.apply(br#"{"_id":1,"l":{"$numberLong":"3"},"n":19.99}"#, 0).unwrap();
+        let expected = format!(r#"{{"_id":1,"l":{{"$numberLong":"3"}},"n":{result}}}"#);
+        assert_eq!(String::from_utf8_lossy(&updated), expected);
     }
 }

@@ -52,11 +52,6 @@ impl<'a> Input<'a> {
         self.way == Grammar::Find
     }
 
-    /// Whether numbers are computed as exact decimals although the model is `bson`.
-    pub fn is_exact(&self) -> bool {
-        self.environment.has_exact_arithmetic && self.model().is_bson()
-    }
-
     pub fn place(&self) -> SourcePosition {
         self.place.get()
     }

@@ -70,7 +70,7 @@ fn change(assignments: &[Assignment], builder: &mut Builder<'_, '_>) -> Result<C
         }
 
         let value = builder.walker(Clause::Set).assigned_value(value)?;
-        let Typed { scalar, data_type } = builder.finish(value, Clause::Set)?;
+        let Typed { scalar, data_type } = builder.finish(value)?;
         let value = input.fold(scalar)?;
         builder.context().names.record_assignment(&path, &value, &data_type);
         builder.context().names.record_own_field(&path, Role::Assigned);

@@ -19,7 +19,7 @@ use crate::document::parsing::context::quoted;
 use crate::document::parsing::numeric_id;
 use crate::document::value::compose::{self, ArrayWriter};
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, Notations, ValueModel};
+use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -51,14 +51,6 @@ pub(super) enum Yields {
 impl Operator {
     pub const fn yielding(self, yields: Yields) -> Operator {
         Operator { yields, ..self }
-    }
-
-    /// Whether it reads dates or numbers in strings, and so depends on [`Notations`].
-    pub fn converts_strings(&self) -> bool {
-        matches!(
-            self.name,
-            "$convert" | "$dateFromString" | "$toDate" | "$toDecimal" | "$toDouble" | "$toInt" | "$toLong"
-        )
     }
 }
 
@@ -214,9 +206,9 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.call.semantics.has(feature)
     }
 
-    /// Whether a conversion accepts [`Notations::Common`].
+    /// Whether a conversion accepts notations such as `6/7/2024` and `+007`. Old log entries and validators do not.
     pub fn has_common_notations(&self) -> bool {
-        self.has(feature::TEXT_CONVERSIONS) && self.call.notations == Notations::Common
+        self.has(feature::TEXT_CONVERSIONS)
     }
 
     /// Whether MongoDB's results for unusual operands replace those of `json` databases and of earlier levels.

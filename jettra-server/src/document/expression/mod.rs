@@ -73,7 +73,7 @@ use super::projection::metadata::Meta;
 use super::sort::ElementOrder;
 use super::value::Kind;
 use super::value::compose::{self, ArrayWriter, ObjectWriter};
-use crate::document::{Collate, Collation, Notations, Value, ValueModel};
+use crate::document::{Collate, Collation, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -127,7 +127,6 @@ struct Call {
     prepared: Prepared,
     coercion: Coercion,
     semantics: Semantics,
-    notations: Notations,
 }
 
 /// A constant argument that is compiled when the expression is parsed.
@@ -174,11 +173,6 @@ impl Expression {
     /// The value of `$$NOW`, if this expression or one that was parsed with it uses the variable.
     pub(super) fn now_ms(&self) -> Option<u64> {
         self.together.now_ms.get().copied()
-    }
-
-    /// Whether this expression, or one that was parsed with it, converts strings under [`Notations::Strict`].
-    pub(super) fn has_strict_conversion(&self) -> bool {
-        self.together.has_strict_conversion.load(Ordering::Relaxed)
     }
 
     /// Parses checked, compact JSON as the expression at the position `at`.
@@ -323,7 +317,6 @@ impl Expression {
         budget: &StepBudget,
     ) -> Result<Evaluated<'a>> {
         debug_assert!(!matches!(&self.node, Node::Call(call) if call.semantics == Semantics::Latest));
-        debug_assert!(!self.has_strict_conversion());
 
         // Steps for each byte that the operators go through. Matching is linear in the size of the patterns.
         let collating = if self.collation.is_simple() { 0 } else { super::collation::COLLATION_SCANS };

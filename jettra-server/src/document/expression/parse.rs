@@ -18,7 +18,7 @@ use crate::document::pattern::literal_parts;
 use crate::document::projection::metadata::Meta;
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, Notations, ValueModel};
+use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -197,9 +197,6 @@ impl Parser {
             _ if operator.name == "$rand" => Prepared::Random(at.together.clone()),
             _ => Prepared::None,
         };
-        if at.notations == Notations::Strict && operator.converts_strings() {
-            at.together.has_strict_conversion.store(true, Ordering::Relaxed);
-        }
 
         let coercion = coercion(operator, &arguments, at);
         Ok(Node::Call(Box::new(Call {
@@ -209,7 +206,6 @@ impl Parser {
             prepared,
             coercion,
             semantics: at.semantics,
-            notations: at.notations,
         })))
     }
 

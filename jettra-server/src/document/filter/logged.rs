@@ -69,7 +69,6 @@ impl Filter {
 
         let is_repeatable = |expression: &Expression| {
             *expression.collation() == collation
-                && !expression.has_strict_conversion()
                 && expression.now_ms().is_none_or(|own| Some(own) == now_ms)
                 && !json::names(expression.json()).any(|name| name == "$rand")
         };

@@ -24,7 +24,7 @@ use crate::document::text::TextQuery;
 use crate::document::validation::json_schema::JsonSchema;
 use crate::document::value::private_keys;
 use crate::document::value::{Kind, Value};
-use crate::document::{ParseMode, ValueModel, json};
+use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -199,9 +199,9 @@ impl Filter {
     ///
     /// # Errors
     /// `bad_request` with the position of the invalid part in the detail `at`.
-    pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Filter> {
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Filter> {
         private_keys::check(text)?;
-        Filter::parse_in_context(text, &ParseContext::query(mode))
+        Filter::parse_in_context(text, &ParseContext::query(model))
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.

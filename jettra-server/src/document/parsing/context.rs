@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use super::limits::{OPERATOR_PARTS, ParseLimits};
-use super::mode::{Notations, ParseMode};
 use super::semantics::Semantics;
 use crate::document::model::ValueModel;
 use crate::document::projection::meta_kind::{Meta, MetaSet};
@@ -31,8 +30,6 @@ pub(crate) struct ParseTotals {
     pub now_ms: OnceLock<u64>,
     /// The operands of `$meta`.
     pub metadata: Mutex<MetaSet>,
-    /// Whether an operator converts strings under [`Notations::Strict`].
-    pub has_strict_conversion: AtomicBool,
     /// Whether an operator may take long on a small document.
     pub has_slow_operator: AtomicBool,
     /// The seed of `$rand` inside `apply`, and the number of values that were drawn.
@@ -79,7 +76,6 @@ pub(crate) struct ParseContext {
     /// Whether `_id` is the id of a stored document, and therefore a string.
     pub has_text_ids: bool,
     pub semantics: Semantics,
-    pub notations: Notations,
     /// Whether this is the filter of an index or of a command, whose grammar has no `$expr` and no `$jsonSchema`.
     pub is_replicated: bool,
     /// Whether `$geoWithin` and `$geoIntersects` exist in the form that `apply` can evaluate.
@@ -95,9 +91,8 @@ pub(crate) struct ParseContext {
 
 impl ParseContext {
     /// The top level of a filter, update or pipeline that only this node evaluates.
-    pub fn root(mode: impl Into<ParseMode>) -> ParseContext {
-        let ParseMode { model, notations } = mode.into();
-        ParseContext { notations, ..ParseContext::of("", model) }
+    pub fn root(model: ValueModel) -> ParseContext {
+        ParseContext::of("", model)
     }
 
     /// The top level of anything that `apply` parses, with the semantics of a feature level.
@@ -133,7 +128,6 @@ impl ParseContext {
             has_placeholders: false,
             has_text_ids: false,
             semantics: Semantics::Latest,
-            notations: Notations::Common,
             is_replicated: false,
             has_metered_regions: false,
             has_metered_patterns: false,
@@ -144,14 +138,9 @@ impl ParseContext {
     }
 
     /// The top of a query over stored documents. Unlike the other constructors, it has limits that `apply` must not use.
-    pub fn query(mode: impl Into<ParseMode>) -> ParseContext {
-        let root = ParseContext::root(mode);
+    pub fn query(model: ValueModel) -> ParseContext {
+        let root = ParseContext::root(model);
         ParseContext { has_text_ids: root.model.is_json(), limits: &ParseLimits::QUERY, ..root }
-    }
-
-    /// The mode for a part that is parsed later.
-    pub fn mode(&self) -> ParseMode {
-        ParseMode { model: self.model, notations: self.notations }
     }
 
     /// Counts towards [`ParseLimits::total_parts`].

@@ -20,7 +20,6 @@ use super::json::{self, Fields};
 use super::model::{ValueModel, caused_by};
 use super::names::quote_truncated;
 use super::parsing::context::ParseContext;
-use super::parsing::mode::{Notations, ParseMode};
 use super::parsing::semantics::Semantics;
 use super::path::Path;
 use super::path::set::{self, PathSet};
@@ -174,21 +173,20 @@ impl QueryProjection {
     }
 
     /// Parses what [`Projection::parse`] does, and the operators of [`QueryProjection::of_json`].
-    pub fn parse(text: Option<&str>, mode: impl Into<ParseMode>) -> Result<Self> {
-        let ParseMode { model, notations } = mode.into();
+    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
         match text.map(|text| json::compact(text.as_bytes(), model)) {
-            Some(Ok(json)) if model.value(&json).kind() == Kind::Object => Self::of_json(model.value(&json), notations),
+            Some(Ok(json)) if model.value(&json).kind() == Kind::Object => Self::of_json(model.value(&json)),
             _ => Ok(QueryProjection { fields: Projection::parse(text, model)?, arrays: ArrayProjections::default() }),
         }
     }
 
     /// Reads a checked JSON object such as `{"a":1,"tags":{"$slice":2},"lines.$":1}`.
-    pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
+    pub fn of_json(json: Value<'_>) -> Result<Self> {
         check_count(json.members().count())?;
         let mut paths = Vec::new();
         let mut arrays = Vec::new();
         let mut named = Tree::default();
-        let top = ParseContext { has_text_ids: false, notations, ..ParseContext::query(json.model()) };
+        let top = ParseContext { has_text_ids: false, ..ParseContext::query(json.model()) };
 
         for (name, choice) in json.members() {
             match ArrayProjection::parse(&name, choice, &top)? {

@@ -242,8 +242,7 @@ impl Update {
 
     /// The update that replaces a document by the result of a pipeline.
     pub fn pipeline(pipeline: UpdatePipeline, model: ValueModel) -> Update {
-        let has_replicated_operators = !pipeline.has_strict_conversion;
-        Update { has_replicated_operators, ..Update::of(Form::Pipeline(pipeline), model) }
+        Update::of(Form::Pipeline(pipeline), model)
     }
 
     /// Whether it is a pipeline.

@@ -17,7 +17,7 @@ use crate::document::parsing::semantics::Semantics;
 use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value, private_keys};
-use crate::document::{ParseMode, ValueModel, json};
+use crate::document::{ValueModel, json};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -89,13 +89,13 @@ impl Update {
     ///
     /// # Errors
     /// `bad_request` with the position of the invalid part in the detail `at`.
-    pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
-        Update::parse_filtered(text, b"[]", mode)
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Update> {
+        Update::parse_filtered(text, b"[]", model)
     }
 
     /// Parses an update together with its `arrayFilters`, which are checked, compact JSON.
-    pub fn parse_filtered(text: &[u8], array_filters: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
-        Update::parse_at(text, array_filters, ParseContext::root(mode))
+    pub fn parse_filtered(text: &[u8], array_filters: &[u8], model: ValueModel) -> Result<Update> {
+        Update::parse_at(text, array_filters, ParseContext::root(model))
     }
 
     /// Like [`Update::parse_filtered`] inside `apply`, with the semantics of a feature level.

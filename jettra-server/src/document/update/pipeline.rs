@@ -3,8 +3,6 @@
 //! From [`feature::EXTENDED_MODIFY`] on, `apply` runs these stages. Their list, results and costs are replicated
 //! logic. Their errors are not: `apply` declines a pipeline that fails.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 
 use crate::document::budget::narrow::narrowed;
@@ -27,8 +25,6 @@ const MAX_STAGES: usize = 1_000;
 pub struct UpdatePipeline {
     /// Each stage with its position for errors.
     stages: Vec<(String, Stage)>,
-    /// Whether the result depends on the configuration of this node, so that `apply` must not run it.
-    pub(super) has_strict_conversion: bool,
     /// The value of `$$NOW`, if it has one.
     pub(super) now_ms: Option<u64>,
     semantics: Semantics,
@@ -76,9 +72,8 @@ impl UpdatePipeline {
         }
 
         let stages = places.into_iter().zip(stages).collect();
-        let has_strict_conversion = at.together.has_strict_conversion.load(Ordering::Relaxed);
         let now_ms = at.together.now_ms.get().copied();
-        Ok(UpdatePipeline { stages, has_strict_conversion, now_ms, semantics: at.semantics })
+        Ok(UpdatePipeline { stages, now_ms, semantics: at.semantics })
     }
 
     /// The document after all stages.

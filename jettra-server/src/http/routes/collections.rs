@@ -67,7 +67,7 @@ async fn tail(app: &Arc<App>, request: &Request) -> Result<Response> {
     let wait = Duration::from_millis(request.query.parsed("wait_ms", "a number of milliseconds")?.unwrap_or(0));
     let model = service.model(context, &namespace.0).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(spec.cost(), context.call.left()).await?;
-    let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, service.parse_mode(model)))?;
+    let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, model))?;
     // The last read needs a part of the request's time.
     let max_wait = if context.has_timeout { tail::MAX_WAIT.min(context.call.left() / 2) } else { tail::MAX_WAIT };
     let until = Instant::now() + wait.min(max_wait);

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use super::arguments::admit;
 use super::report_rows::{document, run_later_stages};
 use super::{idle, indexes};
+use crate::document::ValueModel;
 use crate::document::index::PRIMARY;
 use crate::document::value::compose::{ArrayWriter, ObjectWriter};
-use crate::document::{ParseMode, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail};
@@ -98,7 +98,7 @@ fn idle_connections(request: &Request<'_>, is_own: bool) -> Result<Vec<Bytes>> {
 }
 
 /// A pipeline that matches the fields of `currentOp` that are not options.
-fn filter_stage(fields: &Fields<'_>, mode: ParseMode) -> Result<Pipeline> {
+fn filter_stage(fields: &Fields<'_>) -> Result<Pipeline> {
     let mut filter = Vec::new();
     let mut object = ObjectWriter::new(&mut filter);
     for name in fields.names().skip(1).filter(|name| !GENERIC.contains(name) && !matches!(*name, "$all" | "$ownOps")) {
@@ -107,12 +107,12 @@ fn filter_stage(fields: &Fields<'_>, mode: ParseMode) -> Result<Pipeline> {
             .extend(fields.json(name, Target::query(ValueModel::Bson))?.unwrap_or_else(|| b"null".to_vec()));
     }
     object.end();
-    Pipeline::parse(&[br#"[{"$match":"#, &filter[..], b"}]"].concat(), mode)
+    Pipeline::parse(&[br#"[{"$match":"#, &filter[..], b"}]"].concat(), ValueModel::Bson)
 }
 
 pub async fn current_op(request: &Request<'_>) -> Result<Reply> {
     let (cost, _permit) = admit(request).await?;
-    let filter = cost.run(|| filter_stage(request.fields, request.service.parse_mode(ValueModel::Bson)))?;
+    let filter = cost.run(|| filter_stage(request.fields))?;
 
     let is_own = request.fields.is_set("$ownOps")?;
     let (mut rows, missing_nodes) = operations(request, is_own, false).await?;

@@ -202,8 +202,7 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
 
 /// The entries that pass the command's filter, as JSON.
 pub fn filtered(request: &Request<'_>, entries: impl Iterator<Item = impl ToString>) -> Result<Vec<String>> {
-    let mode = request.service.parse_mode(ValueModel::Bson);
-    let filter = Parser::new(mode, request.fields)?.filter(request.fields, "filter")?;
+    let filter = Parser::new(ValueModel::Bson, request.fields)?.filter(request.fields, "filter")?;
     let passing = |entry: String| filter.matches(entry.as_bytes()).map(|passes| passes.then_some(entry)).transpose();
     entries.map(|entry| entry.to_string()).filter_map(passing).collect()
 }

@@ -56,7 +56,6 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
         "required" => PreImage::Required,
         _ => return Err(Error::bad_request("fullDocumentBeforeChange must be off, whenAvailable or required")),
     };
-    let mode = request.service.parse_mode(ValueModel::Bson);
     let before_split = split_event::strip_stage(stages)?;
     let stages = before_split.as_deref().unwrap_or(stages);
     check_stages(stages)?;
@@ -80,7 +79,7 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
         pipeline_reads_images,
         col,
         db,
-        pipeline: ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, mode))?,
+        pipeline: ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?,
         full_document: match options.text("fullDocument")?.unwrap_or("default") {
             "default" => FullDocument::None,
             "updateLookup" => FullDocument::Lookup,

@@ -66,7 +66,7 @@ async fn run(request: &Request<'_>, command: &Fields<'_>, verbosity: Verbosity) 
     let indexes = indexes::list(request.service, &request.context, &namespace).await?.indexes;
     let hint = hinted_index(request, &namespace, fields).await;
     let hint = if is_lenient(&name) { hint.unwrap_or_default() } else { hint? };
-    let parser = Parser::new(request.service.parse_mode(request.model(&namespace.0).await), command)?;
+    let parser = Parser::new(request.model(&namespace.0).await, command)?;
     let (cost, _permit) = admit(request).await?;
     let statement = cost.run(|| parse(&name, &parser, &namespace.1, fields, hint))?;
 
@@ -137,7 +137,7 @@ fn parse(
         _ => command::parse_find_and_modify(parser, fields)?,
     };
     if let Some(change) = &modification.change {
-        change.editor(parser.mode())?;
+        change.editor(parser.model)?;
     }
     hint.steer(&mut modification);
     Ok(Operation::Modify { collection: collection.clone(), modification: Box::new(modification) })

@@ -14,8 +14,7 @@ use crate::service::budgets::parsing::ParseCost;
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.
 pub async fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {
-    let mode = request.service.parse_mode(ValueModel::Bson);
-    let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, mode))?;
+    let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
     let run = |budget: &Budget| run_on_documents(&pipeline, rows, budget.clone());
     let rows = request.service.evaluate(request.context.call.deadline, run).await?;
     Batch::whole(request.server, namespace, &rows, ValueModel::Bson)

@@ -81,8 +81,7 @@ pub async fn list(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) ->
     let namespace = request.namespace()?;
     let name = format!("{}.{}", namespace.0, namespace.1);
 
-    let mode = request.service.parse_mode(ValueModel::Bson);
-    let later = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, mode))?;
+    let later = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
     let is_counted = later.reads_field("vectors");
     let selector = selector(options)?;
 

@@ -20,8 +20,6 @@ pub async fn commit(request: &Request<'_>) -> Result<Reply> {
         Ok(committed) => {
             Ok(Reply { index: request.service.cluster.state()?.index_of(committed.rev), ..Reply::empty() })
         }
-        // With deferred checks, a duplicate would fail every attempt at its commit.
-        Err(error) if request.service.config.mongo_defer_unique_checks => Err(error),
         // The duplicate is newer than the snapshot. The next attempt sees it, and fails at the statement.
         Err(error) if Cause::of(&error) == Cause::DUPLICATE_KEY => Err(recast(&error, Cause::WRITE_CONFLICT)),
         Err(error) => Err(error),

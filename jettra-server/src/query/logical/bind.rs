@@ -3,6 +3,7 @@
 //! Filters and expressions therefore need no support for these variables. The substitution follows the grammar of each
 //! stage: it leaves literals, and the operands of filters, unchanged.
 
+use crate::document::ValueModel;
 use crate::document::expression::{Expression, is_variable};
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
@@ -11,7 +12,6 @@ use crate::document::parsing::context::ParseContext;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::value::compose::{ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
-use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
 /// The name and the value of a variable. `None` is a missing value.
@@ -238,7 +238,7 @@ impl Variables {
     ///
     /// # Errors
     /// `bad_request` for an invalid name or expression; `too_large`.
-    pub fn parse(definitions: Value<'_>, time: CommandTime, notations: Notations) -> Result<Variables> {
+    pub fn parse(definitions: Value<'_>, time: CommandTime) -> Result<Variables> {
         let model = definitions.model();
         let mut variables = Variables::built_in(time, model);
         let mut bytes = 0;
@@ -247,7 +247,7 @@ impl Variables {
 
         for (name, json) in definitions.members() {
             check_name(&name)?;
-            let at = at.get_or_insert_with(|| ParseContext::query(ParseMode { model, notations }).below("let"));
+            let at = at.get_or_insert_with(|| ParseContext::query(model).below("let"));
             let mut bound = json.to_vec();
             if json.windows(2).any(|bytes| bytes == b"$$") {
                 // Binding searches all earlier variables.

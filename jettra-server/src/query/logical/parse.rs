@@ -22,7 +22,7 @@ use super::unwind::Unwind;
 use super::vector_search;
 use super::view_level;
 use super::window::Window;
-use crate::document::ParseMode;
+use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, ParseContext, quoted};
 use crate::document::index::fault::IndexFault;
@@ -175,33 +175,32 @@ impl Pipeline {
     ///
     /// # Errors
     /// `bad_request` with the position in the detail `at`, such as `2.$group.total`.
-    pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Pipeline> {
-        Pipeline::parse_from(text, 0, mode.into())
+    pub fn parse(text: &[u8], model: ValueModel) -> Result<Pipeline> {
+        Pipeline::parse_from(text, 0, model)
     }
 
     /// Parses the stages from position `first` on, for a caller that handles the earlier ones itself.
     ///
     /// # Errors
     /// As [`Pipeline::parse`]. Places count from `first`.
-    pub fn parse_from(text: &[u8], first: usize, mode: ParseMode) -> Result<Pipeline> {
+    pub fn parse_from(text: &[u8], first: usize, model: ValueModel) -> Result<Pipeline> {
         private_keys::check(text)?;
-        Pipeline::parse_stored(text, first, mode)
+        Pipeline::parse_stored(text, first, model)
     }
 
     /// Like [`Pipeline::parse_from`], but accepts private keys.
-    fn parse_stored(text: &[u8], first: usize, mode: ParseMode) -> Result<Pipeline> {
+    fn parse_stored(text: &[u8], first: usize, model: ValueModel) -> Result<Pipeline> {
         if text.len() > MAX_BYTES {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
-        let json = json::compact_data(text, mode.model, Semantics::Latest)
+        let json = json::compact_data(text, model, Semantics::Latest)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        stages_from(mode.model.value(&json), first, &ParseContext::query(mode))
+        stages_from(model.value(&json), first, &ParseContext::query(model))
     }
 
     /// Parses the checked, compact stages of a view.
-    pub fn parse_view(json: &[u8], mode: ParseMode) -> Result<Pipeline> {
-        let model = mode.model;
-        let mut pipeline = Pipeline::parse_stored(json, 0, mode)?;
+    pub fn parse_view(json: &[u8], model: ValueModel) -> Result<Pipeline> {
+        let mut pipeline = Pipeline::parse_stored(json, 0, model)?;
         if pipeline.target.is_some() {
             return Err(CollectionFault::ViewStage.error("a view cannot contain $out or $merge"));
         }
@@ -218,14 +217,14 @@ impl Pipeline {
     }
 
     /// Parses the pipeline of an update, whose stages turn one document into another.
-    pub fn parse_update(text: &[u8], mode: ParseMode) -> Result<UpdatePipeline> {
-        let parsed = UpdatePipeline::parse(text, &ParseContext::query(mode));
+    pub fn parse_update(text: &[u8], model: ValueModel) -> Result<UpdatePipeline> {
+        let parsed = UpdatePipeline::parse(text, &ParseContext::query(model));
         if parsed.is_ok() {
             return parsed;
         }
 
         // Only the parser of all stages can tell an unknown stage from an unsupported one.
-        let pipeline = Pipeline::parse(text, mode)?;
+        let pipeline = Pipeline::parse(text, model)?;
         match pipeline.stages.iter().find(|stage| !matches!(stage.operator, Operator::Shape(_) | Operator::Replace(_)))
         {
             Some(stage) => {

@@ -13,7 +13,7 @@ use crate::document::projection::reshape::Shape;
 use crate::document::value::Kind;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::private_keys;
-use crate::document::{Collate, Collation, Filter, Notations, ParseMode, Value, ValueModel, json};
+use crate::document::{Collate, Collation, Filter, Value, ValueModel, json};
 use crate::error::Result;
 use crate::limits::PARSED_BYTES_PER_BYTE;
 
@@ -67,15 +67,12 @@ impl FindProjection {
     }
 
     /// Parses a JSON object or a comma-separated list of paths.
-    pub fn parse(text: Option<&str>, mode: impl Into<ParseMode>) -> Result<Self> {
-        let mode: ParseMode = mode.into();
-        let model = mode.model;
-
+    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
         let object = text.filter(|text| text.trim_start().starts_with('{'));
         match object.and_then(|text| json::compact(text.as_bytes(), model).ok()) {
-            Some(json) if is_computed(model.value(&json)) => Self::of_json(model.value(&json), mode.notations),
+            Some(json) if is_computed(model.value(&json)) => Self::of_json(model.value(&json)),
             _ => Ok(FindProjection {
-                form: Form::Paths(QueryProjection::parse(text, mode)?),
+                form: Form::Paths(QueryProjection::parse(text, model)?),
                 memory: PARSED_BYTES_PER_BYTE * text.map_or(0, str::len),
                 metadata: MetaSet::default(),
             }),
@@ -83,21 +80,21 @@ impl FindProjection {
     }
 
     /// Parses a JSON object.
-    pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
+    pub fn of_json(json: Value<'_>) -> Result<Self> {
         private_keys::check(&json)?;
         let memory = PARSED_BYTES_PER_BYTE * json.len();
         if !is_computed(json) {
             return Ok(FindProjection {
-                form: Form::Paths(QueryProjection::of_json(json, notations)?),
+                form: Form::Paths(QueryProjection::of_json(json)?),
                 memory,
                 metadata: MetaSet::default(),
             });
         }
-        let at = ParseContext::query(ParseMode { model: json.model(), notations }).below("$project");
+        let at = ParseContext::query(json.model()).below("$project");
         if json.members().any(|(_, choice)| choice.member("$meta").is_some()) {
             let [others, added] =
                 [false, true].map(|is_meta| members_where(json, |choice| choice.member("$meta").is_some() == is_meta));
-            let others = Box::new(Self::of_json(at.model.value(&others), notations)?);
+            let others = Box::new(Self::of_json(at.model.value(&others))?);
             let memory = memory.max(others.memory);
             *at.together.metadata.lock() = others.metadata;
             let form = Form::WithMetadata(others, Shape::add_fields(at.model.value(&added), &at)?);

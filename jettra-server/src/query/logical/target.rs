@@ -6,7 +6,7 @@ use crate::document::names::quote_truncated;
 use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collate, Collation, CollectionName, DatabaseName, ParseMode, sort};
+use crate::document::{Collate, Collation, CollectionName, DatabaseName, ValueModel, sort};
 use crate::error::{CollectionFault, Result};
 
 /// Where a pipeline writes.
@@ -51,8 +51,8 @@ pub struct MergeUpdate {
     variables: Vec<(String, Expression)>,
     /// The collation of the statement.
     pub collation: Collation,
-    /// The mode in which the bound stages are parsed.
-    pub mode: ParseMode,
+    /// The value model in which the bound stages are parsed.
+    pub model: ValueModel,
 }
 
 impl Collate for Merge {
@@ -136,7 +136,7 @@ fn when_matched(json: Value<'_>, at: &ParseContext) -> Result<WhenMatched> {
         return Ok(WhenMatched::Update(MergeUpdate {
             stages: stages.into(),
             variables,
-            mode: at.mode(),
+            model: at.model,
             collation: Collation::default(),
         }));
     }

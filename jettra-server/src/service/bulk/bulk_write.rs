@@ -252,7 +252,7 @@ impl Bulk {
                 parse_insert(service, limit, n, &json, generated_bytes)
             }),
             BulkOperation::Modify(modification) => {
-                Ok(Parsed::Modify(Box::new(UpdateSpec::new(service.parse_mode(self.model), *modification))))
+                Ok(Parsed::Modify(Box::new(UpdateSpec::new(self.model, *modification))))
             }
         };
         let mut pending =

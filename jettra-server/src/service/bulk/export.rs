@@ -42,7 +42,7 @@ pub async fn export(
 ) -> Result<Export> {
     let fields = spec.fields.clone();
     let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
-    let (scan, mut projection) = FindSpec { limit: Some(0), ..spec }.parse(&col, service.parse_mode(model))?;
+    let (scan, mut projection) = FindSpec { limit: Some(0), ..spec }.parse(&col, model)?;
     let mut table = table_writer(format, csv, fields.as_deref().filter(|_| projection.is_plain()), model)?;
     // Named columns are looked up in the stored document, because a projection drops positions in arrays.
     if table.as_ref().is_some_and(TableWriter::has_given_columns) {

@@ -55,11 +55,11 @@ pub(super) async fn execute(
             (WriteSummary::Inserted { ids, rev: written.rev, index }, rows.map(|rows| Returned { rows, index }))
         }
         Operation::Modify { collection, modification } => {
-            let spec = UpdateSpec { returning, ..UpdateSpec::new(service.parse_mode(model), *modification) };
+            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, *modification) };
             update(service, context, (db, collection), spec).await?
         }
         Operation::FindAndModify { collection, modification, image, fields } => {
-            let spec = UpdateSpec::new(service.parse_mode(model), *modification);
+            let spec = UpdateSpec::new(model, *modification);
             let result =
                 update_many::find_and_modify(service, context, (db, collection), spec, (image, &fields)).await?;
             return Ok(Outcome::Modified(result));

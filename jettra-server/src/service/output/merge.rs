@@ -51,7 +51,7 @@ impl Attempt<'_> {
     pub fn run(mut self, mut rows: Items<Bytes>) -> Result<()> {
         let model = self.writer.model;
         if let WhenMatched::Update(update) = &self.merge.when_matched {
-            Pipeline::parse_update(&update.bound(model.value(b"null"))?, update.mode)?;
+            Pipeline::parse_update(&update.bound(model.value(b"null"))?, update.model)?;
         }
 
         let mut pending = Vec::new();

@@ -162,7 +162,7 @@ impl Batch<'_> {
             WhenMatched::Replace => Bytes::copy_from_slice(&result),
             WhenMatched::KeepExisting => old.clone(),
             WhenMatched::Update(update) => {
-                let mut stages = Pipeline::parse_update(&update.bound(result)?, update.mode)?;
+                let mut stages = Pipeline::parse_update(&update.bound(result)?, update.model)?;
                 stages.collate(&update.collation);
                 stages.transform(old.clone())?
             }

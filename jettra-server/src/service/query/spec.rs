@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::{Collation, CollectionName, Filter, ParseMode, Sort};
+use crate::document::{Collation, CollectionName, Filter, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::{FindProjection, IndexChoice, Scan};
@@ -50,10 +50,10 @@ impl FindSpec {
         ParseCost::of_json([&self.filter, &self.sort, &self.fields].into_iter().flatten())
     }
 
-    pub fn parse(self, collection: &CollectionName, mode: ParseMode) -> Result<(Scan, FindProjection)> {
-        let fields = FindProjection::parse(self.fields.as_deref(), mode)?;
-        let filter = parse_filter(self.filter.as_deref(), mode)?;
-        let sort = filter.order(Sort::parse(self.sort.as_deref().unwrap_or_default(), mode.model)?)?;
+    pub fn parse(self, collection: &CollectionName, model: ValueModel) -> Result<(Scan, FindProjection)> {
+        let fields = FindProjection::parse(self.fields.as_deref(), model)?;
+        let filter = parse_filter(self.filter.as_deref(), model)?;
+        let sort = filter.order(Sort::parse(self.sort.as_deref().unwrap_or_default(), model)?)?;
         let limit = usize::try_from(self.limit.unwrap_or(DEFAULT_LIMIT)).ok().filter(|limit| *limit > 0);
         let after = self.after.map(|text| Cursor::parse(&text, &filter, &sort)).transpose()?;
         let (offset, hint) = (self.offset.unwrap_or(0), self.hint.map(IndexChoice::Name));
@@ -62,6 +62,6 @@ impl FindSpec {
     }
 }
 
-pub fn parse_filter(json: Option<&str>, mode: ParseMode) -> Result<Filter> {
-    json.map_or(Ok(Filter::all(mode.model)), |json| Filter::parse(json.as_bytes(), mode))
+pub fn parse_filter(json: Option<&str>, model: ValueModel) -> Result<Filter> {
+    json.map_or(Ok(Filter::all(model)), |json| Filter::parse(json.as_bytes(), model))
 }

@@ -14,7 +14,7 @@ use super::rows::{QueryResult, ReadPosition};
 use super::sources;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::vector::Scoring;
-use crate::document::{CollectionName, DatabaseName, Notations, ValueModel};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::exec::Executor;
@@ -281,7 +281,6 @@ impl<'a> Admitted<'a> {
             session,
             model,
             grant: Grant::of(&context.principal),
-            notations: service.notations(),
             scoring: if service.config.mongo_vector_scores { Scoring::MongoDb } else { Scoring::Native },
             operation,
             quota,
@@ -469,7 +468,6 @@ struct Opener {
     model: Option<ValueModel>,
     grant: Grant,
     reporter: Option<Arc<Reporter>>,
-    notations: Notations,
     scoring: Scoring,
     operation: Arc<Tracked>,
     quota: QuotaPermit,
@@ -500,7 +498,7 @@ impl Opener {
         self.grant.check(&self.state)?;
 
         let database = self.database(&pin, model)?.with_reporter(self.reporter.clone());
-        let database = Arc::new(database.with_notations(self.notations).with_scoring(self.scoring));
+        let database = Arc::new(database.with_scoring(self.scoring));
         Ok(View { executor: database.executor(budget), database, pin, operation: self.operation.clone() })
     }
 

@@ -78,16 +78,11 @@ impl EvidenceCache {
 mod tests {
     use super::*;
     use crate::dialect::{self, Catalog, Environment};
-    use crate::document::{Notations, ValueModel};
+    use crate::document::ValueModel;
 
     #[test]
     fn steady_writes_cause_a_limited_number_of_samples() {
-        let environment = Environment {
-            now_ms: 0,
-            model: ValueModel::Json,
-            has_exact_arithmetic: false,
-            notations: Notations::Common,
-        };
+        let environment = Environment { now_ms: 0, model: ValueModel::Json };
         let parsed = dialect::parse_in("SELECT a FROM c", &[], environment, Catalog::default()).unwrap();
         let probe = parsed.references.probes().next().unwrap();
         let cache = EvidenceCache::default();

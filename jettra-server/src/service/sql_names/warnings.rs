@@ -251,13 +251,12 @@ impl NameCheck<'_> {
         let memory = self.service.query_memory.clone();
         let db = self.db.clone();
         let model = self.model;
-        let notations = self.service.notations();
 
         let sampled = self.service.blocking(move || {
             let pin = snapshot.unwrap_or_else(|| state.pin());
             let version = version_of(&state, &db, &name, &pin);
             let model = state.value_model_at(&db, &pin).unwrap_or(model);
-            let database = Arc::new(Database::at(state, db, pin, model).with_notations(notations));
+            let database = Arc::new(Database::at(state, db, pin, model));
             if database.is_view(name.as_str()) {
                 sample::of_view(&database, name.as_str(), &memory, &mut findings);
             } else {

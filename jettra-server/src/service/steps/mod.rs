@@ -149,7 +149,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
         may_sample,
         strictness,
     };
-    let spec = UpdateSpec::new(service.parse_mode(model), modification);
+    let spec = UpdateSpec::new(model, modification);
     let checked = check.around(update_check::run(service, context, namespace, spec).boxed()).await;
     let ((), warnings) = checked.map_err(|error| name_document(name_time_limit(error, settings.time_limit), model))?;
 
@@ -205,7 +205,7 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
         return Err(not_resumable(Error::conflict(message)));
     }
 
-    let spec = UpdateSpec::new(service.parse_mode(model), modification);
+    let spec = UpdateSpec::new(model, modification);
     let mut parts = Parts::new(service, namespace, spec, token.size)?;
     if let Some(after) = &token.after {
         parts.continue_at(after)?;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::dialect::{Change, Modification, Returning};
 use crate::document::update::Update;
-use crate::document::{Collate, Collation, Notations, ParseMode, ValueModel};
+use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::FindProjection;
@@ -92,8 +92,6 @@ pub(in crate::service) struct PendingPart {
 pub struct UpdateSpec {
     /// The value model in which it was parsed.
     pub(in crate::service) model: ValueModel,
-    /// The notations for the views that its subqueries read.
-    pub(in crate::service) notations: Notations,
     pub(in crate::service) modification: Modification,
     /// The parsed change. Its error is reported only after the checks of access and of earlier attempts.
     pub(in crate::service) editor: Option<Result<Arc<Update>>>,
@@ -113,17 +111,15 @@ pub struct UpdateSpec {
 }
 
 impl UpdateSpec {
-    pub fn new(mode: impl Into<ParseMode>, modification: Modification) -> Self {
-        let mode: ParseMode = mode.into();
-        let parse = |change: &Change| ParseCost::of_change(change).run(|| change.editor(mode).map(Arc::new));
+    pub fn new(model: ValueModel, modification: Modification) -> Self {
+        let parse = |change: &Change| ParseCost::of_change(change).run(|| change.editor(model).map(Arc::new));
         UpdateSpec {
-            model: mode.model,
-            notations: mode.notations,
+            model,
             editor: modification.change.as_ref().map(parse),
             modification,
             returning: None,
             image: None,
-            fields: FindProjection::whole(mode.model),
+            fields: FindProjection::whole(model),
             part: None,
             may_slice: false,
             after: None,

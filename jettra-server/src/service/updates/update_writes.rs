@@ -121,7 +121,7 @@ impl UpdateSpec {
         let is_densely_indexed = source.indexes().iter().any(|index| is_dense(&index.definition));
         let part = self.part.map(|part| if is_densely_indexed { part.within(DENSELY_INDEXED_BYTES) } else { part });
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
-        let database = Arc::new(database.with_notations(self.notations));
+        let database = Arc::new(database);
         let executor = database.executor(budget.clone());
         let mut guard = self.modification.condition.guard.clone();
         let mut survey = self.modification.condition.guard.types.survey();

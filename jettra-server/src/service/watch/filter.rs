@@ -4,7 +4,7 @@ use jettra_client::wire::ErrorCode;
 
 use crate::document::filter::ParseContext;
 use crate::document::value::private_keys;
-use crate::document::{Filter, Notations, ValueModel};
+use crate::document::{Filter, ValueModel};
 use crate::error::Result;
 
 /// A filter in both value models. A stream follows a database's name, and a database of the other model may take that name.
@@ -15,12 +15,11 @@ pub(super) struct WatchFilter {
 
 impl WatchFilter {
     /// Parses a filter that must be valid in `model`.
-    pub fn parse(text: &str, model: ValueModel, notations: Notations) -> Result<WatchFilter> {
+    pub fn parse(text: &str, model: ValueModel) -> Result<WatchFilter> {
         private_keys::check(text.as_bytes())?;
 
         // The feed evaluates the filters of all watchers, outside the memory pool, so they have the smaller limits.
-        let place =
-            |model: ValueModel| ParseContext { has_text_ids: model.is_json(), notations, ..ParseContext::root(model) };
+        let place = |model: ValueModel| ParseContext { has_text_ids: model.is_json(), ..ParseContext::root(model) };
         let parse = |other: ValueModel| match Filter::parse_in_context(text.as_bytes(), &place(other)) {
             Err(error) if other == model => Err(error),
             parsed => Ok(parsed.ok()),
@@ -29,9 +28,8 @@ impl WatchFilter {
     }
 
     /// Parses a filter that must be valid in at least one model.
-    pub fn parse_in_either_model(text: &str, notations: Notations) -> Result<WatchFilter> {
-        WatchFilter::parse(text, ValueModel::Json, notations)
-            .or_else(|_| WatchFilter::parse(text, ValueModel::Bson, notations))
+    pub fn parse_in_either_model(text: &str) -> Result<WatchFilter> {
+        WatchFilter::parse(text, ValueModel::Json).or_else(|_| WatchFilter::parse(text, ValueModel::Bson))
     }
 
     /// Whether a document matches. It does not if the filter is invalid in its model, or has no value for it.

@@ -98,9 +98,9 @@ impl Watches {
         let filter = match (&spec.filter, &spec.db) {
             (Some(text), Some(db)) => {
                 let model = service.model(context, db).await.unwrap_or(ValueModel::Json);
-                Some(WatchFilter::parse(text, model, service.notations())?)
+                Some(WatchFilter::parse(text, model)?)
             }
-            (Some(text), None) => Some(WatchFilter::parse_in_either_model(text, service.notations())?),
+            (Some(text), None) => Some(WatchFilter::parse_in_either_model(text)?),
             (None, _) => None,
         };
 

@@ -68,15 +68,11 @@ async fn check_values(node: &Node, db: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn functions_and_aggregates_have_their_values_with_either_arithmetic() {
+async fn functions_and_aggregates_have_their_values_in_either_model() {
     let (node, _) = start().await;
     for db in DATABASES {
         check_values(&node, db).await;
     }
-
-    let exact = Node::standalone(json!({ "SqlExactArithmetic": true })).await;
-    exact.post("/api/dbs", json!({ "name": "exact", "model": "bson" })).await.ok();
-    check_values(&exact, "exact").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

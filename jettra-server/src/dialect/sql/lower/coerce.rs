@@ -145,10 +145,6 @@ fn text_constant(operand: &Typed, model: ValueModel) -> Option<Value<'_>> {
 /// A write has plain arithmetic, which `apply` can evaluate, until a comparison shows that it is about times.
 fn allow_times(scalar: &mut Scalar) {
     let Scalar::Call(function, _) = scalar else { return };
-    let function = match function {
-        Function::Exact { function, .. } => &mut **function,
-        other => other,
-    };
     if let Function::Arithmetic(operators) = function {
         *function = Function::DateArithmetic(std::mem::take(operators));
     }

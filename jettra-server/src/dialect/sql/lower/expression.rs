@@ -19,8 +19,6 @@ const WHOLE_FIELDS: [&str; 6] = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECO
 pub(in crate::dialect::sql) struct Mode {
     /// Whether `apply` may evaluate the expression. It knows only plain arithmetic.
     pub may_be_replicated: bool,
-    /// Whether the value is stored, and so keeps the type of an int64 or decimal128 operand.
-    pub is_stored: bool,
 }
 
 pub(in crate::dialect::sql) struct Lowering<'l, 'a> {
@@ -57,14 +55,14 @@ impl<'l, 'a> Lowering<'l, 'a> {
             }
             Kind::Call(function) => self.call(function, operands, data_type)?,
             Kind::Arithmetic(operators) if self.mode.may_be_replicated && !data_type.is_temporal() => {
-                self.exact(Function::Arithmetic(operators), scalars(operands))
+                Scalar::Call(Function::Arithmetic(operators), scalars(operands))
             }
-            Kind::Arithmetic(operators) => self.exact(Function::DateArithmetic(operators), scalars(operands)),
+            Kind::Arithmetic(operators) => Scalar::Call(Function::DateArithmetic(operators), scalars(operands)),
             Kind::Negation if data_type.is_temporal() => {
                 let factors = vec![operands.remove(0).scalar, Scalar::literal(b"-1".to_vec())];
-                self.exact(Function::DateArithmetic(vec![Operator::Multiply]), factors)
+                Scalar::Call(Function::DateArithmetic(vec![Operator::Multiply]), factors)
             }
-            Kind::Negation => self.exact(Function::Negated, scalars(operands)),
+            Kind::Negation => Scalar::Call(Function::Negated, scalars(operands)),
             Kind::Extract(field) => extract(&field, operands.remove(0))?,
             Kind::TypedConstant(to) => self.typed_constant(to, operands.remove(0).scalar, data_type)?,
             Kind::Aggregate(call) => self.collected.add_aggregate(call, operands, input)?,
@@ -137,7 +135,7 @@ impl<'l, 'a> Lowering<'l, 'a> {
                 let keyed = operands.into_iter().map(|operand| operand.scalar.converted(Conversion::Keyed));
                 Ok(Scalar::Call(function, keyed.collect()).converted(Conversion::Unkeyed))
             }
-            _ => Ok(self.exact(function, scalars(operands))),
+            _ => Ok(Scalar::Call(function, scalars(operands))),
         }
     }
 
@@ -170,14 +168,6 @@ impl<'l, 'a> Lowering<'l, 'a> {
         let sides = coerce::apply(operands, Purpose::Equality, self.input)?;
         let is_equal = Scalar::Test(Test::Compare(Relation::Equal), sides);
         Ok(Scalar::Call(Function::Case, vec![is_equal, Scalar::Literal(None), value]))
-    }
-
-    /// A call, with exact decimals if the configuration asks for them.
-    fn exact(&self, function: Function, operands: Vec<Scalar>) -> Scalar {
-        if !self.input.is_exact() || !function.is_numeric() {
-            return Scalar::Call(function, operands);
-        }
-        Scalar::Call(Function::Exact { function: Box::new(function), keeps_types: self.mode.is_stored }, operands)
     }
 
     /// The conversion runs now, so that an invalid constant fails even without rows.

@@ -96,14 +96,14 @@ impl<'b, 'a> Builder<'b, 'a> {
     }
 
     /// Runs the other passes.
-    pub fn finish(&mut self, term: Term, clause: Clause) -> Result<Typed> {
-        let mode = Mode { may_be_replicated: self.is_modification, is_stored: clause == Clause::Set };
+    pub fn finish(&mut self, term: Term) -> Result<Typed> {
+        let mode = Mode { may_be_replicated: self.is_modification };
         compile::finish(term, mode, self.context, &mut self.collected)
     }
 
     pub fn expression(&mut self, expression: &Expr, clause: Clause) -> Result<Typed> {
         let term = self.walker(clause).expression(expression)?;
-        self.finish(term, clause)
+        self.finish(term)
     }
 
     /// The subqueries in the expressions so far.

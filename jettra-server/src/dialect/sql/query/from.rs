@@ -123,7 +123,7 @@ impl Builder<'_, '_> {
             "only UNNEST and GENERATE_SERIES return rows",
         )])?;
         let array = self.walker(Clause::On).array_of(&upper, arguments)?;
-        let array = self.finish(array, Clause::On)?;
+        let array = self.finish(array)?;
 
         let name = upper.to_ascii_lowercase();
         let mut columns =

@@ -122,7 +122,7 @@ impl Builder<'_, '_> {
 
             let place = self.input.place();
             let sides = vec![Term::value(left.clone(), place), Term::value(right.clone(), place)];
-            let mut of_sides = |kind| self.finish(Term::operation(kind, sides.clone(), place), Clause::On);
+            let mut of_sides = |kind| self.finish(Term::operation(kind, sides.clone(), place));
             equalities.push(of_sides(Kind::Test(Test::Compare(Relation::Equal)))?.scalar);
             let value = match preserved {
                 Preserved::Neither | Preserved::Left => left,

@@ -53,7 +53,7 @@ impl Builder<'_, '_> {
         let mut order = Vec::new();
         for item in items {
             let (term, direction) = self.walker(Clause::OrderBy).order_item(item, column_or_expression)?;
-            let value = self.key(term, Clause::OrderBy)?;
+            let value = self.key(term)?;
             order.push((value.scalar.clone(), Order::new(coerce::sort_key(value, self.input.model()), direction)));
         }
         Ok(order)
@@ -177,7 +177,7 @@ impl Builder<'_, '_> {
 
     pub(super) fn group_key(&mut self, expression: &Expr) -> Result<Typed> {
         let term = column_or_expression(&mut self.walker(Clause::GroupBy), expression)?;
-        let key = self.key(term, Clause::GroupBy)?;
+        let key = self.key(term)?;
         if key.scalar.has(&|part| matches!(part, Scalar::Whole(_))) {
             return Err(self.input.error("an aggregate is not allowed in GROUP BY"));
         }
@@ -185,8 +185,8 @@ impl Builder<'_, '_> {
     }
 
     /// An item of `GROUP BY` or `ORDER BY`.
-    fn key(&mut self, term: Term, clause: Clause) -> Result<Typed> {
-        let key = self.finish(term, clause)?;
+    fn key(&mut self, term: Term) -> Result<Typed> {
+        let key = self.finish(term)?;
         if !key.scalar.reads_row()
             && self.context.names.columns().iter().all(|column| column.value.scalar != key.scalar)
         {

@@ -52,9 +52,7 @@ impl Walker<'_, '_> {
     ) -> Result<(AggregateCall, Vec<Term>)> {
         let name = function.name;
         let (form, mut operands) = match function.value {
-            Form::Value(summary) => {
-                (AggregateForm::Value(self.exact_summary(summary)), vec![self.only_argument(name, call)?])
-            }
+            Form::Value(summary) => (AggregateForm::Value(summary), vec![self.only_argument(name, call)?]),
             Form::Boolean(summary) => (AggregateForm::Boolean(summary), vec![self.only_argument(name, call)?]),
             Form::Percentile { is_continuous } => self.percentile(name, is_continuous, call)?,
             Form::Array | Form::Text => self.listing(name, function.value == Form::Text, call)?,
@@ -62,14 +60,6 @@ impl Walker<'_, '_> {
 
         operands.extend(self.expressions(call.filter)?);
         Ok((AggregateCall { name, form, is_distinct: call.is_distinct(), has_filter: call.filter.is_some() }, operands))
-    }
-
-    fn exact_summary(&self, summary: Summary) -> Summary {
-        match summary {
-            Summary::Sum if self.input.is_exact() => Summary::ExactSum,
-            Summary::Average if self.input.is_exact() => Summary::ExactAverage,
-            other => other,
-        }
     }
 
     fn only_argument(&mut self, name: &str, call: CallArguments<'_>) -> Result<Term> {

@@ -9,7 +9,6 @@ use crate::dialect::sql::names::{Meaning, Site};
 use crate::dialect::sql::term::{Kind, Term};
 use crate::dialect::text::SourcePosition;
 use crate::document::expression::sql::numbers;
-use crate::document::extended::Typed;
 use crate::error::{Error, Result};
 
 impl Walker<'_, '_> {
@@ -124,9 +123,7 @@ impl Walker<'_, '_> {
     }
 
     fn number(&self, digits: &str) -> Result<Scalar> {
-        // An exact literal stays as written, unless it is beyond the range of an int64 or a double.
-        let written = numbers::json_number(digits).filter(|json| self.input.is_exact() && Typed::parse(json).is_some());
-        let json = written.or_else(|| numbers::literal(digits, self.input.model()));
+        let json = numbers::literal(digits, self.input.model());
         json.map(Scalar::literal).ok_or_else(|| self.input.error(format!("invalid number: {digits}")))
     }
 

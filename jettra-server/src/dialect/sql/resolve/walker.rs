@@ -85,7 +85,7 @@ impl<'w, 'a> Walker<'w, 'a> {
     /// The value of an expression that may not read a row.
     pub fn constant(&mut self, expression: &Expr) -> Result<Scalar> {
         let term = self.in_clause(Clause::Constant, |walker| walker.expression(expression))?;
-        let mode = Mode { may_be_replicated: false, is_stored: true };
+        let mode = Mode { may_be_replicated: false };
         let value = compile::finish(term, mode, self.context, &mut Collected::default())?;
         self.input.fold(value.scalar)
     }

@@ -95,7 +95,7 @@ pub(crate) fn is_interval_text(value: Value<'_>) -> bool {
     value.kind() == Kind::String && Interval::of(value).is_some()
 }
 
-pub(super) fn has_times(args: &Operands<'_>) -> bool {
+fn has_times(args: &Operands<'_>) -> bool {
     (0..args.values.len()).any(|n| is_time(args.value(n)) || is_interval_text(args.value(n)))
 }
 

@@ -50,7 +50,7 @@ use super::{Call, Coercion, Evaluated, Expression, Node, Prepared};
 use crate::document::parsing::semantics::Semantics;
 use crate::document::parsing::table::Entry;
 use crate::document::path::Path;
-use crate::document::{Collation, Notations, Value, ValueModel};
+use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use operands::Strict;
@@ -96,7 +96,7 @@ pub(crate) enum Parameter {
     Relation(Relation),
     Constants(Constants),
     Like(Like),
-    Exact(Box<exact::Exact>),
+    Exact(exact::Exact),
     Cast {
         to: Type,
         is_lenient: bool,
@@ -133,7 +133,6 @@ impl Term {
             coercion: Coercion::None,
             // `apply` runs some SQL operators, and no later level has changed one.
             semantics: Semantics::Level(feature::SQL_MODIFY),
-            notations: Notations::Common,
         })))
     }
 

@@ -146,7 +146,7 @@ fn encode(node: &Node, depth: usize, model: ValueModel) -> Option<Json> {
             values.chain(constants.has_null.then_some(Some("null"))).collect::<Option<_>>()?
         }
         Parameter::Exact(exact) => {
-            let symbols: Vec<&str> = exact.replicated_operators()?.iter().map(|operator| operator.symbol()).collect();
+            let symbols: Vec<&str> = exact.operators().iter().map(|operator| operator.symbol()).collect();
             let call = form(if symbols.is_empty() { "NEGATE" } else { "ARITHMETIC" }, symbols)?;
             return Some(json!(["exact", call]));
         }
@@ -184,11 +184,7 @@ fn decode(form: &Json, depth: usize, model: ValueModel) -> Option<Term> {
         (_, []) => Parameter::None,
     };
     let operands = operands.iter().map(|operand| decode(operand, depth - 1, model)).collect::<Option<_>>()?;
-    Some(if is_exact {
-        Term::exact(definition, parameter, operands, true)
-    } else {
-        Term::call(definition, parameter, operands)
-    })
+    Some(if is_exact { Term::exact(parameter, operands) } else { Term::call(definition, parameter, operands) })
 }
 
 /// The steps of a node, without regard to short-circuiting.
@@ -215,9 +211,7 @@ impl Cost {
         let (passes, fixed) = match call.parameter() {
             Parameter::Arithmetic(operators) => (1, remainder_steps(operators)),
             // It converts its operands, and may compute in both models.
-            Parameter::Exact(exact) => {
-                (3, 2 * (count * OPERAND_STEPS + exact.replicated_operators().map_or(0, remainder_steps)))
-            }
+            Parameter::Exact(exact) => (3, 2 * (count * OPERAND_STEPS + remainder_steps(exact.operators()))),
             Parameter::Constants(Constants { values, .. }) => (
                 count + u64::from(usize::BITS - values.len().leading_zeros()),
                 values.iter().map(|value| reading(Shape::of(value))).sum(),

@@ -180,10 +180,6 @@ pub enum Summary {
     Count,
     Sum,
     Average,
-    /// The sum as an exact decimal, in either value model.
-    ExactSum,
-    /// The mean of such a sum.
-    ExactAverage,
     Least,
     Greatest,
     /// The array of all values.
@@ -204,8 +200,8 @@ impl Summary {
     pub fn name(self) -> &'static str {
         match self {
             Summary::Count => "COUNT",
-            Summary::Sum | Summary::ExactSum => "SUM",
-            Summary::Average | Summary::ExactAverage => "AVG",
+            Summary::Sum => "SUM",
+            Summary::Average => "AVG",
             Summary::Least => "MIN",
             Summary::Greatest => "MAX",
             Summary::Array => "ARRAY_AGG",
@@ -337,8 +333,6 @@ impl Accumulator {
             Summary::Count => |_| State::Count(0),
             Summary::Sum => |model| State::Sum(Sum::new(model)),
             Summary::Average => |model| State::Average(Sum::new(model)),
-            Summary::ExactSum => |_| State::Sum(Sum::new(ValueModel::Json)),
-            Summary::ExactAverage => |_| State::Average(Sum::new(ValueModel::Json)),
             Summary::Least => |_| State::One(Choice::Least, None),
             Summary::Greatest => |_| State::One(Choice::Greatest, None),
             Summary::Array => |_| State::All(Vec::new()),
