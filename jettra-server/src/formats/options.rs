@@ -14,17 +14,6 @@ const CSV_ONLY: [&str; 12] =
 /// Every cell is compared with each value of `null`.
 const MAX_NULLS: usize = 32;
 
-/// The defaults with `detect=false`, which reads a file as release 0.1.0 did.
-const WITHOUT_DETECTION: [(&str, &str); 7] = [
-    ("delimiter", "comma"),
-    ("decimal", "point"),
-    ("header", "1"),
-    ("nest", "true"),
-    ("trim", "false"),
-    ("typed", "false"),
-    ("raw", "true"),
-];
-
 /// The position of the column names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Header {
@@ -67,8 +56,6 @@ pub struct ImportOptions {
     pub(super) typed: Option<bool>,
     /// Whether escaped formulas keep their apostrophe.
     pub(super) raw: bool,
-    /// If false, every row is a document, and a column without a declared type is [`Type::Any`].
-    pub(super) detect: bool,
 }
 
 impl ImportOptions {
@@ -90,11 +77,13 @@ impl ImportOptions {
             return Err(Error::bad_request("records: this parameter does not apply to format=csv"));
         }
 
-        let detect =
-            parsed("detect", given("detect"), "true or false", |value| value.parse::<bool>().ok())?.unwrap_or(true);
-        let defaults: &[(&str, &'p str)] = if detect { &[] } else { &WITHOUT_DETECTION };
-        let given = |name: &str| given(name).or_else(|| Some(defaults.iter().find(|(known, _)| *known == name)?.1));
         let flag = |name: &'static str| parsed(name, given(name), "true or false", |value| value.parse().ok());
+        if flag("detect")? == Some(false) {
+            return Err(Error::bad_request(
+                "detect=false no longer exists: remove it, and set what must not be detected with delimiter=, decimal=, \
+                 header= or types=",
+            ));
+        }
         if flag("arrays")? == Some(true) && flag("nest")? == Some(false) {
             return Err(Error::bad_request("arrays=true contradicts nest=false: remove one of them"));
         }
@@ -130,7 +119,6 @@ impl ImportOptions {
             trim: flag("trim")?,
             typed: flag("typed")?,
             raw: flag("raw")?.unwrap_or(false),
-            detect,
         })
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct Names {
 
 impl Names {
     pub fn parse(header: &Record, options: &ImportOptions, model: ValueModel) -> Result<Names> {
-        if header.has_stray_quote && options.detect {
+        if header.has_stray_quote {
             return Err(Error::bad_request(format!("line {}: {STRAY_QUOTE}", header.line)));
         }
         if !header.is_text {

@@ -46,7 +46,7 @@ pub(super) fn detect(text: &Text<'_>, options: &ImportOptions, warnings: &mut Ve
     if options.header.is_none() && (is_object || is_array_of_objects(prefix)) {
         return Err(Error::bad_request("the file looks like JSON: use format=json, or header=1 if it is CSV"));
     }
-    let declared = declared_delimiter(prefix).filter(|_| options.detect);
+    let declared = declared_delimiter(prefix);
     let first_line = match options.header {
         Some(Header::Line(line)) => line,
         _ => 1,

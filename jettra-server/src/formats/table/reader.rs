@@ -68,7 +68,7 @@ enum IdSource {
 struct Rows<'r> {
     records: Records<'r>,
     first_line: u64,
-    /// In a typed file, and without detection, a row of empty cells is an empty document.
+    /// In a typed file, a row of empty cells is an empty document.
     keeps_empty: bool,
     empty: u64,
 }
@@ -120,7 +120,6 @@ pub(in crate::formats) struct TableReader<'r> {
     min_width: usize,
     /// The number of imported rows that omit named columns, and the line of the first.
     short_rows: Option<(u64, u64)>,
-    checks_quotes: bool,
     id_source: IdSource,
     /// The line of the latest row, if that row looks like a sum.
     total_line: Option<u64>,
@@ -133,11 +132,11 @@ impl<'r> TableReader<'r> {
         let is_one_line = !text.prefix().iter().any(|byte| matches!(byte, b'\r' | b'\n'));
         let Layout { delimiter, first_line, has_header } = layout::detect(&text, options, &mut warnings)?;
         let mut rows =
-            Rows { records: Records::new(text, delimiter, limits), first_line, keeps_empty: !options.detect, empty: 0 };
+            Rows { records: Records::new(text, delimiter, limits), first_line, keeps_empty: false, empty: 0 };
         let header = if has_header { rows.next_row()? } else { None };
         let mut names =
             header.as_ref().map(|header| Names::parse(header, options, model)).transpose()?.unwrap_or_default();
-        rows.keeps_empty |= names.is_typed;
+        rows.keeps_empty = names.is_typed;
         let sample = rows.sample();
         if sample.is_empty() && is_one_line {
             warnings
@@ -158,14 +157,14 @@ impl<'r> TableReader<'r> {
         let unnamed: Vec<usize> = (0..names.names.len()).filter(is_unnamed).collect();
         let full_width = (0..names.names.len()).rfind(|index| !is_unnamed(index)).map_or(0, |last| last + 1);
         // A row without any delimiter is more likely a note, or has another delimiter.
-        let min_width = if options.detect && !names.is_typed { full_width.min(2) } else { full_width };
+        let min_width = if names.is_typed { full_width } else { full_width.min(2) };
         let is_usable = |row: &&Record| row.is_text && (min_width..=names.names.len()).contains(&row.width());
         let usable: Vec<&Record> = sample.iter().flatten().filter(is_usable).collect();
         let Inferred { columns, decimal } =
             choose_types(&mut names, (&usable, &cells), (options, delimiter), &mut warnings, model)?;
         // In a file of mongoexport, every dot separates fields.
         let nest = options.nest.or(columns.iter().any(|column| column.has_literals).then_some(true));
-        let fields = header::fields(&names, nest, options.arrays.unwrap_or(options.detect))?;
+        let fields = header::fields(&names, nest, options.arrays.unwrap_or(true))?;
         if options.arrays.is_none() {
             warnings.extend(header::array_warning(&names, &fields));
         }
@@ -190,7 +189,6 @@ impl<'r> TableReader<'r> {
             full_width,
             min_width,
             short_rows: None,
-            checks_quotes: options.detect,
             id_source,
             total_line: None,
             warnings,
@@ -229,7 +227,7 @@ impl<'r> TableReader<'r> {
         if !row.is_text {
             return Err(NOT_TEXT.to_owned());
         }
-        if row.has_stray_quote && self.checks_quotes {
+        if row.has_stray_quote {
             return Err(STRAY_QUOTE.to_owned());
         }
         let (width, expected) = (row.width(), self.columns.len());
@@ -328,15 +326,14 @@ fn choose_types(
     warnings: &mut Vec<String>,
     model: ValueModel,
 ) -> Result<Inferred> {
-    let is_detected: Vec<bool> = names.types.iter().map(|kind| options.detect && kind.is_none()).collect();
+    let is_detected: Vec<bool> = names.types.iter().map(Option::is_none).collect();
     let cells = |index: usize| sample.iter().map(move |row| reader.read(row, index));
     let is_object_id = |cell: &str| literal::object_id(cell).is_some();
-    let has_literals = options.detect
-        && names
-            .types
-            .iter()
-            .enumerate()
-            .any(|(index, kind)| matches!(kind, None | Some(Type::ObjectId)) && cells(index).any(is_object_id));
+    let has_literals = names
+        .types
+        .iter()
+        .enumerate()
+        .any(|(index, kind)| matches!(kind, None | Some(Type::ObjectId)) && cells(index).any(is_object_id));
     // In a `json` database, an ObjectId is text.
     let is_literal =
         |cell: &str| has_literals && ((model.is_bson() && is_object_id(cell)) || literal::value(cell, model).is_some());
@@ -345,9 +342,6 @@ fn choose_types(
         |index: &usize| model.is_bson() && cells(*index).all(|cell| is_plain_integer(cell) || is_literal(cell));
     if let Some(index) = names.position("_id").filter(|index| !keeps_type(index)) {
         names.types[index].get_or_insert(Type::String);
-    }
-    if !options.detect {
-        names.types.iter_mut().for_each(|kind| *kind = kind.or(Some(Type::Any)));
     }
     if has_literals {
         warnings.push(literal::TYPES_UNKNOWN.to_owned());

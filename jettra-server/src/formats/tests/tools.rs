@@ -97,9 +97,7 @@ fn the_cells_of_mongoexport_keep_their_types() {
     check(Bson, "format=csv", &[(mixed, r#"{"_id":{"$oid":"@"},"note":"[1]"}{"_id":"ada","note":"text"}"#, "types=")]);
     let file = "_id,v\nObjectId(@),[1]\n";
     check(Json, "format=csv", &[(file, r#"{"_id":"@","v":[1]}"#, "model bson")]);
-    for parameters in ["format=csv&detect=false", "format=csv&types=_id:string,v:string"] {
-        check(Bson, parameters, &[(file, r#"{"_id":"ObjectId(@)","v":"[1]"}"#, "")]);
-    }
+    check(Bson, "format=csv&types=_id:string,v:string", &[(file, r#"{"_id":"ObjectId(@)","v":"[1]"}"#, "")]);
 }
 
 #[test]
@@ -119,7 +117,7 @@ fn columns_numbered_from_zero_are_an_array() {
                 ("q.1,q.2,note[1],v1.0.0\n1,2,3,4\n", r#"{"q":{"1":1,"2":2},"note[1]":3,"v1.0.0":4}"#, ""),
             ],
         );
-        check(model, "format=csv&detect=false", &[("t.0,u[0]\n1,2\n", r#"{"t":{"0":1},"u[0]":2}"#, "")]);
+        check(model, "format=csv&nest=true&arrays=false", &[("t.0,u[0]\n1,2\n", r#"{"t":{"0":1},"u[0]":2}"#, "")]);
         check(model, "format=csv&nest=false", &[("t.0,u[0]\n1,2\n", r#"{"t.0":1,"u[0]":2}"#, "")]);
     }
 }

@@ -208,7 +208,7 @@ async fn the_layout_is_detected_or_set() {
         ("", "_id,ids,n\na,\"100,200\",1.5\n", r#"{"_id":"a","ids":"100,200","n":1.5}"#, "decimal=point"),
         ("&raw=true&key=k", "k\n'=a\n", r#"{"_id":"'=a","k":"'=a"}"#, ""),
         (
-            "&detect=false",
+            "&trim=false&nest=true&raw=true&types=v1.2:any,ok:any,f:any",
             "_id, v1.2, ok, f\na,5,TRUE,'=x\nb,five,true, 1\n",
             concat!(
                 r#"{"_id":"a","v1":{"2":5},"ok":"TRUE","f":"'=x"}"#,
@@ -217,7 +217,7 @@ async fn the_layout_is_detected_or_set() {
             ),
             "",
         ),
-        ("&detect=false&delimiter=semicolon&types=z:string", "id;z\na;1\n", r#"{"_id":"a","id":"a","z":"1"}"#, ""),
+        ("&detect=true&delimiter=semicolon&types=z:string", "id;z\na;1\n", r#"{"_id":"a","id":"a","z":"1"}"#, ""),
         ("&key=price", "price\n1,50\n", r#"{"_id":"1,50","price":1.50}"#, ""),
         ("", ",_id,name\n0,a,Pen\n", r#"{"":0,"_id":"a","name":"Pen"}"#, "column 1 has no name"),
         ("&header=none&key=column1", "a,3\n", r#"{"_id":"a","column1":"a","column2":3}"#, ""),
@@ -247,6 +247,8 @@ async fn the_layout_is_detected_or_set() {
         ("", "a,a.b\n1,2\n", "and nested fields"),
         ("", "_id,,\na,,x\n", "column 3"),
         ("", "{\"a\":1,\"b\":2}\n", "format=json"),
+        ("&detect=false", "a\n1\n", "detect=false no longer exists"),
+        ("&detect=maybe", "a\n1\n", "detect"),
         ("&delimiter=ab", "a\n1\n", "delimiter"),
         ("&encoding=klingon", "a\n1\n", "encoding"),
         ("&key=b", "a\n1\n", "no column"),

@@ -61,7 +61,7 @@ pub fn transfers() -> Vec<Operation> {
             .parameter(flag("trim", false, "CSV: whether spaces around cells are removed."))
             .parameter(flag("typed", false, "CSV: whether the header declares column types, as in a typed export."))
             .parameter(flag("raw", false, "CSV: keep the apostrophe of an escaped formula."))
-            .parameter(flag("detect", true, "CSV: with `false`, the layout is not detected, and each cell has its own type, as in 0.1.0."))
+            .parameter(flag("detect", true, "CSV: must be `true`. Each of the other parameters overrides one detection."))
             .parameter(content_encoding())
             .accepts(Content::binary("application/octet-stream", Some(r#"[{"_id":"emmy","city":"Erlangen"}]"#)))
             .returns::<ImportReport>(json!({
