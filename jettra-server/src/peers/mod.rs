@@ -57,8 +57,6 @@ pub use crate::sys::platform::socket_owner::{far_end_is_ours, far_end_is_trusted
 pub use client::OwnLine;
 pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;
-/// The former name of [`ContactTracker`].
-pub use hearing::ContactTracker as Hearing;
 pub use hearing::{ContactTracker, Other};
 pub(crate) use introduction::{
     CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello, Tip, Wait,

@@ -96,9 +96,6 @@ pub struct Beginning {
     pub member: Member,
 }
 
-/// The former name of [`bootstrap_recovered`].
-pub use bootstrap_recovered as begin_anew;
-
 /// Turns `state` into the state of a new single-member cluster, and creates that cluster's log in `dir`, which must
 /// be empty.
 ///

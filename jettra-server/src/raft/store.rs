@@ -101,11 +101,6 @@ impl StateStore {
         Ok(store)
     }
 
-    /// The former name of [`Self::open_for_inspection`].
-    pub fn look(dir: &Path, options: &Options) -> Result<Option<Self>, Halt> {
-        Self::open_for_inspection(dir, options)
-    }
-
     /// Opens the state in `dir` for inspection, even if it is marked as corrupt. It creates and removes no store. Blocks.
     ///
     /// # Errors

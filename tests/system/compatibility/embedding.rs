@@ -1,15 +1,12 @@
-//! Embedding a node through `jettra_server::{config, node}`, and the other items that a release made public.
+//! Embedding a node through `jettra_server::{config, node}`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 
 use jettra_server::config::{
     Config, ConfigError, FileText, Flags, KEYS, Key, Kind, Loaded, LogFormat, NodeName, NodeUrl, Secret, Source,
 };
 use jettra_server::node::{self, StartError};
-use jettra_server::on_disk::{State, StateStore, StorageOptions, offline};
-use jettra_server::peers::Hearing;
 
 use crate::common::read_file;
 
@@ -48,22 +45,6 @@ async fn the_functions_of_the_first_release_are_public() {
         StartError::Start(why) => assert!(why.contains("data directory"), "{why}"),
         StartError::Halted(why) => panic!("{why}"),
     }
-}
-
-/// Compiles only while the setting that 0.6.0 added exists, and the names of 0.6.0 that are now aliases.
-#[allow(dead_code)]
-async fn items_of_0_6(
-    config: Config,
-    dir: &Path,
-    options: &StorageOptions,
-    state: &State,
-    beginning: &offline::Beginning,
-) {
-    let _: usize = config.memory_bytes;
-
-    let _: Option<Duration> = Hearing::default().silence(1);
-    let _store: Result<Option<StateStore>, _> = StateStore::look(dir, options);
-    let _result: Result<(), String> = offline::begin_anew(state, dir, beginning).await;
 }
 
 /// Each incompatible version of `metrics` has its own global recorder, so an update would compile and then report nothing.
