@@ -36,7 +36,7 @@ type Names = &'static [&'static str];
 pub enum BodyKind {
     /// Documents, a pipeline or a file, which are never inspected.
     Data,
-    /// An object with these fields. The handler ignores others, because released programs send them.
+    /// An object with these fields. The handler ignores others.
     Lenient(fn() -> Names),
     /// An object whose handler rejects every field that it does not know.
     Strict(fn() -> Names),

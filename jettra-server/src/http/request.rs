@@ -386,13 +386,10 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
     })
 }
 
-/// Only `forward=false` forbids forwarding. The first release forwarded a request with any other value, so programs that
-/// spell the boolean differently do not expect `not_leader`.
 fn may_forward(query: &Query) -> Result<bool> {
-    const BOOLEANS: [&str; 8] = ["true", "false", "1", "0", "yes", "no", "on", "off"];
     match query.get("forward") {
-        None => Ok(true),
-        Some(text) if BOOLEANS.iter().any(|known| text.eq_ignore_ascii_case(known)) => Ok(text != "false"),
+        None | Some("true") => Ok(true),
+        Some("false") => Ok(false),
         Some(text) => Err(Error::bad_request(format!("forward: {} is not true or false", quote_truncated(text)))),
     }
 }

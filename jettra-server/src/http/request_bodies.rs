@@ -200,9 +200,6 @@ pub struct CreateDatabaseRequest {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RenameDatabaseRequest {
-    #[expect(dead_code, reason = "accepted and ignored since the first release")]
-    #[cfg_attr(test, schemars(skip))]
-    pub database: Option<String>,
     /// The current name.
     #[cfg_attr(test, schemars(with = "String"))]
     pub old_name: Option<String>,

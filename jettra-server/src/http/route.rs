@@ -144,8 +144,7 @@ impl Route {
         }
     }
 
-    /// Whether the route accepts a parameter that has no effect on it. Clients send these with every request, and the
-    /// first release accepted them everywhere.
+    /// Whether the route accepts a parameter that has no effect on it. Clients send these with every request.
     fn tolerates(&self, name: &str) -> bool {
         match name {
             // A cache buster, and the options of reads, which cannot weaken a write or a cluster call.

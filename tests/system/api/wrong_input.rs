@@ -129,7 +129,12 @@ async fn unknown_parameters_are_rejected_with_a_suggestion() {
     for path in ["/livez?verbose", "/readyz?_=17", "/?v=2"] {
         assert_eq!(node.get(path).await.status, 200, "{path}");
     }
-    for path in ["/api/doc?db=db1&col=things&id=proof&forward=perhaps", "/api/dbs?forward="] {
+    for path in [
+        "/api/doc?db=db1&col=things&id=proof&forward=perhaps",
+        "/api/dbs?forward=",
+        "/api/dbs?forward=0",
+        "/api/dbs?forward=False",
+    ] {
         assert!(message(&node.get(path).await.error("bad_request")).contains("forward"), "{path}");
     }
     assert_still_serving(&node).await;

@@ -112,6 +112,17 @@ async fn a_hint_without_a_sort_gives_the_order_of_its_index() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_explain_of_a_count_rejects_what_the_count_rejects() {
+    let (_node, mut connection) = items().await;
+    for count in [doc! { "count": "items", "hint": "missing" }, doc! { "count": "items", "unknown": 1 }] {
+        let executed = connection.run("bson", count.clone()).await;
+        let explained = connection.run("bson", doc! { "explain": count }).await;
+        assert!(!executed.is_ok(), "{executed}");
+        assert_eq!(explained.body.get("code"), executed.body.get("code"), "{explained}");
+    }
+}
+
 /// The stages from the root down to the first leaf.
 fn stages(root: &Value) -> String {
     let path = std::iter::successors(Some(root), |stage| stage.get("inputStage").or(stage["inputStages"].get(0)));

@@ -30,9 +30,9 @@ enum Verbosity {
     Trials,
 }
 
-/// Release 0.2.0 explained these commands even with an unknown option, or an invalid hint or projection, so none is an error.
+/// Whether the command is explained even with an unknown option, or an invalid hint or projection.
 pub fn is_lenient(command: &str) -> bool {
-    matches!(command, "find" | "count")
+    command == "find"
 }
 
 pub async fn explain(request: &Request<'_>) -> Result<Reply> {
@@ -157,7 +157,7 @@ fn parsed_query(statement: &Statement) -> Vec<u8> {
     }
 }
 
-/// `winningPlan` also has the members of JettraDB's own report, which programs for release 0.2.0 read.
+/// `winningPlan` also has the members of JettraDB's own report.
 fn write_plans(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> Result<()> {
     out.document("winningPlan");
     stages.write(out, report)?;

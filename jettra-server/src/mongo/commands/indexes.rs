@@ -52,8 +52,8 @@ fn is_ignored(option: &str, keys: &KeyPattern) -> bool {
 
 /// Rejects a specification that does not describe the index on `_id`.
 ///
-/// MongoDB also rejects `unique`, `sparse` and `partialFilterExpression`. Programs written for release 0.2.0 send
-/// them, and the index enforces and serves everything that they ask for.
+/// MongoDB also rejects `unique`, `sparse` and `partialFilterExpression`. They are accepted here, because the index
+/// enforces and serves everything that they ask for.
 pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
     let keys = keys(fields, "key")?;
     if !keys.0.is_empty() && !keys.is_primary() {

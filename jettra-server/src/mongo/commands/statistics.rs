@@ -126,7 +126,7 @@ pub async fn collection_row(
     let mut row =
         json!({ "ns": format!("{db}.{col}"), "host": host(&service.config), "localTime": { "$date": long(now_ms()) } });
 
-    // Released programs read the sizes without requesting them. Only a view or a missing collection has none.
+    // The sizes are present without being requested. Only a view or a missing collection has none.
     let needs_sizes = options.get("storageStats").or(options.get("count")).is_some();
     let exists = catalog::size(service, context, db, col).await?.is_some();
     if needs_sizes || db.is_system() || (exists && service.cluster.state()?.check_stored(db, col).is_ok()) {
