@@ -9,4 +9,3 @@ mod later_server;
 mod operations;
 mod outcomes;
 mod queries;
-mod released_api;
