@@ -163,7 +163,7 @@ impl JettraClient {
             )));
         }
         self.check_lossless(documents, Codec::Json)?;
-        self.save_bulk(database, collection, DocumentBody::of(documents)?).await
+        self.collection::<Document>(database, collection).save_many_json(DocumentBody::of(documents)?).await
     }
 
     /// Returns the document with this id, or `None` if it does not exist.
@@ -187,7 +187,7 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn get_document(&self, database: &str, collection: &str, id: &str) -> Result<Option<Document>> {
-        self.get_document_with(database, collection, id, &ReadOptions::new()).await
+        self.read_document((database, collection), id, &ReadOptions::new()).await
     }
 
     /// Returns one page of a query: by default the first 100 documents in `_id` order. The result is empty if the
@@ -240,7 +240,7 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn count(&self, database: &str, collection: &str) -> Result<u64> {
-        self.count_with(database, collection, None, &ReadOptions::new()).await
+        self.count_collated((database, collection), None, None, &ReadOptions::new()).await
     }
 
     /// Deletes a document. The call also succeeds if the document does not exist. Its previous

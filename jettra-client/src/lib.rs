@@ -32,8 +32,8 @@
 //!
 //! # Where to look
 //!
-//! Work with data through these handles, and administer the cluster through the client. Methods that a newer one
-//! supersedes remain supported, but are hidden from this documentation unless they mirror the Java driver.
+//! Work with data through these handles, and administer the cluster through the client. The client also has the methods
+//! of the Java driver, such as [`JettraClient::save_document`].
 //!
 //! | Task | Start at |
 //! |---|---|

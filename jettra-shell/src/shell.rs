@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use jettra_client::{JettraClient, ReadOptions, Tls, Transaction, ValueModel};
+use jettra_client::{Collection, Document, JettraClient, ReadOptions, Tls, Transaction, ValueModel};
 
 use crate::cursor::Cursor;
 use crate::failure::Failure;
@@ -311,6 +311,14 @@ impl Shell {
         self.database
             .as_deref()
             .ok_or_else(|| Failure::Message("no database is selected; select one with: use <db>".into()))
+    }
+
+    /// A collection of the database in use.
+    ///
+    /// # Errors
+    /// If no database is in use.
+    pub fn collection(&self, name: &str) -> Result<Collection<Document>, Failure> {
+        Ok(self.client.collection(self.database()?, name))
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use jettra_server::Node;
-use jettra_server::client::ErrorCode;
+use jettra_server::client::{ErrorCode, WatchOptions};
 use serde_json::{Value, json};
 
 use crate::common::{LIMIT, eventually, free_ports, process, program};
@@ -106,7 +106,7 @@ fn a_shutdown_ends_streams_transactions_and_stalled_requests() {
         let users = users(&node);
         users.save(&json!({ "_id": "ada" })).await.unwrap();
 
-        let watch = users.watch().await.unwrap();
+        let watch = users.changes(&WatchOptions::new()).await.unwrap();
         let transaction = node.client().begin().await.unwrap();
         users.with_client(transaction.client()).save(&json!({ "_id": "uncommitted" })).await.unwrap();
 

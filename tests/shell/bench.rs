@@ -31,7 +31,7 @@ fn puts_and_gets_are_measured_and_tidied_up() {
     assert!(told.contains("measuring puts for 1 s, clients: 4\n") && !told.contains('\r'), "{told}");
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let collections = runtime.block_on(cluster.client().list_collections("bench")).unwrap();
+    let collections = runtime.block_on(cluster.client().database("bench").collection_names()).unwrap();
     assert!(collections.iter().all(|name| name.starts_with('_')), "{collections:?}");
     assert!(cluster.node(1).received().len() > 10, "the second node had its share");
 }
@@ -96,7 +96,7 @@ fn a_workload_writes_so_many_documents_and_tells_each_nodes_size() {
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let client = cluster.client();
-        let collections = runtime.block_on(client.list_collections(workload)).unwrap();
+        let collections = runtime.block_on(client.database(workload).collection_names()).unwrap();
         let kept = collections.iter().find(|name| name.starts_with("load-")).unwrap();
         let count = runtime.block_on(client.count(workload, kept)).unwrap();
         assert_eq!(count, if workload == "load" { 250 } else { 30 });

@@ -10,56 +10,6 @@ use crate::request::{Request, place};
 use crate::retry::Safety;
 
 impl JettraClient {
-    /// Runs an aggregation pipeline on a collection and returns all results. The pipeline is an array of stages, such as
-    /// `json!([{"$match":{"city":"Paris"}}])`.
-    ///
-    /// Prefer [`Collection::aggregate`](crate::Collection::aggregate).
-    ///
-    /// # Errors
-    /// Code `bad_request` if a stage is invalid or unsupported, or `too_large` if a stage exceeds its memory limit; the
-    /// message names the stage. [`Error::Decode`](crate::Error::Decode) if a result does not match `R`.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// use serde_json::{Value, json};
-    ///
-    /// client.save_document("shop", "users", r#"{"_id":"ada","city":"London"}"#).await?;
-    /// let pipeline = json!([{"$match":{"city":"London"}}, {"$count":"n"}]);
-    /// assert_eq!(client.aggregate::<Value>("shop", "users", pipeline).await?, [json!({"n":1})]);
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[doc(hidden)]
-    pub async fn aggregate<R: DeserializeOwned>(
-        &self,
-        database: &str,
-        collection: &str,
-        pipeline: impl ToString,
-    ) -> Result<Vec<R>> {
-        self.aggregate_with(database, collection, pipeline, &ReadOptions::new()).await
-    }
-
-    /// As [`aggregate`](JettraClient::aggregate), with options.
-    ///
-    /// Prefer [`Collection::aggregate`](crate::Collection::aggregate) with
-    /// [`Collection::reading`](crate::Collection::reading).
-    ///
-    /// # Errors
-    /// As [`aggregate`](JettraClient::aggregate).
-    #[doc(hidden)]
-    pub async fn aggregate_with<R: DeserializeOwned>(
-        &self,
-        database: &str,
-        collection: &str,
-        pipeline: impl ToString,
-        options: &ReadOptions,
-    ) -> Result<Vec<R>> {
-        self.run_pipeline((database, collection), pipeline.to_string(), None, options, Codec::Json).await
-    }
-
     pub(super) async fn run_pipeline<R: DeserializeOwned>(
         &self,
         (database, collection): (&str, &str),

@@ -152,7 +152,7 @@ impl JettraClient {
         // The change revokes the token, so the client needs the user name, which a token does not reveal.
         let user = match known {
             Some(user) => user,
-            None => self.whoami().await?.username,
+            None => self.own_account().await?.user.username,
         };
 
         let mut body = json!({"oldPassword": old, "newPassword": new});

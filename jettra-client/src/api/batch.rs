@@ -154,6 +154,15 @@ impl JettraClient {
         self.send_batch(operations.into_iter().collect())
     }
 
+    /// Like [`write_batch`](Self::write_batch), for a body of `POST /api/batch` that is already JSON text, such as
+    /// `{"operations":[{"op":"delete","db":"shop","col":"orders","id":"4711"}]}`. The text is sent as it is.
+    ///
+    /// # Errors
+    /// As that method; code `bad_request` if the text is not a batch.
+    pub async fn write_batch_json(&self, batch: impl Into<DocumentBody>) -> Result<BatchWritten> {
+        self.call_json(Request::write(Method::POST, "/api/batch").bytes(batch.into().into_bytes())).await
+    }
+
     async fn send_batch(&self, operations: Vec<BatchOperation>) -> Result<BatchWritten> {
         let locks: Vec<Option<LockCheck>> = operations.iter().map(|operation| operation.lock.clone()).collect();
         let result = self.call_json(batch_request(operations)?).await;

@@ -270,7 +270,7 @@ impl<T: DeserializeOwned> BsonCollection<T> {
     /// # Errors
     /// See [`Collection::changes`].
     pub async fn watch(&self) -> Result<BsonWatch<T>> {
-        self.0.watch().await.map(BsonWatch::from)
+        self.watch_with(WatchOptions::new()).await
     }
 
     /// Watches the changes after `position`.
@@ -278,7 +278,7 @@ impl<T: DeserializeOwned> BsonCollection<T> {
     /// # Errors
     /// See [`Collection::changes`].
     pub async fn watch_after(&self, position: Position) -> Result<BsonWatch<T>> {
-        self.0.watch_after(position).await.map(BsonWatch::from)
+        self.watch_with(WatchOptions::new().after(position)).await
     }
 
     /// Watches the changes after a position, or from now on, without the saved documents that do not match `filter`.
@@ -286,8 +286,11 @@ impl<T: DeserializeOwned> BsonCollection<T> {
     /// # Errors
     /// See [`JettraClient::watch_with`].
     pub async fn watch_matching(&self, filter: Document, after: Option<Position>) -> Result<BsonWatch<T>> {
-        let options =
-            WatchOptions { after, ..WatchOptions::new() }.collection(self.name()).filter(json(filter).to_string());
+        self.watch_with(WatchOptions { after, ..WatchOptions::new() }.filter(json(filter).to_string())).await
+    }
+
+    async fn watch_with(&self, options: WatchOptions) -> Result<BsonWatch<T>> {
+        let options = options.collection(self.name());
         self.client.watch_with(self.database_name(), &options).await.map(BsonWatch::from)
     }
 }

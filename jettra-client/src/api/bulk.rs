@@ -1,18 +1,16 @@
-//! Saving many documents in one request.
+//! Saving many documents that are already JSON text.
 
 use reqwest::Method;
 
-use crate::client::JettraClient;
+use super::collection::Collection;
 use crate::document::DocumentBody;
 use crate::error::Result;
 use crate::request::{Request, place};
 use crate::wire::BulkSaved;
 
-impl JettraClient {
-    /// Atomically saves documents that are given as JSON text: an array, or one document per line (NDJSON). The limits are
-    /// those of [`save_documents`](JettraClient::save_documents).
-    ///
-    /// Prefer [`Collection::save_many`](crate::Collection::save_many), unless the documents are already one text.
+impl<T> Collection<T> {
+    /// Like [`save_many`](Self::save_many), for documents in one text: a JSON array, or one document per line (NDJSON).
+    /// The text is sent as it is.
     ///
     /// # Errors
     /// Code `bad_request` if the text has neither format; `too_large` if it exceeds a limit.
@@ -22,19 +20,14 @@ impl JettraClient {
     /// # async fn main() -> jettra_client::Result<()> {
     /// # let node = jettra_client::testing::FakeNode::start().unwrap();
     /// # let client = node.client();
+    /// let stock = client.database("shop").collection::<serde_json::Value>("stock");
     /// let lines = "{\"_id\":\"pen\",\"left\":3}\n{\"_id\":\"ink\",\"left\":4}\n";
-    /// assert_eq!(client.save_bulk("shop", "stock", lines).await?.count, 2);
+    /// assert_eq!(stock.save_many_json(lines).await?.count, 2);
     /// # Ok(())
     /// # }
     /// ```
-    #[doc(hidden)]
-    pub async fn save_bulk(
-        &self,
-        database: &str,
-        collection: &str,
-        documents: impl Into<DocumentBody>,
-    ) -> Result<BulkSaved> {
-        let request = place(Request::write(Method::POST, "/api/docs"), database, collection);
-        self.call_json(request.bytes(documents.into().into_bytes())).await
+    pub async fn save_many_json(&self, documents: impl Into<DocumentBody>) -> Result<BulkSaved> {
+        let request = place(Request::write(Method::POST, "/api/docs"), &self.database, &self.name);
+        self.client.call_json(request.bytes(documents.into().into_bytes())).await
     }
 }

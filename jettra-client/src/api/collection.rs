@@ -4,6 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::path::Path;
 
+use reqwest::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -12,15 +13,15 @@ use super::command::CommandOutput;
 use super::find::{Find, is_everything, json};
 use super::rows::RowStream;
 use super::transfer::Download;
-use super::watch::Watch;
 use crate::client::JettraClient;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
 use crate::import::ImportReport;
 use crate::json::JsonText;
-use crate::options::{IndexOptions, QueryOptions, ReadOptions, WatchOptions, WriteOptions};
+use crate::options::{QueryOptions, ReadOptions, WriteOptions};
+use crate::request::Request;
 use crate::spec::{ExportOptions, ImportOptions, IndexSpec};
-use crate::wire::{BulkSaved, CommandAnswer, IndexDetails, IndexReport, IndexView, Position, Saved, StatusAnswer};
+use crate::wire::{BulkSaved, CommandAnswer, IndexDetails, IndexReport, Saved};
 
 /// A collection whose documents are read and written as `T`: your own type, `serde_json::Value`, or
 /// [`Document`](crate::Document), which preserves the stored bytes.
@@ -67,9 +68,6 @@ pub struct Collection<T> {
 
 impl JettraClient {
     /// Shorthand for `client.database(database).collection(collection)`.
-    ///
-    /// Prefer [`Database::collection`](crate::Database::collection).
-    #[doc(hidden)]
     pub fn collection<T>(&self, database: impl Into<String>, collection: impl Into<String>) -> Collection<T> {
         Collection {
             client: self.clone(),
@@ -205,34 +203,12 @@ impl<T> Collection<T> {
         self.client.delete_document(&self.database, &self.name, id).await
     }
 
-    /// Creates an index on `paths`, such as `city,born:desc`.
-    ///
-    /// Prefer [`Collection::ensure_index`].
-    ///
-    /// # Errors
-    /// See [`JettraClient::create_index`].
-    #[doc(hidden)]
-    pub async fn create_index(&self, paths: &str, options: &IndexOptions) -> Result<StatusAnswer> {
-        self.client.create_index(&self.database, &self.name, paths, options).await
-    }
-
-    /// Lists the indexes, except the built-in one on `_id`.
-    ///
-    /// Prefer [`Collection::index_details`].
-    ///
-    /// # Errors
-    /// See [`Error`].
-    #[doc(hidden)]
-    pub async fn indexes(&self) -> Result<Vec<IndexView>> {
-        self.client.get_indexes(&self.database, &self.name).await
-    }
-
     /// Lists the secondary indexes with the types of their keys and their options.
     ///
     /// # Errors
     /// See [`Error`].
     pub async fn index_details(&self) -> Result<Vec<IndexDetails>> {
-        self.client.get_index_details(&self.database, &self.name).await
+        self.client.list_indexes(self.place()).await
     }
 
     /// Drops the index with this name, if it exists.
@@ -240,15 +216,16 @@ impl<T> Collection<T> {
     /// # Errors
     /// See [`Error`].
     pub async fn drop_index(&self, name: &str) -> Result<()> {
-        self.client.delete_index(&self.database, &self.name, name).await
+        self.client.drop_index(self.place(), name).await
     }
 
-    /// Applies a JSON merge patch (RFC 7396) to a document and returns the new revision.
+    /// Applies a JSON merge patch (RFC 7396) to a document and returns the new revision. A field that is `null` in the
+    /// patch is removed from the document.
     ///
     /// # Errors
     /// Code `not_found` if the document does not exist.
     pub async fn patch(&self, id: &str, patch: impl ToString) -> Result<u64> {
-        self.client.patch(&self.database, &self.name, id, patch.to_string()).await
+        self.client.patch_with(&self.database, &self.name, id, patch.to_string(), &WriteOptions::new()).await
     }
 
     /// Creates the index unless it exists. The status is `created` when queries can use the index, or `building` if the
@@ -265,29 +242,8 @@ impl<T> Collection<T> {
     /// # Errors
     /// Code `forbidden` unless the user is an owner or an administrator.
     pub async fn drop(&self) -> Result<()> {
-        self.client.delete_collection(&self.database, &self.name).await
-    }
-
-    /// Watches the changes that are committed after this call returns, with unparsed documents.
-    ///
-    /// Prefer [`Collection::changes`].
-    ///
-    /// # Errors
-    /// See [`JettraClient::watch`].
-    #[doc(hidden)]
-    pub async fn watch(&self) -> Result<Watch> {
-        self.client.watch(&self.database, &self.name).await
-    }
-
-    /// Watches the changes after `position`, with unparsed documents.
-    ///
-    /// Prefer [`Collection::changes`].
-    ///
-    /// # Errors
-    /// Code `compacted` if those changes are no longer retained.
-    #[doc(hidden)]
-    pub async fn watch_after(&self, position: Position) -> Result<Watch> {
-        self.client.watch_with(&self.database, &WatchOptions::new().collection(&self.name).after(position)).await
+        let request = Request::write(Method::DELETE, "/api/cols");
+        self.client.call(request.param("database", &self.database).param("collection", &self.name)).await.map(drop)
     }
 
     /// Imports a file. The import is not atomic, and the client does not retry it.
@@ -367,7 +323,7 @@ impl<T: DeserializeOwned> Collection<T> {
     /// # Errors
     /// [`Error::InvalidInput`] if the document does not match `T`.
     pub async fn get(&self, id: &str) -> Result<Option<T>> {
-        let found = self.client.get_document_with(&self.database, &self.name, id, &self.read).await?;
+        let found = self.client.read_document(self.place(), id, &self.read).await?;
         found.map(|document| document.decode(self.codec)).transpose()
     }
 
@@ -376,7 +332,7 @@ impl<T: DeserializeOwned> Collection<T> {
     /// # Errors
     /// [`Error::InvalidInput`] if the document does not match `T`; [`Error::Decode`] if the response has no `ETag`.
     pub async fn get_with_rev(&self, id: &str) -> Result<Option<(T, u64)>> {
-        let found = self.client.get_document_with(&self.database, &self.name, id, &self.read).await?;
+        let found = self.client.read_document(self.place(), id, &self.read).await?;
         let Some(document) = found else { return Ok(None) };
         let rev = document.rev().ok_or_else(|| Error::Decode {
             call: "GET /api/doc".to_owned(),
@@ -409,7 +365,7 @@ impl<T: Serialize> Collection<T> {
     /// # Errors
     /// Code `conflict` if the condition fails.
     pub async fn replace(&self, id: &str, document: &T, options: &WriteOptions) -> Result<u64> {
-        self.client.update_with(&self.database, &self.name, id, self.body(document)?, options).await
+        self.client.replace_document(self.place(), id, self.body(document)?, options).await
     }
 
     /// Atomically saves up to 10,000 documents or 16 MiB.

@@ -100,55 +100,6 @@ impl CommandOutput {
 
 /// # Plans and large results
 impl JettraClient {
-    /// Runs one statement in a database. The statement is SQL (`SELECT …`), JQL (`FIND IN …`) or mongosh syntax
-    /// (`db.users.find({…})`). SQL and JQL statements are limited to 64 KiB.
-    ///
-    /// Prefer [`Database::command`](crate::Database::command).
-    ///
-    /// # Errors
-    /// Code `bad_request` if the statement has a syntax error or is unsupported; the details `line` and `column` locate the
-    /// problem. A valid statement fails with the same codes as the equivalent method of the client.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// use jettra_client::Document;
-    ///
-    /// client.save_document("shop", "users", r#"{"_id":"ada","born":1815}"#).await?;
-    /// let users: Vec<Document> = client.command("shop", "SELECT * FROM users").await?.parse()?;
-    /// assert_eq!(users[0].id(), Some("ada"));
-    ///
-    /// let deleted = client.command("shop", r#"db.users.deleteMany({"born":1815})"#).await?;
-    /// assert_eq!(deleted.answer().and_then(|answer| answer.count), Some(1));
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[doc(hidden)]
-    pub async fn command(&self, database: &str, command: &str) -> Result<CommandOutput> {
-        self.command_with(database, command, &[], &ReadOptions::new()).await
-    }
-
-    /// Like [`command`](JettraClient::command), with options and with `params` as the values of the placeholders `?` or
-    /// `$1`, `$2`, …. A command that writes ignores all options except the timeout, [`strict`](ReadOptions::strict) and
-    /// [`strict_all`](ReadOptions::strict_all).
-    ///
-    /// Prefer [`Database::command`](crate::Database::command) with [`Database::reading`](crate::Database::reading).
-    ///
-    /// # Errors
-    /// As [`command`](JettraClient::command).
-    #[doc(hidden)]
-    pub async fn command_with(
-        &self,
-        database: &str,
-        command: &str,
-        params: &[Value],
-        options: &ReadOptions,
-    ) -> Result<CommandOutput> {
-        self.call_for_output(command_request(database, command, params, options)?).await
-    }
-
     /// The columns that an SQL or JQL statement would return. The statement is not run. Returns `None` if it has no
     /// columns, or if they depend on the documents, as those of `SELECT *` do.
     ///

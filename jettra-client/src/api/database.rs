@@ -4,12 +4,12 @@ use reqwest::Method;
 use serde_json::json;
 
 use super::collection::Collection;
-use super::command::CommandOutput;
+use super::command::{CommandOutput, command_request};
 use super::watch::Watch;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
 use crate::options::{ReadOptions, WatchOptions};
-use crate::request::Request;
+use crate::request::{Request, segment};
 use crate::wire::ValueModel;
 
 /// A database, from [`JettraClient::database`]. The handle is cheap to clone.
@@ -66,7 +66,7 @@ impl Database {
     /// # Errors
     /// Code `forbidden` if the user may not access the database.
     pub async fn collection_names(&self) -> Result<Vec<String>> {
-        self.client.list_collections(&self.name).await
+        self.client.call_json(Request::read(&format!("/api/dbs/{}/cols", segment(&self.name)?))).await
     }
 
     /// Creates the database unless it exists.
@@ -134,8 +134,26 @@ impl Database {
     /// # Errors
     /// Code `bad_request` if the statement has a syntax error or is unsupported; the details `line` and `column` locate
     /// the problem. A valid statement fails with the same codes as the equivalent method of a [`Collection`].
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> jettra_client::Result<()> {
+    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
+    /// # let client = node.client();
+    /// # client.save_document("shop", "users", r#"{"_id":"ada","born":1815}"#).await?;
+    /// use jettra_client::Document;
+    ///
+    /// let shop = client.database("shop");
+    /// let users: Vec<Document> = shop.command("SELECT * FROM users", &[]).await?.parse()?;
+    /// assert_eq!(users[0].id(), Some("ada"));
+    ///
+    /// let deleted = shop.command(r#"db.users.deleteMany({"born":1815})"#, &[]).await?;
+    /// assert_eq!(deleted.answer().and_then(|answer| answer.count), Some(1));
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn command(&self, statement: &str, params: &[serde_json::Value]) -> Result<CommandOutput> {
-        self.client.command_with(&self.name, statement, params, &self.read).await
+        self.client.call_for_output(command_request(&self.name, statement, params, &self.read)?).await
     }
 
     /// Watches the changes to all collections of the database, from now on.

@@ -16,17 +16,9 @@ use crate::wire::{CountAnswer, StatusAnswer};
 pub(crate) const DOC: &str = "/api/doc";
 
 impl JettraClient {
-    /// As [`get_document`](JettraClient::get_document), with options.
-    ///
-    /// Prefer [`Collection::get`](crate::Collection::get) with [`Collection::reading`](crate::Collection::reading).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    #[doc(hidden)]
-    pub async fn get_document_with(
+    pub(crate) async fn read_document(
         &self,
-        database: &str,
-        collection: &str,
+        (database, collection): (&str, &str),
         id: &str,
         options: &ReadOptions,
     ) -> Result<Option<Document>> {
@@ -35,8 +27,7 @@ impl JettraClient {
     }
 
     /// Replaces the entire document with this id, or inserts it if it does not exist. Returns the revision of the write.
-    ///
-    /// Prefer [`Collection::replace`](crate::Collection::replace).
+    /// [`Collection::replace`](crate::Collection::replace) does the same with a typed document and a condition.
     ///
     /// # Errors
     /// Code `bad_request` if `document` is not a JSON object.
@@ -52,7 +43,6 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
-    #[doc(hidden)]
     pub async fn update(
         &self,
         database: &str,
@@ -60,58 +50,18 @@ impl JettraClient {
         id: &str,
         document: impl Into<DocumentBody>,
     ) -> Result<u64> {
-        self.update_with(database, collection, id, document, &WriteOptions::new()).await
+        self.replace_document((database, collection), id, document, &WriteOptions::new()).await
     }
 
-    /// As [`update`](JettraClient::update), with options.
-    ///
-    /// Prefer [`Collection::replace`](crate::Collection::replace).
-    ///
-    /// # Errors
-    /// Code `conflict` if the condition in `options` fails.
-    #[doc(hidden)]
-    pub async fn update_with(
+    pub(super) async fn replace_document(
         &self,
-        database: &str,
-        collection: &str,
+        (database, collection): (&str, &str),
         id: &str,
         document: impl Into<DocumentBody>,
         options: &WriteOptions,
     ) -> Result<u64> {
         let request = place(Request::write(Method::PUT, DOC), database, collection).param("id", id).writing(options);
         self.write(request.bytes(document.into().into_bytes())).await
-    }
-
-    /// Applies a JSON merge patch (RFC 7396) to a document, and returns the revision of the write. A field that is `null`
-    /// in the patch is removed from the document.
-    ///
-    /// Prefer [`Collection::patch`](crate::Collection::patch).
-    ///
-    /// # Errors
-    /// Code `not_found` if the document does not exist.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// client.save_document("shop", "users", r#"{"_id":"ada","born":1815,"city":"Paris"}"#).await?;
-    /// client.patch("shop", "users", "ada", r#"{"city":null,"name":"Ada"}"#).await?;
-    ///
-    /// let ada = client.get_document("shop", "users", "ada").await?.expect("it was just saved");
-    /// assert_eq!(ada.as_str(), r#"{"_id":"ada","born":1815,"name":"Ada"}"#);
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[doc(hidden)]
-    pub async fn patch(
-        &self,
-        database: &str,
-        collection: &str,
-        id: &str,
-        patch: impl Into<DocumentBody>,
-    ) -> Result<u64> {
-        self.patch_with(database, collection, id, patch, &WriteOptions::new()).await
     }
 
     /// Like [`Collection::patch`](crate::Collection::patch), with a condition or a timeout.
@@ -145,24 +95,7 @@ impl JettraClient {
         self.call(request.writing(options)).await.map(drop)
     }
 
-    /// Like [`count`](JettraClient::count), with options. With a `filter` (JSON), it counts only the matching documents.
-    ///
-    /// Prefer [`Collection::count`](crate::Collection::count) with [`Collection::reading`](crate::Collection::reading).
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    #[doc(hidden)]
-    pub async fn count_with(
-        &self,
-        database: &str,
-        collection: &str,
-        filter: Option<&str>,
-        options: &ReadOptions,
-    ) -> Result<u64> {
-        self.count_collated((database, collection), filter, None, options).await
-    }
-
-    pub(super) async fn count_collated(
+    pub(crate) async fn count_collated(
         &self,
         (database, collection): (&str, &str),
         filter: Option<&str>,

@@ -7,7 +7,7 @@ use crate::client::{JettraClient, decode};
 use crate::error::Result;
 use crate::options::EventOptions;
 use crate::request::Request;
-use crate::wire::{ClusterEvent, Diagnosis, EventKind, HealthReport};
+use crate::wire::{ClusterEvent, EventKind, HealthReport};
 
 impl JettraClient {
     /// Reads the responding node's copy of the cluster event log: elections, membership changes, lost and regained contact,
@@ -55,31 +55,6 @@ impl JettraClient {
             }
             offset = Some(offset.unwrap_or(0).saturating_add(page.len() as u64));
         }
-    }
-
-    /// Runs the cluster's health check. Each finding describes a problem and its remedy. Any node can serve this call.
-    ///
-    /// Prefer [`JettraClient::get_health_report`].
-    ///
-    /// # Errors
-    /// See [`Error`](crate::Error).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let cluster = jettra_client::testing::FakeCluster::start(3).unwrap();
-    /// # let client = cluster.client();
-    /// let diagnosis = client.get_doctor().await?;
-    /// for finding in &diagnosis.findings {
-    ///     println!("{}; what to do: {}", finding.what, finding.next);
-    /// }
-    /// assert!(diagnosis.healthy);
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[doc(hidden)]
-    pub async fn get_doctor(&self) -> Result<Diagnosis> {
-        self.call_json(Request::read("/api/cluster/doctor")).await
     }
 
     /// Runs the cluster's health check. Each finding describes a problem and its remedy, whereas notices do not affect

@@ -21,8 +21,8 @@ use crate::retry::Safety;
 use crate::spec::{ExportOptions, ImportOptions};
 use crate::task::InFlight;
 use crate::wire::{
-    BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
-    BackupVerification, BackupVerified, Imported, RestoreReport, Restored,
+    BackupFile, BackupMade, BackupPolicy, BackupReport, BackupScheduleChange, BackupVerification, RestoreReport,
+    Restored,
 };
 
 /// The deadline of calls whose duration depends on the amount of data, such as imports, backups and restores.
@@ -81,70 +81,13 @@ impl Download {
     }
 }
 
-/// Adds `parameters` to the URL, except `encoding`, which selects the compression and is sent as a header.
-fn with_parameters(request: Request, parameters: &[(&str, &str)]) -> Result<Request> {
-    parameters.iter().try_fold(request, |request, (name, value)| match (*name, *value) {
-        ("encoding", "gzip" | "zstd") => Ok(Request { encoding: Some((*value).to_owned()), ..request }),
-        ("encoding", other) => Err(Error::invalid(format!("encoding: expected gzip or zstd, got {other:?}"))),
-        _ => Ok(request.param(name, value)),
-    })
-}
-
 /// # Backups and imports
 impl JettraClient {
-    /// Imports the documents of a file into a collection. The import is not atomic, and has a deadline of 24 hours.
-    ///
-    /// `parameters` are those of `POST /api/import`, such as `format`, `mode`, `on_error` and `types`. For a compressed
-    /// file, add `encoding` with the value `gzip` or `zstd`. `tell` is called with the number of bytes sent so far.
-    ///
-    /// Prefer [`Collection::import`](crate::Collection::import).
-    ///
-    /// # Errors
-    /// [`Error::InvalidInput`] if the file cannot be opened. Code `validation_failed` at the first invalid document, unless
-    /// errors are skipped. The details have its `line` and the `count` of earlier documents, which remain imported.
-    #[doc(hidden)]
-    pub async fn import_file(
-        &self,
-        database: &str,
-        collection: &str,
-        path: impl AsRef<Path>,
-        parameters: &[(&str, &str)],
-        tell: impl Fn(u64) + Clone + Send + Sync + 'static,
-    ) -> Result<Imported> {
-        readable(path.as_ref())?;
-        let request =
-            place(Request::post("/api/import", Safety::Once), database, collection).with_deadline(LONG_DEADLINE);
-        let request = with_parameters(request, parameters)?;
-        self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
-    }
-
-    /// As [`import_file`](JettraClient::import_file), and also reports how the file was read, how many documents were
-    /// inserted and replaced, and any warnings. `encoding` may be given twice: as `gzip` or `zstd` for the compression, and as
-    /// a character encoding such as `windows-1252`.
-    ///
-    /// Prefer [`Collection::import`](crate::Collection::import).
-    ///
-    /// # Errors
-    /// As [`import_file`](JettraClient::import_file); code `bad_request` if the file is ambiguous.
-    #[doc(hidden)]
-    pub async fn import_file_with_report(
-        &self,
-        database: &str,
-        collection: &str,
-        path: impl AsRef<Path>,
-        parameters: &[(&str, &str)],
-        progress: impl Fn(u64) + Clone + Send + Sync + 'static,
-    ) -> Result<ImportReport> {
-        readable(path.as_ref())?;
-        let source = reading(path.as_ref().to_owned(), progress);
-        self.import_source((database, collection), source, parameters).await
-    }
-
     /// Like [`Collection::import`](crate::Collection::import), for a pipe or any other reader. It is read on a thread
     /// of its own, in constant memory, and must provide 64 KiB per minute.
     ///
-    /// `parameters` are those of `POST /api/import`, such as `format`, `mode`, `on_error`, `types` and `encoding`.
-    /// `progress` is called with the number of bytes sent so far.
+    /// `parameters` are those of [`ImportOptions::from_parameters`]. `progress` is called with the number of bytes sent
+    /// so far.
     ///
     /// # Errors
     /// As that method. A failure of `reader` is [`Error::Disconnected`].
@@ -156,38 +99,18 @@ impl JettraClient {
         parameters: &[(&str, &str)],
         progress: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<ImportReport> {
-        self.import_source((database, collection), reading_once(reader, progress), parameters).await
+        let options = ImportOptions::from_parameters(parameters);
+        self.import_source((database, collection), reading_once(reader, progress), &options).await
     }
 
     async fn import_source(
         &self,
         (database, collection): (&str, &str),
         source: Source,
-        parameters: &[(&str, &str)],
+        options: &ImportOptions,
     ) -> Result<ImportReport> {
-        let mut request =
-            place(Request::post("/api/import", Safety::Once), database, collection).with_deadline(LONG_DEADLINE);
-        for (name, value) in parameters {
-            request = match (*name, *value) {
-                ("encoding", "gzip" | "zstd") => Request { encoding: Some((*value).to_owned()), ..request },
-                _ => request.param(name, value),
-            };
-        }
-        self.call_json(request.sending(source)).await
-    }
-
-    /// Exports a collection as a file. `parameters` are those of `GET /api/export`, such as `format`, `filter`, `sort`,
-    /// `fields`, `typed` and `raw`. To compress the file, add `encoding` with the value `gzip` or `zstd`.
-    ///
-    /// Prefer [`Collection::export`](crate::Collection::export).
-    ///
-    /// # Errors
-    /// Code `bad_request` if a parameter is invalid; [`Error::InvalidInput`] for any other value of `encoding`.
-    #[doc(hidden)]
-    pub async fn export(&self, database: &str, collection: &str, parameters: &[(&str, &str)]) -> Result<Download> {
-        let request = place(Request::read("/api/export"), database, collection).with_deadline(LONG_DEADLINE);
-        let request = with_parameters(request, parameters)?;
-        self.download(request).await
+        let request = place(Request::post("/api/import", Safety::Once), database, collection);
+        self.call_json(options.apply(request.with_deadline(LONG_DEADLINE)).sending(source)).await
     }
 
     pub(super) async fn import_with(
@@ -198,9 +121,7 @@ impl JettraClient {
         progress: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<ImportReport> {
         readable(path)?;
-        let request =
-            place(Request::post("/api/import", Safety::Once), database, collection).with_deadline(LONG_DEADLINE);
-        self.call_json(options.apply(request).sending(reading(path.to_owned(), progress))).await
+        self.import_source((database, collection), reading(path.to_owned(), progress), options).await
     }
 
     pub(super) async fn export_with(
@@ -235,60 +156,6 @@ impl JettraClient {
     /// See [`Error`].
     pub async fn backups(&self) -> Result<Vec<BackupFile>> {
         self.call_json(Request::read("/api/backups").param("detail", "true")).await
-    }
-
-    /// Returns the schedule of automatic full backups.
-    ///
-    /// Prefer [`JettraClient::backup_report`].
-    ///
-    /// # Errors
-    /// See [`Error`].
-    #[doc(hidden)]
-    pub async fn backup_schedule(&self) -> Result<BackupSchedule> {
-        self.call_json(Request::read("/api/backup/schedule")).await
-    }
-
-    /// Replaces the schedule of automatic full backups. This also turns off continuous backup.
-    ///
-    /// - `every` is the interval, such as `6h`. `None` disables scheduled backups.
-    /// - `keep` is the number of backups to retain. The default is 28.
-    /// - `to` is a bucket that gets a copy of each backup, such as `s3://bucket/folder`. By default there is none.
-    ///
-    /// Prefer [`JettraClient::replace_backup_schedule`].
-    ///
-    /// # Errors
-    /// Code `bad_request` if `every` is not a duration of at least 10 s, `keep` is 0, or the node cannot access the bucket.
-    #[doc(hidden)]
-    pub async fn set_backup_schedule(
-        &self,
-        every: Option<&str>,
-        keep: Option<u64>,
-        to: Option<&str>,
-    ) -> Result<BackupSchedule> {
-        let body = json!({ "every": every, "keep": keep, "to": to });
-        self.call_json(Request::write(Method::PUT, "/api/backup/schedule").json(&body)).await
-    }
-
-    /// The backup schedule, with the copies in its bucket and the end of its archive.
-    ///
-    /// Prefer [`JettraClient::backup_report`].
-    ///
-    /// # Errors
-    /// See [`Error`].
-    #[doc(hidden)]
-    pub async fn backup_status(&self) -> Result<BackupStatus> {
-        self.call_json(Request::read("/api/backup/schedule")).await
-    }
-
-    /// Replaces the backup schedule, including the options for continuous backup.
-    ///
-    /// Prefer [`JettraClient::replace_backup_schedule`].
-    ///
-    /// # Errors
-    /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
-    #[doc(hidden)]
-    pub async fn set_backup_policy(&self, policy: &BackupPolicy) -> Result<BackupStatus> {
-        Ok(self.replace_backup_schedule(policy).await?.status)
     }
 
     /// The backup schedule, with the copies in its bucket, the end of its archive, and warnings about parts that were
@@ -332,20 +199,6 @@ impl JettraClient {
     pub async fn download_backup_from(&self, file: &str, byte: u64) -> Result<Download> {
         let request = Request::read("/api/backup/download").param("file", file);
         self.download(Request { from: byte, ..request }).await
-    }
-
-    /// Restores a database or a collection from the backup with this file name. A restored database atomically replaces the
-    /// existing one when the restore completes. A restored collection is added to its database. The call has a deadline of
-    /// 24 hours.
-    ///
-    /// Prefer [`JettraClient::restore_with_report`].
-    ///
-    /// # Errors
-    /// Code `not_found` if the backup does not exist; `bad_request` if it is corrupt; `conflict` if a single collection is
-    /// restored and its name is already in use.
-    #[doc(hidden)]
-    pub async fn restore(&self, file: &str, wanted: &Restore) -> Result<Restored> {
-        Ok(self.restore_with_report(file, wanted).await?.restored)
     }
 
     /// Restores a database or a collection from the backup with this file name. A restored database atomically replaces
@@ -394,23 +247,6 @@ impl JettraClient {
         Ok(found.into_iter().map(|one| one.documents).collect())
     }
 
-    /// Like [`restore`](JettraClient::restore), but uploads the backup from a local file. `tell` is called with the number
-    /// of bytes sent so far.
-    ///
-    /// Prefer [`JettraClient::restore_file_with_report`].
-    ///
-    /// # Errors
-    /// As [`restore`](JettraClient::restore).
-    #[doc(hidden)]
-    pub async fn restore_file(
-        &self,
-        path: impl AsRef<Path>,
-        wanted: &Restore,
-        tell: impl Fn(u64) + Clone + Send + Sync + 'static,
-    ) -> Result<Restored> {
-        Ok(self.restore_file_with_report(path, wanted, tell).await?.restored)
-    }
-
     /// Like [`restore_with_report`](Self::restore_with_report), but uploads the backup from a local file. `tell` is
     /// called with the number of bytes sent so far.
     ///
@@ -432,17 +268,6 @@ impl JettraClient {
             request = request.param("skip", wanted.skip.join(",").as_str());
         }
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
-    }
-
-    /// Verifies the checksums of an entire backup. The node that has the file reads it, so nothing is downloaded.
-    ///
-    /// Prefer [`JettraClient::verify_backup_with`].
-    ///
-    /// # Errors
-    /// Code `not_found` if no reachable node has the file; `conflict` if the backup is corrupt.
-    #[doc(hidden)]
-    pub async fn verify_backup(&self, file: &str) -> Result<BackupVerified> {
-        Ok(self.verify_backup_with(file, None).await?.verified)
     }
 
     /// Verifies the checksums of an entire backup. The node that has the file reads it, so nothing is downloaded. The

@@ -7,22 +7,9 @@ use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::{RestoreReport, Restored, Undo};
+use crate::wire::{RestoreReport, Undo};
 
 impl JettraClient {
-    /// Restores a collection or database, dropped or not, as of a point in the recovery window and under a new name.
-    /// [`restoring`](JettraClient::restoring) reports the progress, and dropping the future cancels the restore.
-    ///
-    /// Prefer [`JettraClient::undo_with_report`].
-    ///
-    /// # Errors
-    /// Code `bad_request` if that point is not retained, `not_found` if the source did not exist then, and `conflict` if
-    /// the new name is taken.
-    #[doc(hidden)]
-    pub async fn undo(&self, undo: &Undo) -> Result<Restored> {
-        Ok(self.undo_with_report(undo, &[]).await?.restored)
-    }
-
     /// Restores a collection or database, dropped or not, as of a point in the recovery window and under a new name.
     /// [`restoring`](Self::restoring) reports the progress, and dropping the future cancels the restore.
     ///

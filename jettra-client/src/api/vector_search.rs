@@ -75,6 +75,6 @@ impl<T> Collection<T> {
     /// Code `bad_request` from a node that is too old.
     pub async fn vector_indexes(&self) -> Result<Vec<VectorIndexStatus>> {
         let statement = format!("db[{}].getSearchIndexes()", json!(self.name()));
-        self.client.outside().command(self.database_name(), &statement).await?.parse()
+        self.client.outside().database(self.database_name()).command(&statement, &[]).await?.parse()
     }
 }

@@ -1,11 +1,28 @@
 //! The options of imports and exports.
 
-use std::collections::BTreeMap;
-
+use crate::error::{Error, Result};
 use crate::request::Request;
 
-/// Query parameters. Setting one twice keeps the later value.
-type Parameters = BTreeMap<&'static str, String>;
+/// Query parameters.
+#[derive(Debug, Clone, Default)]
+struct Parameters(Vec<(String, String)>);
+
+impl Parameters {
+    fn push(&mut self, name: &str, value: impl ToString) {
+        self.0.push((name.to_owned(), value.to_string()));
+    }
+
+    /// Replaces an earlier value.
+    fn set(&mut self, name: &str, value: impl ToString) {
+        self.0.retain(|(earlier, _)| earlier != name);
+        self.push(name, value);
+    }
+
+    fn apply(&self, request: Request, compression: Option<Compression>) -> Request {
+        let request = self.0.iter().fold(request, |request, (name, value)| request.param(name, value));
+        Request { encoding: compression.map(|compression| compression.name().to_owned()), ..request }
+    }
+}
 
 /// What an import does with a document whose `_id` exists.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -60,6 +77,20 @@ pub enum Compression {
     Gzip,
     /// Zstandard (RFC 8878).
     Zstd,
+}
+
+impl Compression {
+    /// The content coding in HTTP.
+    fn name(self) -> &'static str {
+        match self {
+            Compression::Gzip => "gzip",
+            Compression::Zstd => "zstd",
+        }
+    }
+
+    fn parse(name: &str) -> Option<Self> {
+        [Compression::Gzip, Compression::Zstd].into_iter().find(|compression| compression.name() == name)
+    }
 }
 
 /// The layout of a CSV file. The node detects everything that is not set.
@@ -165,7 +196,7 @@ impl CsvOptions {
     }
 
     fn set(mut self, name: &'static str, value: impl ToString) -> Self {
-        self.parameters.insert(name, value.to_string());
+        self.parameters.set(name, value);
         self
     }
 }
@@ -182,12 +213,13 @@ impl CsvOptions {
 #[must_use]
 pub struct ImportOptions {
     parameters: Parameters,
+    compression: Option<Compression>,
 }
 
 impl ImportOptions {
     /// Imports a JSON array of documents.
     pub fn json() -> Self {
-        Self { parameters: Parameters::new() }.set("format", "json")
+        Self { parameters: Parameters::default(), compression: None }.set("format", "json")
     }
 
     /// Imports one JSON document per line.
@@ -202,8 +234,21 @@ impl ImportOptions {
 
     /// Imports one document per row of a CSV file.
     pub fn csv(layout: CsvOptions) -> Self {
-        let options = Self { parameters: layout.parameters }.set("format", "csv");
+        let options = Self { parameters: layout.parameters, compression: None }.set("format", "csv");
         if layout.types.is_empty() { options } else { options.set("types", &layout.types.join(",")) }
+    }
+
+    /// Takes the parameters of `POST /api/import` as text, such as `format`, `mode`, `on_error` and `types`. The node
+    /// checks them. `encoding` may be given twice: as `gzip` or `zstd`, and as a character encoding.
+    pub fn from_parameters(parameters: &[(&str, &str)]) -> Self {
+        let mut options = Self { parameters: Parameters::default(), compression: None };
+        for &(name, value) in parameters {
+            match (name, Compression::parse(value)) {
+                ("encoding", Some(compression)) => options.compression = Some(compression),
+                _ => options.parameters.push(name, value),
+            }
+        }
+        options
     }
 
     /// Imports the elements of the array at a dotted path, such as `data.items`, instead of the JSON object around it.
@@ -242,12 +287,12 @@ impl ImportOptions {
     }
 
     fn set(mut self, name: &'static str, value: &str) -> Self {
-        self.parameters.insert(name, value.to_owned());
+        self.parameters.set(name, value);
         self
     }
 
     pub(crate) fn apply(&self, request: Request) -> Request {
-        with_parameters(request, &self.parameters)
+        self.parameters.apply(request, self.compression)
     }
 }
 
@@ -268,7 +313,7 @@ pub struct ExportOptions {
 impl ExportOptions {
     /// Exports a JSON array of documents.
     pub fn json() -> Self {
-        Self { parameters: Parameters::new(), compression: None }.set("format", "json")
+        Self { parameters: Parameters::default(), compression: None }.set("format", "json")
     }
 
     /// Exports one JSON document per line.
@@ -284,6 +329,25 @@ impl ExportOptions {
     /// Exports CSV whose header declares the column types, so that an import restores the same documents.
     pub fn typed_csv() -> Self {
         Self::csv().set("typed", true)
+    }
+
+    /// Takes the parameters of `GET /api/export` as text, such as `format`, `filter` and `sort`. The node checks them.
+    /// `encoding` selects the compression.
+    ///
+    /// # Errors
+    /// [`Error::InvalidInput`] if `encoding` is neither `gzip` nor `zstd`.
+    pub fn from_parameters(parameters: &[(&str, &str)]) -> Result<Self> {
+        let mut options = Self { parameters: Parameters::default(), compression: None };
+        for &(name, value) in parameters {
+            match (name, Compression::parse(value)) {
+                ("encoding", Some(compression)) => options.compression = Some(compression),
+                ("encoding", None) => {
+                    return Err(Error::invalid(format!("encoding: expected gzip or zstd, got {value:?}")));
+                }
+                _ => options.parameters.push(name, value),
+            }
+        }
+        Ok(options)
     }
 
     /// Exports only the documents that match `filter`.
@@ -312,19 +376,11 @@ impl ExportOptions {
     }
 
     fn set(mut self, name: &'static str, value: impl ToString) -> Self {
-        self.parameters.insert(name, value.to_string());
+        self.parameters.set(name, value);
         self
     }
 
     pub(crate) fn apply(&self, request: Request) -> Request {
-        let encoding = self.compression.map(|compression| match compression {
-            Compression::Gzip => "gzip".to_owned(),
-            Compression::Zstd => "zstd".to_owned(),
-        });
-        Request { encoding, ..with_parameters(request, &self.parameters) }
+        self.parameters.apply(request, self.compression)
     }
-}
-
-fn with_parameters(request: Request, parameters: &Parameters) -> Request {
-    parameters.iter().fold(request, |request, (name, value)| request.param(name, value))
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::vector::Similarity;
+use crate::error::{Error, Result};
 use crate::options::IndexOptions;
 use crate::wire::IndexDetails;
 
@@ -48,6 +49,27 @@ impl IndexSpec {
     /// Starts an index whose first key is `path` in descending order.
     pub fn descending(path: &str) -> Self {
         Self::empty().then_descending(path)
+    }
+
+    /// Describes an index whose keys are given as text, such as `email` or `city,born:desc`.
+    ///
+    /// # Errors
+    /// [`Error::InvalidInput`] if `paths` is empty.
+    pub fn from_paths(paths: &str, options: &IndexOptions) -> Result<Self> {
+        let mut index = Self { options: options.clone(), ..Self::empty() };
+        for part in paths.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+            index = match part.rsplit_once(':') {
+                Some((path, "desc" | "-1")) => index.then_descending(path),
+                Some((path, "asc" | "1")) => index.then_ascending(path),
+                // Any other colon is part of the field name, as in `xml:lang`.
+                _ => index.then_ascending(part),
+            };
+        }
+
+        if index.keys.is_empty() {
+            return Err(Error::invalid("an index needs at least one path, such as email or city,born:desc"));
+        }
+        Ok(index)
     }
 
     /// Adds a key in ascending order.
@@ -171,5 +193,17 @@ impl From<&IndexDetails> for IndexSpec {
             expire_after: index.expire_after_seconds.map(Duration::from_secs),
         };
         Self { keys, options, extended: extended.clone().into_iter().collect() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_read_with_their_directions() {
+        let index = IndexSpec::from_paths("city, address.zip:desc,xml:lang", &IndexOptions::new()).unwrap();
+        assert_eq!(json!(index.keys), json!([["city", 1], ["address.zip", -1], ["xml:lang", 1]]));
+        assert!(IndexSpec::from_paths(" , ", &IndexOptions::new()).is_err());
     }
 }

@@ -69,7 +69,6 @@ impl JettraClient {
     ///
     /// # Errors
     /// The error of `work`; code `conflict` if conflicts continue for 30 s.
-    #[doc(hidden)]
     pub async fn transaction<T>(&self, work: impl AsyncFn(&JettraClient) -> Result<T>) -> Result<T> {
         let mut attempts = Attempts::begin(self, Lane::Ordinary).await?;
         loop {

@@ -32,12 +32,12 @@ async fn an_undo_restores_a_renamed_and_dropped_collection() {
     client.rename_collection("app", "old", "new").await.unwrap();
     let rev = client.update("app", "new", "b", "{}").await.unwrap();
     client.update("app", "new", "c", "{}").await.unwrap();
-    client.delete_collection("app", "new").await.unwrap();
+    client.collection::<Value>("app", "new").drop().await.unwrap();
 
     let undo = Undo::collection("app", "new", rev, "back");
-    assert_eq!(client.undo(&undo).await.unwrap().documents, 2);
+    assert_eq!(client.undo_with_report(&undo, &[]).await.unwrap().restored.documents, 2);
     assert_eq!(client.count("app", "back").await.unwrap(), 2);
-    assert_eq!(client.undo(&undo).await.unwrap_err().code(), Some(ErrorCode::Conflict));
+    assert_eq!(client.undo_with_report(&undo, &[]).await.unwrap_err().code(), Some(ErrorCode::Conflict));
 }
 
 #[tokio::test]

@@ -29,7 +29,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
-/// The members that the documentation shows, outside the wire types and the fake node.
+/// The members outside the wire types and the fake node.
 fn documented_members() -> Vec<Member> {
     let mut members = Vec::new();
     for file in files(Path::new(SOURCES)) {
@@ -43,10 +43,7 @@ fn documented_members() -> Vec<Member> {
             let rest = &source[start + 1..];
             let first_line = rest.lines().next().unwrap();
             let signature = if first_line.contains(" fn ") { rest.split('{').next().unwrap() } else { first_line };
-
-            if !preamble.contains("#[doc(hidden)]") {
-                members.push(Member { file: file.clone(), preamble, signature: signature.to_owned() });
-            }
+            members.push(Member { file: file.clone(), preamble, signature: signature.to_owned() });
         }
     }
     assert!(members.len() > 200, "the scan finds the members");
@@ -75,13 +72,15 @@ fn the_root_exports_every_type_of_a_documented_signature() {
 }
 
 #[test]
-fn a_superseded_method_is_hidden_unless_it_mirrors_the_java_driver() {
+fn no_method_is_hidden_or_superseded_unless_it_mirrors_the_java_driver() {
     // Each of these can do something that the preferred method cannot.
-    let exceptions = [" fn begin(", " fn describe_collection("];
+    let exceptions = [" fn begin(", " fn describe_collection(", " fn transaction<"];
 
     for Member { file, preamble, signature } in documented_members() {
+        assert!(!preamble.contains("#[doc(hidden)]"), "document or remove:\n{signature}");
+
         let is_exception = file.ends_with("java.rs") || exceptions.iter().any(|name| signature.contains(name));
-        assert!(is_exception || !preamble.contains("Prefer "), "add #[doc(hidden)] to:\n{signature}");
+        assert!(is_exception || !preamble.contains("Prefer "), "remove the superseded method:\n{signature}");
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use jettra_client::testing::{FakeCluster, FakeNode, Mishap, Received};
-use jettra_client::{Error, ErrorCode, JettraClient};
+use jettra_client::{Document, Error, ErrorCode, JettraClient};
 
 /// Creates a client of these URLs, without member discovery.
 fn client_of<U: Into<String>>(urls: impl IntoIterator<Item = U>) -> JettraClient {
@@ -38,7 +38,7 @@ async fn a_dead_node_does_not_hide_the_reason_that_another_gave() {
     // This deadline does not limit the attempts of a verification, but it prevents a second round.
     let builder = JettraClient::builder().urls([node.url(), dead_url()]).deadline(Duration::from_millis(10));
     let client = builder.discover(false).build().unwrap();
-    let error = client.verify_backup("all.zip").await.unwrap_err();
+    let error = client.verify_backup_with("all.zip", None).await.unwrap_err();
     assert!(matches!(error, Error::Connect { .. }), "{error:?}");
 
     let message = error.to_string();
@@ -214,7 +214,7 @@ async fn a_retry_whose_result_is_gone_is_not_reported_as_unapplied() {
         });
 
         let client = JettraClient::builder().url(url).discover(false).build().unwrap();
-        let error = client.command("shop", "UPDATE c SET n = n + 1 RETURNING n").await.unwrap_err();
+        let error = client.database("shop").command("UPDATE c SET n = n + 1 RETURNING n", &[]).await.unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::Conflict), "{error:?}");
         assert_eq!(error.outcome_unknown(), is_applied);
         server.join().unwrap();
@@ -259,7 +259,7 @@ async fn parameters_arrive_as_they_were_meant() {
 async fn a_nodes_error_arrives_with_code_status_message_and_details() {
     let node = FakeNode::start().unwrap();
     let client = client_of([node.url()]);
-    let error = client.patch("shop", "users", "nobody", "{}").await.unwrap_err();
+    let error = client.collection::<Document>("shop", "users").patch("nobody", "{}").await.unwrap_err();
     let Error::Server { code, status, message, outcome_unknown, .. } = &error else { panic!("{error:?}") };
     assert_eq!((*code, *status, *outcome_unknown), (ErrorCode::NotFound, 404, false));
     assert_eq!(message, "there is no such document");

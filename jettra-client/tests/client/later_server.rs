@@ -46,7 +46,7 @@ async fn changes_of_unknown_kinds_are_skipped() {
         "event: resharded\ndata: {}\n\n",
         "id: 3.0\ndata: {\"op\":\"delete\",\"db\":\"shop\",\"col\":\"users\",\"id\":\"ada\",\"rev\":3}\n\n",
     )]);
-    let change = client.watch("shop", "users").await.unwrap().next().await.unwrap();
+    let change = client.database("shop").watch().await.unwrap().next().await.unwrap();
     assert_eq!((change.op, change.rev()), (ChangeOp::Delete, 3));
 }
 

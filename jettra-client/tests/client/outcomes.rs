@@ -40,7 +40,7 @@ async fn a_result_of_another_type_does_not_blame_the_server() {
 
     let errors = [
         client.database("d").command("SELECT * FROM c", &[]).await.unwrap().parse::<Vec<Row>>().unwrap_err(),
-        client.aggregate::<Row>("d", "c", "[]").await.unwrap_err(),
+        client.collection::<Row>("d", "c").aggregate::<Row>("[]").await.unwrap_err(),
         client.query::<Row>("d", "c", &QueryOptions::new()).await.unwrap_err(),
     ];
     for error in errors {

@@ -46,7 +46,11 @@ async fn a_page_that_is_too_large_is_asked_for_in_parts() {
 async fn a_stream_goes_on_after_an_error() {
     let node = FakeNode::start().unwrap();
     let client = node.client();
-    client.save_bulk("shop", "ages", r#"[{"_id":"a","n":1},{"_id":"b","n":"old"},{"_id":"c","n":3}]"#).await.unwrap();
+    client
+        .collection::<Value>("shop", "ages")
+        .save_many_json(r#"[{"_id":"a","n":1},{"_id":"b","n":"old"},{"_id":"c","n":3}]"#)
+        .await
+        .unwrap();
     #[derive(Debug, serde::Deserialize)]
     struct Age {
         n: u8,
@@ -73,7 +77,8 @@ async fn a_command_that_writes_is_done_once() {
     assert_eq!(again.code(), Some(ErrorCode::Conflict));
 
     node.next(Mishap::LoseAnswer);
-    let rows: Vec<Value> = node.client().command("shop", "db.people.find({})").await.unwrap().parse().unwrap();
+    let rows: Vec<Value> =
+        node.client().database("shop").command("db.people.find({})", &[]).await.unwrap().parse().unwrap();
     assert_eq!(rows.len(), 1);
     assert_eq!(node.received().last().unwrap().session, None, "a read needs no number");
     assert_eq!(people.delete_many(json!({"_id": "ada"})).await.unwrap().count, Some(1));
@@ -88,7 +93,7 @@ async fn a_query_that_takes_too_long_is_not_begun_anew() {
     let timeout = ReadOptions::new().timeout(Duration::from_millis(500));
     node.next(Mishap::Silence);
     let began = Instant::now();
-    let late = client.command_with("shop", "SELECT * FROM users", &[], &timeout).await.unwrap_err();
+    let late = client.database("shop").reading(timeout).command("SELECT * FROM users", &[]).await.unwrap_err();
     assert!(matches!(late, Error::Timeout { outcome_unknown: false, .. }), "{late}");
     // The query is sent only once. Liveness probes do not count.
     assert_eq!(node.received().iter().filter(|request| request.path != "/livez").count(), 1);
@@ -97,6 +102,6 @@ async fn a_query_that_takes_too_long_is_not_begun_anew() {
     // An unreachable node is reported within the client's deadline, not after the query's long timeout.
     let client = JettraClient::builder().url("http://127.0.0.1:1").deadline(Duration::from_secs(3)).build().unwrap();
     let patient = ReadOptions::new().timeout(Duration::from_secs(600));
-    let away = client.aggregate_with::<Value>("shop", "users", "[]", &patient).await.unwrap_err();
+    let away = client.collection::<Value>("shop", "users").reading(patient).aggregate::<Value>("[]").await.unwrap_err();
     assert!(matches!(away, Error::Connect { .. }), "{away}");
 }

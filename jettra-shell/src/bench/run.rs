@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jettra_client::{JettraClient, Tls};
+use jettra_client::{Document, JettraClient, Tls};
 use reqwest::header::{AUTHORIZATION, HeaderValue};
 use reqwest::{Client, Method, Url};
 use serde_json::json;
@@ -29,10 +29,11 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
     let tls = Arc::new(tls.client_config().map_err(|error| Failure::Message(error.to_string()))?);
     let http = http(&tls)?;
     let target = target(options, authorization(&http, credentials.as_ref())?, tls)?;
+    let collection = client.collection::<Document>(&target.database, &target.collection);
     if let Some(workload) = options.workload {
         let ran = workload::run(options, workload, &http, &target).await;
         if !options.keep {
-            client.delete_collection(&target.database, &target.collection).await?;
+            collection.drop().await?;
         }
         let (report, failed) = ran?;
         output::print(&report, options.format)?;
@@ -46,7 +47,7 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
     // Delete the collection even if the measurement has failed.
     let tidied = match options.keep {
         true => Ok(()),
-        false => client.delete_collection(&target.database, &target.collection).await,
+        false => collection.drop().await,
     };
     let rows = measured?;
     output::print(&result(options, &target, &rows), options.format)?;

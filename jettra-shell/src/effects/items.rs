@@ -54,7 +54,7 @@ impl Item {
     pub(super) async fn exists(&self, client: &JettraClient) -> Result<bool> {
         Ok(match self {
             Item::Database(name) => client.database(name).model().await?.is_some(),
-            Item::Collection { database, name } => client.list_collections(database).await?.contains(name),
+            Item::Collection { database, name } => client.database(database).collection_names().await?.contains(name),
             Item::Document { database, collection, id } => {
                 client.get_document(database, collection, id).await?.is_some()
             }
@@ -79,7 +79,9 @@ impl Item {
                 let databases = shell.outside().list_databases().await.ok()?;
                 (name, databases.into_iter().map(|database| database.name).collect())
             }
-            Item::Collection { database, name } => (name, shell.outside().list_collections(database).await.ok()?),
+            Item::Collection { database, name } => {
+                (name, shell.outside().database(database).collection_names().await.ok()?)
+            }
             Item::Document { database, collection, id } => {
                 if let Some(notice) = shell.missing_collections(&[collection], true).await.pop() {
                     return Some(notice);
@@ -147,8 +149,8 @@ impl Listing {
     pub(super) async fn read(&self, client: &JettraClient) -> Result<Value> {
         Ok(match self {
             Listing::Indexes { database, collection } => {
-                let indexes = client.get_indexes(database, collection).await?;
-                indexes.iter().map(|index| json!([index.name, index.state.as_str()])).collect()
+                let indexes = client.collection::<Value>(database, collection).index_details().await?;
+                indexes.iter().map(|details| json!([details.index.name, details.index.state.as_str()])).collect()
             }
             Listing::Users => json!(client.accounts().await?),
         })

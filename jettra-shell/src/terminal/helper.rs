@@ -84,7 +84,7 @@ async fn ask(
             let databases = client.list_databases().await?;
             Ok(databases.into_iter().map(|database| database.name).collect())
         }
-        (Argument::Collection, Some(database)) => client.list_collections(database).await,
+        (Argument::Collection, Some(database)) => client.database(database).collection_names().await,
         (Argument::Field, Some(database)) => commands::sample_paths(client, database, collection).await,
         (Argument::Node, _) => Ok(client.get_federated_nodes().await?.into_iter().map(|node| node.id).collect()),
         _ => Ok(Vec::new()),

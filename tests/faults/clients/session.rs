@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jettra_client::{Consistency, Error, JettraClient, ReadOptions, WriteOptions};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::workload::clients::wire;
 use crate::workload::clients::{Client, ClientContext};
@@ -86,45 +86,42 @@ impl Client for Session {
 
 async fn call(client: &JettraClient, db: &str, _key: Key, name: &Name, op: Op) -> Outcome {
     let (col, id) = (&name.collection, &name.id);
+    let collection = client.collection::<Value>(db, col);
     let save = async |tag, options: &WriteOptions| {
-        let rev = client.update_with(db, col, id, &wire::body(id, tag), options).await?;
+        let rev = collection.replace(id, &wire::body(id, tag), options).await?;
         Ok(Outcome::Written { rev: Some(rev), index: None })
     };
-    let done: Result<Outcome, Error> = match op {
-        Op::Save { tag } => save(tag, &WriteOptions::new()).await,
-        Op::Create { tag } => save(tag, &WriteOptions::new().if_none_match()).await,
-        Op::Swap { tag, rev } => save(tag, &WriteOptions::new().if_match(rev)).await,
-        Op::Patch { tag } => {
-            let patched = client.patch(db, col, id, &json!({ "p": tag })).await;
-            patched.map(|rev| Outcome::Written { rev: Some(rev), index: None })
-        }
-        Op::Delete => {
-            let deleted = client.delete_document(db, col, id).await;
-            deleted.map(|()| Outcome::Written { rev: None, index: None })
-        }
-        Op::Read { fresh, min_index } => {
-            let mut options = ReadOptions::new().consistency(match fresh {
-                ReadLevel::Linearizable => Consistency::Linearizable,
-                ReadLevel::Lease => Consistency::Lease,
-                ReadLevel::Local => Consistency::Local,
-            });
-            if let Some(index) = min_index {
-                options = options.min_index(index);
+    let done: Result<Outcome, Error> =
+        match op {
+            Op::Save { tag } => save(tag, &WriteOptions::new()).await,
+            Op::Create { tag } => save(tag, &WriteOptions::new().if_none_match()).await,
+            Op::Swap { tag, rev } => save(tag, &WriteOptions::new().if_match(rev)).await,
+            Op::Patch { tag } => {
+                let patched = collection.patch(id, json!({ "p": tag })).await;
+                patched.map(|rev| Outcome::Written { rev: Some(rev), index: None })
             }
-            client.get_document_with(db, col, id, &options).await.map(|found| match found {
-                None => Outcome::Seen { content: None, rev: None, index: None },
-                Some(found) => {
-                    let value = found.parse().expect("JSON");
-                    wire::document(id, &value).map_or_else(Outcome::Wrong, |content| Outcome::Seen {
-                        content: Some(content),
-                        rev: found.rev(),
-                        index: None,
-                    })
+            Op::Delete => {
+                let deleted = client.delete_document(db, col, id).await;
+                deleted.map(|()| Outcome::Written { rev: None, index: None })
+            }
+            Op::Read { fresh, min_index } => {
+                let mut options = ReadOptions::new().consistency(match fresh {
+                    ReadLevel::Linearizable => Consistency::Linearizable,
+                    ReadLevel::Lease => Consistency::Lease,
+                    ReadLevel::Local => Consistency::Local,
+                });
+                if let Some(index) = min_index {
+                    options = options.min_index(index);
                 }
-            })
-        }
-        Op::Version { .. } | Op::Restore { .. } => unreachable!("sessions do not restore"),
-    };
+                collection.clone().reading(options).get_with_rev(id).await.map(|found| match found {
+                    None => Outcome::Seen { content: None, rev: None, index: None },
+                    Some((value, rev)) => wire::document(id, &value).map_or_else(Outcome::Wrong, |content| {
+                        Outcome::Seen { content: Some(content), rev: Some(rev), index: None }
+                    }),
+                })
+            }
+            Op::Version { .. } | Op::Restore { .. } => unreachable!("sessions do not restore"),
+        };
     done.unwrap_or_else(|error| failed(&op, &error))
 }
 

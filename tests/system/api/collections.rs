@@ -1,7 +1,7 @@
 //! Capped collections, validators, views, `$out` and `$merge` over HTTP and through the Rust client, in both value models.
 
-use jettra_client::JettraClient;
 use jettra_client::wire::ErrorCode;
+use jettra_client::{JettraClient, NewUser, UserRole, WatchOptions};
 use serde_json::{Value, json};
 
 use crate::common::Node;
@@ -174,7 +174,9 @@ async fn out_replaces_atomically_and_a_retried_merge_writes_once() {
         assert_eq!(run(&node, db, "db.c.aggregate([{$out: 't'}]).explain()").await.ok()["returned"], 1_200);
         assert_eq!(run(&node, &begin(&node, db).await.0, "db.c.aggregate([{$out: 't'}])").await.status, 400);
         assert_eq!(query(&node, db, "db.t.find()").await, [5_000]);
-        assert!(client.aggregate::<Value>(db, "c", json!([{ "$out": "t" }])).await.unwrap().is_empty());
+        assert!(
+            client.collection::<Value>(db, "c").aggregate::<Value>(json!([{ "$out": "t" }])).await.unwrap().is_empty()
+        );
         assert_eq!(run(&node, db, "db.t.count()").await.ok()["count"], 1_200);
         assert_eq!(run(&node, db, "db.t.insertOne({n: 1})").await.status, 409);
         assert_eq!(run(&node, &begin(&node, db).await.0, "db.t.insertOne({n: -1})").await.status, 422);
@@ -198,7 +200,7 @@ async fn changes_have_pre_images_once_they_are_enabled() {
     let (node, client) = start().await;
     for db in DATABASES {
         insert(&node, db, 0..1).await;
-        let mut watch = client.watch(db, "c").await.unwrap();
+        let mut watch = client.watch_with(db, &WatchOptions::new().collection("c")).await.unwrap();
         let enable = "db.runCommand({collMod: 'c', changeStreamPreAndPostImages: {enabled: true}})";
         run_all(
             &node,
@@ -221,10 +223,13 @@ async fn options_need_an_owner_and_output_needs_a_writer_of_its_target() {
     let connect =
         |node: &Node, user| JettraClient::builder().url(node.url()).credentials(user, PASSWORD).build().unwrap();
     node.post("/api/change-password", json!({ "newPassword": PASSWORD })).await.ok();
-    for (role, may_write, may_alter) in [("reader", false, false), ("writereader", true, false), ("owner", true, true)]
-    {
-        connect(&node, "admin").create_user(role, PASSWORD, role, &["typed"]).await.unwrap();
-        let user = connect(&node, role);
+    for (name, role, may_write, may_alter) in [
+        ("reader", UserRole::Reader, false, false),
+        ("writereader", UserRole::WriteReader, true, false),
+        ("owner", UserRole::Owner, true, true),
+    ] {
+        connect(&node, "admin").add_user(&NewUser::new(name, PASSWORD).role(role).databases(["typed"])).await.unwrap();
+        let user = connect(&node, name);
         for (command, is_allowed) in [
             ("db.c.aggregate([{$out: 'o'}])", may_write),
             ("db.c.aggregate([{$merge: 'o'}])", may_write),
@@ -233,8 +238,8 @@ async fn options_need_an_owner_and_output_needs_a_writer_of_its_target() {
             ("db.createView('v', 'c', [])", may_alter),
             ("db.c.renameCollection('o', true)", may_alter),
         ] {
-            let code = user.command("typed", command).await.map(drop).map_err(|error| error.code());
-            assert_eq!(code, if is_allowed { Ok(()) } else { Err(Some(ErrorCode::Forbidden)) }, "{role}: {command}");
+            let code = user.database("typed").command(command, &[]).await.map(drop).map_err(|error| error.code());
+            assert_eq!(code, if is_allowed { Ok(()) } else { Err(Some(ErrorCode::Forbidden)) }, "{name}: {command}");
         }
     }
 }

@@ -47,7 +47,7 @@ async fn a_transaction_beside_hot_writers_commits_within_three_attempts() {
             let add_one = client.transaction(async |tx| {
                 attempts.set(attempts.get() + 1);
                 let item = tx.collection::<Value>("shop", "items").find_one(json!({"_id": "a"})).await?.unwrap();
-                tx.patch("shop", "items", "a", json!({"n": item["n"].as_u64().unwrap() + 1}).to_string()).await
+                tx.collection::<Value>("shop", "items").patch("a", json!({"n": item["n"].as_u64().unwrap() + 1})).await
             });
             add_one.await.unwrap();
             assert!(attempts.get() <= 3 + leases(&cluster.nodes, "expired").await, "{attempts:?} attempts");

@@ -191,7 +191,7 @@ async fn a_client_repeats_what_has_lost_until_it_is_done() {
         for _ in 0..5 {
             let add = async |tx: &jettra_client::JettraClient| {
                 let n = tx.collection::<Value>("t", "c").find_one(json!({"_id": "n"})).await?.unwrap()["n"].clone();
-                tx.patch("t", "c", "n", json!({"n": n.as_u64().unwrap() + 1}).to_string()).await?;
+                tx.collection::<Value>("t", "c").patch("n", json!({"n": n.as_u64().unwrap() + 1})).await?;
                 tx.save_document("t", "log", "{}").await
             };
             client.transaction(add).await.unwrap();

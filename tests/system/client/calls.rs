@@ -75,8 +75,8 @@ async fn values_are_saved_read_and_queried_through_any_node() {
     // `min_index` gives read-your-writes on another node without a round trip to the leader.
     let saved = a.save("shop", "users", &user("ada", 1816)).await.unwrap();
     let own = ReadOptions::new().consistency(Consistency::Local).min_index(saved.rev);
-    let read = c.get_document_with("shop", "users", "ada", &own).await.unwrap().unwrap();
-    assert_eq!((read.rev(), read.parse::<User>().unwrap().born), (Some(saved.rev), 1816));
+    let (ada, rev) = c.collection::<User>("shop", "users").reading(own).get_with_rev("ada").await.unwrap().unwrap();
+    assert_eq!((rev, ada.born), (saved.rev, 1816));
     assert!(c.last_index() >= saved.rev);
 }
 
@@ -87,7 +87,7 @@ async fn names_and_ids_of_all_kinds_arrive() {
     for id in ["a b", "a&b=c", "a/b?c#d", "50%", "+", "ключ", "😀", "\"quoted\"", "..", "{}"] {
         let saved = follower.save("shop", "odd.names-1", &json!({ "_id": id, "n": 1 })).await.unwrap();
         assert_eq!(saved.id, id);
-        follower.patch("shop", "odd.names-1", id, r#"{"n":2}"#).await.unwrap();
+        follower.collection::<Value>("shop", "odd.names-1").patch(id, r#"{"n":2}"#).await.unwrap();
         let found = follower.get::<Value>("shop", "odd.names-1", id).await.unwrap();
         assert_eq!(found, Some(json!({ "_id": id, "n": 2 })), "{id}");
         let next = QueryOptions::new().after(id).limit(1);
@@ -106,8 +106,9 @@ async fn conditional_writes_let_one_of_many_win() {
     let cluster = Cluster::start(3).await;
     let clients = clients(&cluster);
     let create = WriteOptions::new().if_none_match();
-    let first = clients[1].update_with("shop", "stock", "pen", r#"{"left":9}"#, &create).await.unwrap();
-    refused(clients[2].update_with("shop", "stock", "pen", "{}", &create).await, ErrorCode::Conflict);
+    let stock = |client: &JettraClient| client.collection::<Value>("shop", "stock");
+    let first = stock(&clients[1]).replace("pen", &json!({"left": 9}), &create).await.unwrap();
+    refused(stock(&clients[2]).replace("pen", &json!({}), &create).await, ErrorCode::Conflict);
 
     // Concurrent compare-and-swap decrements through all nodes are each applied exactly once.
     let tasks = (0..9).map(|number| {
@@ -118,7 +119,7 @@ async fn conditional_writes_let_one_of_many_win() {
                 let left = pen.parse::<Value>().unwrap()["left"].as_i64().unwrap();
                 let options = WriteOptions::new().if_match(pen.rev().unwrap());
                 let body = json!({ "left": left - 1 });
-                match client.update_with("shop", "stock", "pen", &body, &options).await {
+                match stock(&client).replace("pen", &body, &options).await {
                     Ok(rev) => return (left, rev),
                     Err(error) => assert_eq!(error.code(), Some(ErrorCode::Conflict), "{error:?}"),
                 }
@@ -135,7 +136,7 @@ async fn conditional_writes_let_one_of_many_win() {
     refused(clients[1].delete_document_with("shop", "stock", "pen", &stale).await, ErrorCode::Conflict);
     clients[2].delete_document_with("shop", "stock", "pen", &WriteOptions::new().if_match(last)).await.unwrap();
     assert!(clients[0].get_document("shop", "stock", "pen").await.unwrap().is_none());
-    refused(clients[0].patch("shop", "stock", "pen", "{}").await, ErrorCode::NotFound);
+    refused(stock(&clients[0]).patch("pen", "{}").await, ErrorCode::NotFound);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -173,14 +174,15 @@ async fn many_documents_at_once_are_all_there_or_none() {
     assert_eq!(all, users);
 
     let lines = "{\"_id\":\"x\",\"born\":1}\n{\"_id\":\"y\",\"born\":2}\n{\"_id\":\"x\",\"born\":3}\n";
-    assert_eq!(c.save_bulk("shop", "lines", lines).await.unwrap().ids, ["x", "y", "x"]);
+    let lines_of = |client: &JettraClient| client.collection::<User>("shop", "lines");
+    assert_eq!(lines_of(&c).save_many_json(lines).await.unwrap().ids, ["x", "y", "x"]);
     assert_eq!(a.get::<User>("shop", "lines", "x").await.unwrap().unwrap().born, 3);
-    refused(b.save_bulk("shop", "lines", "{\"_id\":\"z\"}\n{oops").await, ErrorCode::BadRequest);
+    refused(lines_of(&b).save_many_json("{\"_id\":\"z\"}\n{oops").await, ErrorCode::BadRequest);
     assert!(a.get_document("shop", "lines", "z").await.unwrap().is_none());
     let too_many = b.save_documents("shop", "lines", &vec![json!({}); 10_001]).await.unwrap_err();
     assert!(matches!(too_many, Error::InvalidInput { .. }), "{too_many:?}");
     let lines = "{}\n".repeat(10_001);
-    refused(b.save_bulk("shop", "lines", lines).await, ErrorCode::TooLarge);
+    refused(lines_of(&b).save_many_json(lines).await, ErrorCode::TooLarge);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -199,7 +201,7 @@ async fn a_cluster_is_built_led_and_taken_apart_through_the_client() {
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let waits = client_of(&cluster.nodes[1]);
     let waiting = ReadOptions::new().timeout(SECOND);
-    refused(waits.count_with("shop", "users", None, &waiting).await, ErrorCode::Unavailable);
+    refused(waits.collection::<User>("shop", "users").reading(waiting).count("{}").await, ErrorCode::Unavailable);
 
     let nobody = format!("http://localhost:{}", crate::common::free_ports(1));
     refused(client.register(&nobody).await, ErrorCode::BadRequest);

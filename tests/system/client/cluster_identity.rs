@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use futures_util::future::join_all;
-use jettra_client::{ErrorCode, JettraClient};
+use jettra_client::{ErrorCode, JettraClient, WatchOptions};
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, Tunnel, eventually, member_config};
@@ -147,7 +147,7 @@ async fn a_recreated_cluster_is_usable_but_continues_nothing() {
     let client = client_of(&[&node]);
     client.login().await.unwrap();
     client.save_document("d", "c", "{}").await.unwrap();
-    let mut watch = client.watch("d", "c").await.unwrap();
+    let mut watch = client.watch_with("d", &WatchOptions::new().collection("c")).await.unwrap();
     let transaction = client.begin().await.unwrap();
     transaction.client().save_document("d", "c", "{}").await.unwrap();
 

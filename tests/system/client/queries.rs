@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use crate::common::{Cluster, Node};
 use jettra_client::wire::IndexState;
-use jettra_client::{
-    Collection, Consistency, Document, ErrorCode, IndexOptions, JettraClient, QueryOptions, ReadOptions,
-};
+use jettra_client::{Collection, Consistency, Document, ErrorCode, IndexSpec, JettraClient, QueryOptions, ReadOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -104,7 +102,7 @@ async fn indexes_are_made_used_and_dropped() {
     assert_eq!((before.documents_examined, before.returned), (1_000, 10));
     assert!(before.advice.is_some_and(|advice| advice.contains("born")));
 
-    let made = users.create_index("born:desc,city", &IndexOptions::new().name("age")).await.unwrap();
+    let made = users.ensure_index(&IndexSpec::descending("born").then_ascending("city").name("age")).await.unwrap();
     assert_eq!(made.status, "created");
     let after = users.find(json!({"born": 1950})).explain().await.unwrap();
     assert_eq!((after.documents_examined, after.plan["index"].as_str()), (10, Some("age")));
@@ -121,12 +119,12 @@ async fn indexes_are_made_used_and_dropped() {
     assert!(users.find(json!({})).hint("none").all().await.is_err());
     assert!(client_of(&node).query_documents("shop", "users", &none).await.is_err());
 
-    let twice = users.create_index("city", &IndexOptions::new().unique()).await.unwrap_err();
+    let twice = users.ensure_index(&IndexSpec::ascending("city").unique()).await.unwrap_err();
     assert_eq!(twice.code(), Some(ErrorCode::Conflict));
-    let ends = IndexOptions::new().expire_after(Duration::from_secs(3_600)).filter(json!({"born": 1.50}).to_string());
-    users.create_index("ends", &ends).await.unwrap();
-    let indexes = users.indexes().await.unwrap();
-    let of = |name: &str| indexes.iter().find(|index| index.name == name).unwrap();
+    let ends = IndexSpec::ascending("ends").expire_after(Duration::from_secs(3_600)).filter(json!({"born": 1.50}));
+    users.ensure_index(&ends).await.unwrap();
+    let indexes = users.index_details().await.unwrap();
+    let of = |name: &str| indexes.iter().map(|details| &details.index).find(|index| index.name == name).unwrap();
     assert_eq!(of("age").keys, [("born".to_owned(), -1), ("city".to_owned(), 1)]);
     assert_eq!((of("age").state, of("age").entries), (IndexState::Ready, 1_000));
     assert_eq!((of("city").state, of("city").error.is_some()), (IndexState::Failed, true));
@@ -137,7 +135,7 @@ async fn indexes_are_made_used_and_dropped() {
     for name in ["age", "city", "ends", "ends"] {
         users.drop_index(name).await.unwrap();
     }
-    assert!(users.indexes().await.unwrap().is_empty());
+    assert!(users.index_details().await.unwrap().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,20 +169,20 @@ async fn pipelines_and_commands_answer_with_exact_numbers() {
     let node = Node::standalone(json!({})).await;
     let client = client_of(&node);
     let orders = r#"[{"_id":"a","of":"ada","total":12.50},{"_id":"b","of":"ada","total":9007199254740993}]"#;
-    client.save_bulk("shop", "orders", orders).await.unwrap();
+    client.collection::<Document>("shop", "orders").save_many_json(orders).await.unwrap();
     let pipeline = json!([{"$group": {"_id": "$of", "sum": {"$sum": "$total"}}}]);
-    let local = ReadOptions::new().consistency(Consistency::Local);
-    let sums: Vec<Document> = client.aggregate_with("shop", "orders", pipeline, &local).await.unwrap();
+    let local = client.database("shop").reading(ReadOptions::new().consistency(Consistency::Local));
+    let sums: Vec<Document> = local.collection::<Document>("orders").aggregate(pipeline).await.unwrap();
     assert_eq!(sums[0].as_str(), r#"{"_id":"ada","sum":9007199254741005.50}"#);
 
     let sql = "SELECT _id FROM orders WHERE total > ? AND of = ?";
     let params = [json!(12), json!("ada")];
-    let found = client.command_with("shop", sql, &params, &local).await.unwrap();
+    let found = local.command(sql, &params).await.unwrap();
     assert_eq!(found.as_str(), r#"[{"_id":"a"},{"_id":"b"}]"#);
-    let one = client.command("shop", "db.orders.findOne({_id: 'c'})").await.unwrap();
+    let one = client.database("shop").command("db.orders.findOne({_id: 'c'})", &[]).await.unwrap();
     assert_eq!(one.parse::<Option<Value>>().unwrap(), None);
     let jettra_client::Error::Server { details, .. } =
-        client.command("shop", "SELECT _id\nFORM orders").await.unwrap_err()
+        client.database("shop").command("SELECT _id\nFORM orders", &[]).await.unwrap_err()
     else {
         panic!("the node refuses it")
     };

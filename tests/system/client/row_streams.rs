@@ -41,7 +41,7 @@ async fn a_large_result_is_streamed_from_one_snapshot() {
             client.stream_query(db, "c", &QueryOptions::new().limit(0)).await.unwrap(),
             client.collection::<Value>(db, "c").stream_aggregate("[]").await.unwrap(),
         ];
-        client.command(db, "db.c.drop()").await.unwrap();
+        client.database(db).command("db.c.drop()", &[]).await.unwrap();
 
         for rows in streams {
             assert!(rows.buffered().len() <= 101);
@@ -135,7 +135,7 @@ async fn a_transaction_conflicts_on_the_rows_of_a_later_batch() {
 
     let transaction = client.begin().await.unwrap();
     let rows = open(transaction.client(), "shop", "SELECT n FROM c").await;
-    client.command("shop", "UPDATE c SET n = 0 WHERE n = 399").await.unwrap();
+    client.database("shop").command("UPDATE c SET n = 0 WHERE n = 399", &[]).await.unwrap();
     assert_eq!(rows.into_stream::<Value>().try_collect::<Vec<_>>().await.unwrap()[299], json!({"n": 399}));
 
     transaction.client().save_document("shop", "totals", "{}").await.unwrap();

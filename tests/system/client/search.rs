@@ -39,7 +39,7 @@ async fn searches_follow_writes_and_are_paged_after_a_restore() {
         .await
         .unwrap();
     let backup = client.backup(Some("map")).await.unwrap();
-    client.restore(&backup.file, &Restore::new("copy").from("map")).await.unwrap();
+    client.restore_with_report(&backup.file, &Restore::new("copy").from("map")).await.unwrap();
 
     let (copy, score) = (client.collection::<Value>("copy", "places"), json!({"score": {"$meta": "textScore"}}));
     for (query, count) in [(copy.find(text("cafe")).sort(&score).fields(&score), 21), (copy.find(near()), 110)] {

@@ -49,7 +49,7 @@ async fn an_existing_index_accepts_shapes_from_level_10_and_is_restored_with_the
     zones.delete("similar").await.unwrap();
 
     let backup = client.backup(Some("map")).await.unwrap();
-    client.restore(&backup.file, &Restore::new("copy").from("map")).await.unwrap();
+    client.restore_with_report(&backup.file, &Restore::new("copy").from("map")).await.unwrap();
     for zones in [zones, client.collection("copy", "zones")] {
         assert_eq!(ids(&zones, &at("$geoIntersects", -178.0)).await, ["east", "fiji"]);
         assert_eq!(ids(&zones, &at("$near", 178.0)).await, ["fiji", "point", "east", "far"]);

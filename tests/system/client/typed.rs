@@ -7,7 +7,7 @@ use futures_util::{StreamExt, TryStreamExt};
 use jettra_client::wire::ChangeOp;
 use jettra_client::{
     BatchOperation, Collection, ColumnType, Compression, CsvOptions, Error, ErrorCode, ExportOptions, ImportMode,
-    ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, UserUpdate, WriteOptions,
+    ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, UserUpdate, WatchOptions, WriteOptions,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -84,11 +84,11 @@ async fn a_query_stream_crosses_pages_and_ends_after_an_error() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_stream_survives_a_restart_and_resumes_at_a_position() {
     let (mut node, client, stock) = start().await;
-    let mut changes = stock.watch().await.unwrap().into_stream();
+    let mut changes = stock.changes(&WatchOptions::new()).await.unwrap().into_stream();
     let everything = client.database("shop").watch().await.unwrap().into_stream();
     stock.save(&item("pen", 3)).await.unwrap();
     let saved = changes.try_next().await.unwrap().unwrap();
-    assert_eq!(saved.document.unwrap().parse::<Item>().unwrap(), item("pen", 3));
+    assert_eq!(saved.document, Some(item("pen", 3)));
 
     node.restart().await;
     client.database("shop").collection("orders").save(&json!({"item": "pen"})).await.unwrap();
@@ -96,7 +96,9 @@ async fn a_watch_stream_survives_a_restart_and_resumes_at_a_position() {
     assert_eq!(changes.try_next().await.unwrap().unwrap().op, ChangeOp::Delete);
     let collections: Vec<String> = everything.take(3).map_ok(|change| change.collection).try_collect().await.unwrap();
     assert_eq!(collections, ["stock", "orders", "stock"]);
-    assert_eq!(stock.watch_after(saved.position).await.unwrap().next().await.unwrap().op, ChangeOp::Delete);
+
+    let mut resumed = stock.changes(&WatchOptions::new().after(saved.position)).await.unwrap();
+    assert_eq!(resumed.next().await.unwrap().op, ChangeOp::Delete);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,11 +140,11 @@ async fn user_builders_set_roles_databases_and_passwords() {
     let eva = NewUser::new("eva", "first secret").role(UserRole::WriteReader).databases(["shop"]);
     admin.add_user(&eva).await.unwrap();
     assert_eq!(admin.add_user(&eva).await.unwrap_err().code(), Some(ErrorCode::Conflict));
-    let user = login("eva", "first secret").whoami().await.unwrap();
+    let user = login("eva", "first secret").own_account().await.unwrap().user;
     assert_eq!((user.role.as_str(), user.allowed_dbs), ("writereader", vec!["shop".to_owned()]));
 
     admin.update_user("eva", &UserUpdate::new().all_databases().password("second secret")).await.unwrap();
-    let user = login("eva", "second secret").whoami().await.unwrap();
+    let user = login("eva", "second secret").own_account().await.unwrap().user;
     assert_eq!((user.role.as_str(), user.allowed_dbs), ("writereader", vec!["*".to_owned()]));
 }
 
@@ -155,8 +157,8 @@ async fn an_index_spec_sets_keys_and_options() {
     let ttl = IndexSpec::ascending("sold").filter(json!({"left": 0})).expire_after(Duration::from_secs(60));
     assert!(stock.ensure_index(&ttl).await.unwrap().ttl.is_some());
 
-    let indexes = stock.indexes().await.unwrap();
-    let named = |name: &str| indexes.iter().find(|index| index.name == name).unwrap();
+    let indexes = stock.index_details().await.unwrap();
+    let named = |name: &str| indexes.iter().map(|details| &details.index).find(|index| index.name == name).unwrap();
     assert_eq!(named("by_left").keys, [("left".to_owned(), -1), ("a,b".to_owned(), 1)]);
     assert!(named("by_left").unique && named("by_left").sparse);
     assert!(named("sold").filter.is_some() && named("sold").expire_after_seconds == Some(60));

@@ -28,7 +28,13 @@ async fn nearest(points: &Collection<Value>) -> Value {
 }
 
 async fn run(client: &JettraClient, db: &str, statement: &str) -> Value {
-    client.command(db, statement).await.unwrap_or_else(|error| panic!("{statement}: {error}")).parse().unwrap()
+    client
+        .database(db)
+        .command(statement, &[])
+        .await
+        .unwrap_or_else(|error| panic!("{statement}: {error}"))
+        .parse()
+        .unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +44,7 @@ async fn the_index_survives_a_restore_a_replacement_a_rename_and_a_restart() {
     let original = points(&client).await;
 
     let backup = client.backup(Some("db")).await.unwrap();
-    client.restore(&backup.file, &Restore::new("copy").from("db")).await.unwrap();
+    client.restore_with_report(&backup.file, &Restore::new("copy").from("db")).await.unwrap();
     run(&client, "copy", "db.c.aggregate([{$out: 'c'}])").await;
     run(&client, "copy", "db.c.renameCollection('d')").await;
     node.restart().await;

@@ -1,6 +1,6 @@
 //! The manual's nginx configuration, with a browser, the shell and the Rust client.
 
-use jettra_client::{JettraClient, Tls};
+use jettra_client::{JettraClient, Tls, WatchOptions};
 use reqwest::Method;
 use serde_json::json;
 
@@ -39,7 +39,7 @@ async fn the_client_works_through_nginx_and_survives_the_loss_of_its_node() {
     let proxy = Nginx::start(&cluster.nodes, &[]).await;
     let client = client(&proxy, "/jettra");
     client.save_document("shop", "c", r#"{"_id":"a/b c"}"#).await.unwrap();
-    let mut watch = client.watch("shop", "c").await.unwrap();
+    let mut watch = client.watch_with("shop", &WatchOptions::new().collection("c")).await.unwrap();
 
     let transaction = client.begin().await.unwrap();
     transaction.client().save_document("shop", "c", "{}").await.unwrap();

@@ -165,7 +165,7 @@ async fn a_renewal_that_other_nodes_would_reject_is_not_loaded() {
     let client = JettraClient::builder().url(node.url()).tls(tls).build().unwrap();
     let findings_with = async |text: &str| {
         eventually(LIMIT, text, async || {
-            let findings = format!("{:?}", client.get_doctor().await);
+            let findings = format!("{:?}", client.get_health_report().await.map(|report| report.findings));
             if findings.contains(text) { Ok(findings) } else { Err(findings) }
         })
         .await

@@ -109,7 +109,10 @@ async fn the_client_restores_the_options_and_the_order_of_a_capped_collection() 
     let at = revision(&node).await;
     run_ok(&node, "d", "db.log.insertOne({_id: 'w', n: 4})").await;
     let client = JettraClient::builder().url(node.url()).build().unwrap();
-    assert_eq!(client.undo(&Undo::collection("d", "log", at, "copy")).await.unwrap().documents, 3);
+    assert_eq!(
+        client.undo_with_report(&Undo::collection("d", "log", at, "copy"), &[]).await.unwrap().restored.documents,
+        3
+    );
 
     node.post("/api/doc?db=d&col=copy", json!({ "n": 0 })).await.error("validation_failed");
     for evicted in ["z", "y", "x"] {

@@ -36,7 +36,7 @@ async fn collections_that_are_no_longer_retained_are_named_and_can_be_skipped() 
 
     let client = JettraClient::builder().url(node.url()).build().unwrap();
     let undo = Undo::database("app", at, "app");
-    let error = client.undo(&undo).await.unwrap_err().to_string();
+    let error = client.undo_with_report(&undo, &[]).await.unwrap_err().to_string();
     assert!(["sessions", "cache", "skip"].iter().all(|part| error.contains(part)), "{error}");
     let unknown = json!({ "db": "app", "at": at, "as": "app", "skip": ["sessions", "cache", "typo"] });
     node.post("/api/undo", unknown).await.error("not_found");
@@ -45,8 +45,11 @@ async fn collections_that_are_no_longer_retained_are_named_and_can_be_skipped() 
 
     client.undo_with_report(&undo, &["sessions", "cache"]).await.unwrap();
     let wanted = |db| Restore::new(db).from("app").at(at.to_string()).skip("sessions").skip("cache");
-    client.restore(&file, &wanted("stored")).await.unwrap();
-    client.restore_file(node.dir().join("data/backups").join(&file), &wanted("sent"), |_| ()).await.unwrap();
+    client.restore_with_report(&file, &wanted("stored")).await.unwrap();
+    client
+        .restore_file_with_report(node.dir().join("data/backups").join(&file), &wanted("sent"), |_| ())
+        .await
+        .unwrap();
     for db in ["app", "stored", "sent"] {
         assert_eq!(documents(&node, db, "sessions").await, json!([]));
         assert!(run_ok(&node, db, "db.sessions.getIndexes()").await.to_string().contains("token"));

@@ -129,7 +129,7 @@ impl<T> Find<T> {
     /// See [`Found::next`].
     pub async fn explain(self) -> Result<Explanation> {
         let Query { client, database, collection, options, .. } = self.query;
-        client.explain(&database, &collection, &options).await
+        client.call_json(query(&database, &collection, &options, true)?.without_attempt_timeout()).await
     }
 
     /// Returns a cursor that can continue after an error. For a `futures::Stream`, use
@@ -266,31 +266,6 @@ struct Page {
 }
 
 impl JettraClient {
-    /// Runs a query and returns its plan and cost instead of the documents.
-    ///
-    /// Prefer [`JettraClient::explain_query`].
-    ///
-    /// # Errors
-    /// Code `bad_request` if the filter, the sort order or the hint is invalid.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// use jettra_client::QueryOptions;
-    ///
-    /// client.save_document("shop", "users", r#"{"_id":"ada","born":1815}"#).await?;
-    /// let how = client.explain("shop", "users", &QueryOptions::new().filter(r#"{"born":1815}"#)).await?;
-    /// assert_eq!((how.documents_examined, how.returned), (1, 1));
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[doc(hidden)]
-    pub async fn explain(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<Explanation> {
-        self.call_json(query(database, collection, options, true)?.without_attempt_timeout()).await
-    }
-
     async fn page(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<Page> {
         let request = query(database, collection, options, false)?;
         let name = request.name();

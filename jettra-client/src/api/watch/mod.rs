@@ -65,36 +65,6 @@ struct Connection {
 
 /// # Change streams
 impl JettraClient {
-    /// Watches a collection. The watch returns every change that is committed after this call returns, in commit order.
-    ///
-    /// Prefer [`Collection::changes`](crate::Collection::changes).
-    ///
-    /// # Errors
-    /// See [`Error`]; code `busy` if the node has too many watchers.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> jettra_client::Result<()> {
-    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
-    /// # let client = node.client();
-    /// use jettra_client::wire::ChangeOp;
-    ///
-    /// let mut watch = client.watch("shop", "users").await?;
-    /// client.save_document("shop", "users", r#"{"_id":"ada","born":1815}"#).await?;
-    /// client.delete_document("shop", "users", "ada").await?;
-    ///
-    /// let saved = watch.next().await?;
-    /// assert_eq!((saved.op, saved.id.as_deref()), (ChangeOp::Save, Some("ada")));
-    /// let deleted = watch.next().await?;
-    /// assert_eq!((deleted.op, deleted.id.as_deref()), (ChangeOp::Delete, Some("ada")));
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[doc(hidden)]
-    pub async fn watch(&self, database: &str, collection: &str) -> Result<Watch> {
-        self.watch_with(database, &WatchOptions::new().collection(collection)).await
-    }
-
     /// Watches all databases that the user may read, including later ones, in commit order. `_system` is omitted.
     ///
     /// # Errors
@@ -400,7 +370,7 @@ mod tests {
     async fn a_change_that_cannot_be_read_is_told_anew() {
         let node = FakeNode::start().unwrap();
         let client = node.client();
-        let mut watch = client.watch("shop", "users").await.unwrap();
+        let mut watch = client.database("shop").watch().await.unwrap();
         let first = client.save_document("shop", "users", r#"{"_id":"ada"}"#).await.unwrap().rev;
         let second = client.save_document("shop", "users", r#"{"_id":"grace"}"#).await.unwrap().rev;
 

@@ -27,7 +27,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let backups = shell.client.backups().await?;
     let size = |bytes: Option<u64>| bytes.map_or_else(|| "being written".to_owned(), |bytes| bytes.to_string());
     let mut rows = Vec::new();
-    if let Ok(Ok(status)) = tokio::time::timeout(SCHEDULE_TIMEOUT, shell.client.backup_status()).await {
+    if let Ok(Ok(report)) = tokio::time::timeout(SCHEDULE_TIMEOUT, shell.client.backup_report()).await {
+        let status = report.status;
         let only_in_bucket = status.copies.iter().filter(|file| backups.iter().all(|one| one.file != **file));
         rows.extend(only_in_bucket.map(|file| vec![file.clone(), status.schedule.to.clone(), String::new()]));
     }

@@ -27,7 +27,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let operations = relaxed::checked("the list of operations", operations)?;
     let is_list = operations.trim_start().starts_with('[');
     let body = if is_list { format!(r#"{{"operations":{operations}}}"#) } else { operations.into_owned() };
-    let done = shell.client.batch(&body).await?;
+    let done = shell.client.write_batch_json(body.as_str()).await?;
     shell.notes.extend(note_about_deletes(&body, &done));
 
     let said = format!("Applied {} at revision {}", counted(done.results.len() as u64, "operation"), done.rev);

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::io::{IsTerminal as _, Write as _};
 
-use jettra_client::{Download, Error, ErrorCode};
+use jettra_client::{Download, Error, ErrorCode, ExportOptions};
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command};
@@ -36,7 +36,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         parameters.into_iter().map(|(name, value)| (name, relaxed::json(value))).collect();
     let parameters: Vec<(&str, &str)> = written.iter().map(|(name, value)| (*name, &**value)).collect();
     require_collection(shell, collection).await?;
-    let download = shell.client.export(shell.database()?, collection, &parameters).await?;
+    let options = ExportOptions::from_parameters(&parameters)?;
+    let download = shell.collection(collection)?.export(&options).await?;
     if let Some(warning) = download.warning() {
         note(&text::restore_letters(warning));
     }
@@ -56,7 +57,7 @@ async fn require_collection(shell: &Shell, collection: &str) -> Result<(), Failu
     if shell.client.count(database, collection).await? > 0 {
         return Ok(());
     }
-    let names = match shell.client.list_collections(database).await {
+    let names = match shell.client.database(database).collection_names().await {
         Err(Error::Server { code: ErrorCode::NotFound, .. }) => Vec::new(),
         names => names?,
     };

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::path::Path;
 
+use jettra_client::ImportOptions;
 use jettra_client::import::{Detected, ImportReport};
 use serde_json::json;
 
@@ -87,7 +88,8 @@ async fn send(
         return import_pipe::run(target, move || File::open(path)).await;
     }
     let progress = transferred("sent", metadata.len());
-    Ok(shell.client.import_file_with_report(target.database, collection, path, &parameters, progress).await?)
+    let options = ImportOptions::from_parameters(&parameters);
+    Ok(shell.collection(collection)?.import_with_progress(path, &options, progress).await?)
 }
 
 fn summary(done: &ImportReport) -> String {

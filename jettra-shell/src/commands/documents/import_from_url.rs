@@ -1,6 +1,6 @@
 //! `import --from-url <url> [db]`: copies the databases of another server over HTTP.
 
-use jettra_client::{Error, ErrorCode, IndexSpec, JettraClient};
+use jettra_client::{Document, Error, ErrorCode, ExportOptions, ImportOptions, IndexSpec, JettraClient};
 use serde_json::json;
 
 use crate::commands::command::is_reserved;
@@ -94,7 +94,7 @@ async fn copy_database(
     shell.client.create_database(database).await?;
     copied.databases += 1;
 
-    let mut collections = there.list_collections(database).await?;
+    let mut collections = there.database(database).collection_names().await?;
     collections.retain(|name| !INTERNAL_COLLECTIONS.contains(&name.as_str()));
     collections.sort_by_key(|name| name == RULES);
     for collection in &collections {
@@ -110,12 +110,11 @@ async fn copy(
     copied: &mut Copied,
 ) -> Result<(), Failure> {
     let place = text::plain(&format!("{database}/{collection}"));
-    for index in there.get_index_details(database, collection).await? {
-        let made = shell
-            .client
-            .collection::<serde_json::Value>(database, collection)
-            .ensure_index(&IndexSpec::from(&index))
-            .await;
+    let source = there.collection::<Document>(database, collection);
+    let target = shell.client.collection::<Document>(database, collection);
+
+    for index in source.index_details().await? {
+        let made = target.ensure_index(&IndexSpec::from(&index)).await;
         if let Err(error) = made {
             output::note(&format!("{place}: cannot create the index on {}: {error}", text::plain(&index.index.field)));
         }
@@ -123,11 +122,10 @@ async fn copy(
     let directory = tempfile::tempdir()?;
     let path = directory.path().join("documents.json");
     let path = path.to_string_lossy();
-    save_download(there.export(database, collection, &[("format", "json")]).await?, &path, &shell.signals).await?;
+    save_download(source.export(&ExportOptions::json()).await?, &path, &shell.signals).await?;
     let length = std::fs::metadata(&*path)?.len();
-    let how = [("format", "json"), ("on_error", "skip")];
-    let done =
-        shell.client.import_file_with_report(database, collection, &*path, &how, transferred("sent", length)).await?;
+    let options = ImportOptions::json().skip_errors();
+    let done = target.import_with_progress(&*path, &options, transferred("sent", length)).await?;
     for warning in &done.warnings {
         output::note(&format!("{place}: {warning}"));
     }

@@ -25,7 +25,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, document] = exactly(arguments, &COMMAND)?;
     let document = relaxed::json(document);
     if document.starts_with('[') {
-        let saved = shell.client.save_bulk(shell.database()?, collection, &*document).await?;
+        let saved = shell.collection(collection)?.save_many_json(&*document).await?;
         let distinct = saved.ids.iter().collect::<HashSet<_>>().len();
         if distinct < saved.ids.len() {
             let stored = text::counted(distinct as u64, "document");

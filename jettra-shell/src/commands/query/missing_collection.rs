@@ -48,7 +48,8 @@ impl Shell {
             return notices;
         }
         let client = self.outside();
-        let Ok(Ok(existing)) = tokio::time::timeout(TIMEOUT, client.list_collections(&database)).await else {
+        let Ok(Ok(existing)) = tokio::time::timeout(TIMEOUT, client.database(&database).collection_names()).await
+        else {
             return notices;
         };
         let other_database = if existing.is_empty() { intended_database(client, &database).await } else { None };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jettra_client::wire::{IndexReport, IndexState, IndexView};
-use jettra_client::{Error, IndexOptions};
+use jettra_client::{Error, IndexOptions, IndexSpec};
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command, flags};
@@ -55,27 +55,30 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if !rest.is_empty() {
         return Err(Failure::Usage(COMMAND.usage));
     }
-    let (client, database) = (&shell.client, shell.database()?);
+    let database = shell.database()?;
     if shell.is_interactive && !shell.is_confirmed && words.contains(&"--expire") {
         // An older node has no preview; any other error recurs when the index is created.
-        let preview = client.preview_index(database, collection, paths, &options).await.ok();
+        let preview = shell.client.preview_index(database, collection, paths, &options).await.ok();
         let deletes = |report: &IndexReport| report.ttl.as_ref().is_some_and(|ttl| ttl.expire_now > 0 || !ttl.complete);
         if let Some(message) = preview.filter(deletes).and_then(|report| report.message) {
             shell.confirm(&format!("{}. Create the index?", text::plain(&message)))?;
         }
     }
+
+    let handle = shell.collection(collection)?;
+    let index = IndexSpec::from_paths(paths, &options)?;
     let building = async || {
-        let indexes = client.get_indexes(database, collection).await?;
-        Ok::<_, Error>(indexes.into_iter().find(|index| index.state == IndexState::Building))
+        let mut indexes = handle.index_details().await?.into_iter().map(|details| details.index);
+        Ok::<_, Error>(indexes.find(|index| index.state == IndexState::Building))
     };
     let made = async {
-        let mut answer = client.create_index_with_report(database, collection, paths, &options).await?;
+        let mut answer = handle.ensure_index(&index).await?;
         // An interactive user waits for the build. Ctrl-C stops only the wait; the build continues.
         while shell.is_interactive && answer.status == "building" {
             tokio::time::sleep(POLL_INTERVAL).await;
             if building().await?.is_none() {
                 // Repeating the request returns the outcome of the build.
-                answer.status = client.create_index(database, collection, paths, &options).await?.status;
+                answer.status = handle.ensure_index(&index).await?.status;
             }
         }
         Ok(answer)

@@ -20,6 +20,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
     let database = shell.database()?;
     shell.confirm(&format!("Delete the collection {} and its documents?", text::plain(name)))?;
-    shell.client.delete_collection(database, name).await?;
+    shell.collection(name)?.drop().await?;
     Ok(Report::status(format!("Deleted collection {database}.{name}"), "deleted"))
 }

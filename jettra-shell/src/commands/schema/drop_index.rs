@@ -18,6 +18,6 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, name] = exactly(arguments, &COMMAND)?;
-    shell.client.delete_index(shell.database()?, collection, name).await?;
+    shell.collection(collection)?.drop_index(name).await?;
     Ok(Report::status(format!("Deleted the index {}", text::plain(name)), "deleted"))
 }

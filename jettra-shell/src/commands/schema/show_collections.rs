@@ -32,7 +32,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(overview);
     }
 
-    let collections = shell.client.list_collections(database).await?;
+    let collections = shell.client.database(database).collection_names().await?;
     Ok(Report::Table {
         header: &["Collection"],
         rows: collections.iter().map(|name| vec![name.clone()]).collect(),

@@ -21,7 +21,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection] = exactly(arguments, &COMMAND)?;
-    let indexes = shell.client.get_index_details(shell.database()?, collection).await?;
+    let indexes = shell.collection(collection)?.index_details().await?;
     let rows: Vec<Vec<String>> = indexes.iter().map(row).collect();
     let mut said = table(&["Name", "Paths", "Kind", "Entries", "State"], &rows);
     for IndexDetails { index, .. } in &indexes {

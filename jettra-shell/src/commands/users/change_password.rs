@@ -35,7 +35,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         };
     }
 
-    let user = shell.client.whoami().await?.username;
+    let user = shell.client.own_account().await?.user.username;
     let old = current_password(&user)?;
     let new = new_password(&user)?;
     shell.client.change_password_with(&old, &new, &options).await?;
@@ -44,7 +44,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 async fn discard(shell: &mut Shell) -> Result<Report, Failure> {
-    let user = shell.client.whoami().await?.username;
+    let user = shell.client.own_account().await?.user.username;
     let current = current_password(&user)?;
     shell.client.discard_old_password(&current).await?;
     if let Some((_, password)) = &mut shell.settings.credentials {

@@ -1,6 +1,8 @@
 //! `change user <name> <change>…`
 
-use serde_json::{Map, Value, json};
+use std::time::Duration;
+
+use jettra_client::UserUpdate;
 
 use super::create_user::new_password;
 use super::old_password::{self, OldPassword};
@@ -25,34 +27,41 @@ pub const COMMAND: Command = Command {
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let [name, more @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
-    let mut change = Map::new();
-    for word in more {
-        if let Some(option) = old_password::parse(word)? {
-            match option {
-                OldPassword::Retain => change.insert("retain_old_password".into(), true.into()),
-                OldPassword::RetainFor(ms) => change.insert("retain_for_ms".into(), ms.into()),
-                OldPassword::Discard => change.insert("discard_old_password".into(), true.into()),
-            };
-            continue;
-        }
-        match word.split_once('=') {
-            Some(("role", role)) => change.insert("role".into(), role.into()),
-            Some(("dbs", databases)) => {
-                let databases = databases.split(',').map(str::trim).filter(|name| !name.is_empty());
-                change.insert("allowed_dbs".into(), databases.collect())
-            }
-            Some((field @ ("grant" | "revoke" | "roles"), list)) if !change.contains_key(field) => {
-                change.insert(field.into(), json!(roles::parse(list, &["*"])))
-            }
-            None if *word == "keep-connections" => change.insert("keep_connections".into(), true.into()),
-            None if *word == "password" => change.insert("password".into(), new_password(name)?.into()),
-            _ => return Err(Failure::Usage(COMMAND.usage)),
-        };
-    }
-    if change.is_empty() {
+    let [name, changes @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
+    let is_repeated = |prefix: &str| changes.iter().filter(|word| word.starts_with(prefix)).count() > 1;
+    if changes.is_empty() || ["grant=", "revoke=", "roles="].into_iter().any(is_repeated) {
         return Err(Failure::Usage(COMMAND.usage));
     }
-    shell.client.change_user(name, Value::Object(change)).await?;
+
+    let update = changes.iter().try_fold(UserUpdate::new(), |update, word| with_change(update, word, name))?;
+    shell.client.update_user(name, &update).await?;
     Ok(Report::status(format!("Changed user {}", text::plain(name)), "changed"))
+}
+
+/// Adds the change that one word of the command describes.
+fn with_change(update: UserUpdate, word: &str, user: &str) -> Result<UserUpdate, Failure> {
+    if let Some(option) = old_password::parse(word)? {
+        return Ok(match option {
+            OldPassword::Retain => update.retain_old_password(),
+            OldPassword::RetainFor(ms) => update.retain_old_password_for(Duration::from_millis(ms)),
+            OldPassword::Discard => update.discard_old_password(),
+        });
+    }
+
+    Ok(match word.split_once('=') {
+        Some(("role", name)) => {
+            let Some(role) = roles::native(name) else {
+                let expected = roles::NATIVE.join(", ");
+                return Err(Failure::Message(format!("invalid role {name:?}: expected one of {expected}")));
+            };
+            update.role(role)
+        }
+        Some(("dbs", list)) => update.databases(list.split(',').map(str::trim).filter(|name| !name.is_empty())),
+        Some(("grant", list)) => roles::parse(list, &["*"]).into_iter().fold(update, UserUpdate::grant),
+        Some(("revoke", list)) => roles::parse(list, &["*"]).into_iter().fold(update, UserUpdate::revoke),
+        Some(("roles", list)) => update.roles(roles::parse(list, &["*"])),
+        None if word == "keep-connections" => update.keep_connections(),
+        None if word == "password" => update.password(new_password(user)?),
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    })
 }

@@ -29,11 +29,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
     let password = new_password(name)?;
     let databases = if databases.is_empty() { &["*"][..] } else { databases };
-    if roles::NATIVE.contains(role) {
-        shell.client.create_user(name, &password, role, databases).await?;
-    } else {
-        shell.client.add_user(&NewUser::new(*name, password).roles(roles::parse(role, databases))).await?;
-    }
+    let user = NewUser::new(*name, password);
+    let user = match roles::native(role) {
+        Some(role) => user.role(role).databases(databases.iter().copied()),
+        None => user.roles(roles::parse(role, databases)),
+    };
+
+    shell.client.add_user(&user).await?;
     Ok(Report::status(format!("Created user {}", text::plain(name)), "created"))
 }
 

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use jettra_client::{BatchOperation, Database, Error, LockGuard};
+use jettra_client::{BatchOperation, Database, Error, LockGuard, WatchOptions};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -143,7 +143,7 @@ async fn a_holder_keeps_its_lock_through_a_failover_and_renewals_disturb_no_tran
 
     cluster.nodes[leader].kill();
     cluster.leader_other_than(leader).await;
-    let mut renewals = database.collection::<Value>("jettra_locks").watch().await.unwrap();
+    let mut renewals = database.collection::<Value>("jettra_locks").changes(&WatchOptions::new()).await.unwrap();
 
     // Six renewals take longer than the period.
     let transaction = database.client().begin().await.unwrap();

@@ -96,7 +96,7 @@ async fn the_rust_client_gets_a_limited_header_for_any_names() {
     let words: Vec<String> = (0..300).map(|n| format!("\"{n} | \n{}\"", "é".repeat(30))).collect();
     let statement = format!("SELECT {} FROM staff", words.join(", "));
 
-    let whole = client.command("json", &statement).await.unwrap();
+    let whole = client.database("json").command(&statement, &[]).await.unwrap();
     let header = whole.warning().unwrap();
     assert!(header.len() <= 2_048 && header.split(" | ").all(|one| one.ends_with("single quotes")), "{header}");
     let streamed = client.stream_command("json", &statement, &[], &ReadOptions::new()).await.unwrap();

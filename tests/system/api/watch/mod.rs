@@ -430,14 +430,14 @@ async fn events_of_dropped_and_renamed_collections_keep_their_old_names() {
     let node = Node::standalone(json!({})).await;
     let client = client(&[node.url()], false);
     let mut all = client.watch_with("shop", &WatchOptions::new()).await.unwrap();
-    let mut old = client.watch("shop", "old").await.unwrap();
-    let mut new = client.watch("shop", "new").await.unwrap();
+    let mut old = client.watch_with("shop", &WatchOptions::new().collection("old")).await.unwrap();
+    let mut new = client.watch_with("shop", &WatchOptions::new().collection("new")).await.unwrap();
     let begin = all.position();
 
     client.update("shop", "old", "a", "{}").await.unwrap();
     client.rename_collection("shop", "old", "new").await.unwrap();
     client.update("shop", "new", "b", "{}").await.unwrap();
-    client.delete_collection("shop", "new").await.unwrap();
+    client.collection::<Value>("shop", "new").drop().await.unwrap();
     client.update("shop", "new", "c", "{}").await.unwrap();
     client.update("elsewhere", "new", "d", "{}").await.unwrap();
 
