@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 
-use crate::address_check::{AddressCheck, Rejection, Sighting};
+use crate::address_check::{AddressCheck, Rejection};
 use crate::connector::Check;
 use crate::error::Result;
 use crate::inner::Inner;
@@ -21,15 +21,11 @@ use crate::request::Request;
 use crate::retry::Failure;
 use crate::targets::normalize;
 use crate::transport::{Answer, AttemptContext, AttemptError, ResponseMetadata, attempt};
-use crate::wire::{ClusterView, FederatedConfig, NodeView};
+use crate::wire::FederatedConfig;
 
 const INTERVAL: Duration = Duration::from_secs(60);
-/// A restart invalidates a member's sighting, so sightings are renewed more often.
-const SIGHTING_INTERVAL: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
-/// From this feature level, every member confirms its cluster.
-const CONFIRMING_LEVEL: u64 = 11;
 
 /// The connections to a URL, and the cluster that is expected there.
 pub(crate) struct Route {
@@ -66,14 +62,12 @@ impl Inner {
     /// Checks that the node at `url` belongs to the client's cluster.
     pub(crate) async fn check_address(&self, url: &str) -> std::result::Result<(), Rejection> {
         let cluster = self.targets().cluster().ok_or(Rejection::Unconfirmed)?;
-        let sighting = self.targets().sighting(url);
         let http = self.connector.pool().map_err(|error| Rejection::Unreachable(error.to_string()))?;
 
         // An address that never responds must leave time for another node.
         let settings = &self.settings;
         let limit = settings.connect_timeout.max(settings.attempt_timeout / 2).min(settings.deadline / 2);
-        let check = AddressCheck { http, url, cluster: &cluster, sighting, authorization: self.authorization(), limit };
-        check.run().await
+        AddressCheck { http, url, cluster: &cluster, limit }.run().await
     }
 
     /// Handles the report of `url` that it does not belong to `cluster`. Returns whether the client has left that cluster.
@@ -127,8 +121,8 @@ impl Inner {
     /// Records the leader, given as a URL or a `NodeID`.
     pub(crate) fn note_leader(&self, leader: &str) {
         let mut targets = self.targets();
-        // The check of an older node is weaker, and saving a hop does not justify it.
-        let may_follow = !self.settings.configured_urls_only && targets.is_cluster_announced();
+        // An advertised URL cannot be checked until the cluster is known.
+        let may_follow = !self.settings.configured_urls_only && targets.cluster().is_some();
         if may_follow || !leader.contains("://") || targets.is_given(leader) {
             targets.leads(leader);
         } else {
@@ -146,9 +140,8 @@ impl Inner {
     /// Refreshes the members in the background, if that is due.
     pub(crate) fn discover(self: &Arc<Self>) {
         let mut targets = self.targets();
-        let interval = if targets.has_sightings() { SIGHTING_INTERVAL } else { INTERVAL };
         let is_enabled = self.settings.discover && !self.settings.configured_urls_only;
-        if !is_enabled || !targets.discovery_due(Instant::now(), interval) {
+        if !is_enabled || !targets.discovery_due(Instant::now(), INTERVAL) {
             return;
         }
         drop(targets);
@@ -164,12 +157,13 @@ impl Inner {
         });
     }
 
-    /// Returns the advertised URLs, and records the facts that their checks need.
+    /// Returns the advertised URLs, and records the cluster that their checks need.
     pub(crate) async fn fetch_members(&self) -> Option<Vec<String>> {
+        let request = Request::read("/api/federated/config");
         let mut tried = Vec::new();
         let response = loop {
             let url = self.pick(false, &tried)?;
-            match self.fetch(&url, "/api/federated/config").await {
+            match self.attempt_at(&url, &request, TIMEOUT, MAX_RESPONSE_BYTES).await {
                 Ok(response) => break response,
                 Err(AttemptError::Failed(Failure::Unreachable(_), _)) => tried.push(url),
                 Err(_) => return None,
@@ -181,52 +175,7 @@ impl Inner {
         if let Some(cluster) = &response.signs.cluster {
             self.targets().announced(&url, cluster).then_some(())?;
         }
-
-        let may_have_older_nodes = response.feature_level.is_none_or(|level| level < CONFIRMING_LEVEL);
-        if may_have_older_nodes && members.len() > 1 {
-            self.fetch_sightings(&url).await;
-        } else {
-            self.targets().set_sightings(Vec::new());
-        }
         Some(members)
-    }
-
-    async fn fetch_sightings(&self, url: &str) {
-        let requested = Instant::now();
-        let Ok(response) = self.fetch(url, "/api/cluster").await else { return };
-        let Ok(view) = serde_json::from_slice::<ClusterView>(&response.body) else { return };
-        let Some(cluster) = view.cluster_id.as_deref() else { return };
-
-        let mut targets = self.targets();
-        if targets.cluster().as_deref() != Some(cluster) {
-            if !targets.is_given(url) {
-                return;
-            }
-            // An older node ignores the cluster in a request, so its replacement shows only here.
-            if targets.cluster().is_some() {
-                targets.leave_cluster(Instant::now());
-                self.index.store(0, Ordering::Relaxed);
-            }
-            targets.join_cluster(cluster.into());
-        }
-
-        // Behind a tunnel or a mapped port, a URL does not mean to the client what it means to the members.
-        let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
-        let is_direct = own.is_some_and(|node| is_same_address(&node.url, url));
-        let members = if is_direct { view.nodes.as_slice() } else { &[] };
-
-        let sightings = members.iter().filter_map(|node| {
-            // A node without a leader counts a member as reached for as long as the last leader listed it as active. Only
-            // a leader that replicates to the member reports a real contact.
-            let was_reached = node.matched_index.is_some() || Some(&node.id) == view.node_id.as_ref();
-            if was_reached { sighting(node, requested) } else { targets.sighting(&normalize(&node.url).ok()?) }
-        });
-        let sightings = sightings.collect();
-        targets.set_sightings(sightings);
-    }
-
-    async fn fetch(&self, url: &str, path: &str) -> std::result::Result<Answer, AttemptError> {
-        self.attempt_at(url, &Request::read(path), TIMEOUT, MAX_RESPONSE_BYTES).await
     }
 
     /// Sends a request to one node, without retries.
@@ -259,11 +208,6 @@ impl Inner {
             self.targets().discard_pool(url);
         }
     }
-}
-
-fn sighting(node: &NodeView, requested: Instant) -> Option<Sighting> {
-    let at = requested.checked_sub(Duration::from_millis(node.last_contact_ms?))?;
-    Some(Sighting { url: normalize(&node.url).ok()?, name: node.id.clone(), at })
 }
 
 /// Whether two URLs lead to the same socket. The client resolves `localhost` to 127.0.0.1.

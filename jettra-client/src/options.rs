@@ -114,10 +114,10 @@ impl ReadOptions {
         /// Sets the time limit of the call, including all retries. The default is the client's deadline.
         timeout = Some(Duration);
         /// Makes the basic warnings about an SQL statement errors, before anything is written. It applies to commands,
-        /// also to those that write; see [`Error::warnings`](crate::Error::warnings). A server before 0.6.0 rejects it.
+        /// also to those that write; see [`Error::warnings`](crate::Error::warnings).
         strict = true;
         /// Like [`strict`](Self::strict), for every warning that the statement does not confirm, such as one about a
-        /// comparison of different types. Any release may add checks. A server before 0.7.0 rejects it.
+        /// comparison of different types. Any release may add checks.
         strict_all = true;
     }
 }

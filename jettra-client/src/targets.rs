@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use reqwest::Url;
 
-use crate::address_check::Sighting;
 use crate::error::{Error, Result};
 
 /// The maximum number of discovered URLs, in addition to the configured ones.
@@ -32,19 +31,10 @@ pub(crate) struct Targets {
     /// The leader's URL, if a response has identified it.
     leader: Option<String>,
     discovered: Option<Instant>,
-    /// `None` until a configured URL has named its cluster.
-    cluster: Option<PinnedCluster>,
+    /// The id of the cluster that requests are for; `None` until a configured URL has named it.
+    cluster: Option<Arc<str>>,
     /// When the client last left a cluster.
     left_at: Option<Instant>,
-}
-
-/// The cluster that requests are for.
-#[derive(Debug)]
-struct PinnedCluster {
-    id: Arc<str>,
-    /// Whether a response header has named it, which servers before 0.5.0 do not send.
-    is_announced: bool,
-    sightings: Vec<Sighting>,
 }
 
 #[derive(Debug)]
@@ -103,12 +93,7 @@ impl Targets {
 
     /// The id of the cluster that requests are for.
     pub(crate) fn cluster(&self) -> Option<Arc<str>> {
-        self.cluster.as_ref().map(|cluster| cluster.id.clone())
-    }
-
-    pub(crate) fn join_cluster(&mut self, id: Arc<str>) {
-        debug_assert!(self.cluster.is_none(), "connections that were checked for another cluster would remain");
-        self.cluster = Some(PinnedCluster { id, is_announced: false, sightings: Vec::new() });
+        self.cluster.clone()
     }
 
     /// Forgets the cluster, its advertised URLs and the connections to them.
@@ -123,30 +108,9 @@ impl Targets {
     /// Records that a response from `url` named this cluster. Returns whether it is the client's.
     pub(crate) fn announced(&mut self, url: &str, id: &Arc<str>) -> bool {
         if self.cluster.is_none() && self.is_given(url) {
-            self.join_cluster(id.clone());
+            self.cluster = Some(id.clone());
         }
-
-        let Some(cluster) = self.cluster.as_mut().filter(|cluster| cluster.id == *id) else { return false };
-        cluster.is_announced = true;
-        true
-    }
-
-    pub(crate) fn is_cluster_announced(&self) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| cluster.is_announced)
-    }
-
-    pub(crate) fn set_sightings(&mut self, sightings: Vec<Sighting>) {
-        if let Some(cluster) = &mut self.cluster {
-            cluster.sightings = sightings;
-        }
-    }
-
-    pub(crate) fn has_sightings(&self) -> bool {
-        self.cluster.as_ref().is_some_and(|cluster| !cluster.sightings.is_empty())
-    }
-
-    pub(crate) fn sighting(&self, url: &str) -> Option<Sighting> {
-        self.cluster.as_ref()?.sightings.iter().find(|sighting| sighting.url == url).cloned()
+        self.cluster.as_ref() == Some(id)
     }
 
     /// Whether `url` was configured, and not only advertised.

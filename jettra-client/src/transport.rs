@@ -43,8 +43,6 @@ pub(crate) struct Answer {
     pub(crate) url: String,
     /// The header `X-Jettra-Warning`.
     pub(crate) warning: Option<String>,
-    /// The header `X-Jettra-Feature-Level`.
-    pub(crate) feature_level: Option<u64>,
     pub(crate) signs: ResponseMetadata,
     /// The unread response of a streaming request. `body` is then empty.
     pub(crate) opened: Option<Opened>,
@@ -61,7 +59,7 @@ pub(crate) struct Opened {
 /// The `X-Jettra-*` headers that describe the responding node and its state.
 #[derive(Debug, Default)]
 pub(crate) struct ResponseMetadata {
-    /// The id of the node's cluster. Servers before 0.5.0 do not send it.
+    /// The id of the node's cluster.
     pub(crate) cluster: Option<Arc<str>>,
     /// Whether the node is the leader.
     pub(crate) is_leader: bool,
@@ -135,7 +133,6 @@ async fn send(request: &Request, way: AttemptContext<'_>) -> Result<Answer, Atte
             cursor: None,
             url,
             warning: None,
-            feature_level: None,
             signs,
             opened,
         });
@@ -149,18 +146,7 @@ async fn send(request: &Request, way: AttemptContext<'_>) -> Result<Answer, Atte
         let next = text(&headers, "x-jettra-next").map(str::to_owned);
         let warning = text(&headers, "x-jettra-warning").map(str::to_owned);
         let cursor = text(&headers, "x-jettra-cursor").map(str::to_owned);
-        let feature_level = text(&headers, "x-jettra-feature-level").and_then(|level| level.parse().ok());
-        return Ok(Answer {
-            body,
-            rev: etag(&headers),
-            next,
-            cursor,
-            url,
-            warning,
-            feature_level,
-            signs,
-            opened: None,
-        });
+        return Ok(Answer { body, rev: etag(&headers), next, cursor, url, warning, signs, opened: None });
     }
     Err(AttemptError::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
 }

@@ -59,7 +59,7 @@ impl JettraClient {
     /// that recently took the write capacity or waited for it.
     ///
     /// # Errors
-    /// Code `bad_request` from a node older than 0.5.0.
+    /// See [`Error`](crate::Error).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

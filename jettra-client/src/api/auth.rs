@@ -134,7 +134,7 @@ impl JettraClient {
     }
 
     /// Like [`change_password`](Self::change_password), but the user's tokens, logged-in MongoDB connections and
-    /// running requests stay valid. Servers before 0.4.0 end them nevertheless.
+    /// running requests stay valid.
     ///
     /// # Errors
     /// As [`change_password`](Self::change_password); code `conflict` below feature level 10.
@@ -145,8 +145,8 @@ impl JettraClient {
     /// Like [`change_password`](Self::change_password), with options such as retaining the old password.
     ///
     /// # Errors
-    /// As [`change_password`](Self::change_password). Retaining fails with the code `conflict` below feature level 13, or
-    /// `bad_request` on a server before 0.7.0, and then changes nothing.
+    /// As [`change_password`](Self::change_password). Retaining fails with the code `conflict` below feature level 13,
+    /// and then changes nothing.
     pub async fn change_password_with(&self, old: &str, new: &str, options: &PasswordChangeOptions) -> Result<()> {
         let known = self.inner()?.identity().credentials.clone().map(|(user, _)| user);
         // The change revokes the token, so the client needs the user name, which a token does not reveal.

@@ -104,7 +104,7 @@ impl JettraClient {
     /// columns, or if they depend on the documents, as those of `SELECT *` do.
     ///
     /// # Errors
-    /// Code `bad_request` for an invalid statement, and from a server before 0.6.0.
+    /// Code `bad_request` for an invalid statement.
     pub async fn result_columns<P: Serialize + Sync>(
         &self,
         database: &str,

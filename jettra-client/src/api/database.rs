@@ -7,7 +7,7 @@ use super::collection::Collection;
 use super::command::{CommandOutput, command_request};
 use super::watch::Watch;
 use crate::client::JettraClient;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::options::{ReadOptions, WatchOptions};
 use crate::request::{Request, segment};
 use crate::wire::ValueModel;
@@ -80,8 +80,7 @@ impl Database {
     /// Creates the database with a value model, unless it exists with that model.
     ///
     /// # Errors
-    /// Code `conflict` if it exists with another model; [`Error::Decode`] if the server is too old to know value models
-    /// and has created a `json` database. Otherwise as [`create`](Self::create).
+    /// Code `conflict` if it exists with another model. Otherwise as [`create`](Self::create).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -99,19 +98,13 @@ impl Database {
     /// ```
     pub async fn create_with_model(&self, model: ValueModel) -> Result<()> {
         let body = json!({"name": self.name, "model": model});
-        self.client.call(Request::write(Method::POST, "/api/dbs").json(&body)).await?;
-        // An older server ignores the field.
-        if model != ValueModel::Json && self.model().await? == Some(ValueModel::Json) {
-            let message = format!("database {} has the value model json instead of {}", self.name, model.as_str());
-            return Err(Error::Decode { call: "POST /api/dbs".to_owned(), message, written: true });
-        }
-        Ok(())
+        self.client.call(Request::write(Method::POST, "/api/dbs").json(&body)).await.map(drop)
     }
 
     /// Returns the value model, or `None` if the database does not exist or the user may not access it.
     ///
     /// # Errors
-    /// See [`Error`].
+    /// See [`Error`](crate::Error).
     pub async fn model(&self) -> Result<Option<ValueModel>> {
         let databases = self.client.list_database_details().await?;
         Ok(databases.into_iter().find(|database| database.name == self.name).map(|database| database.model))

@@ -13,7 +13,7 @@ impl JettraClient {
     /// Prefer [`Collection::describe`], unless you set the size of the sample.
     ///
     /// # Errors
-    /// Code `not_found` if the collection does not exist; `unsupported` from a node that is too old.
+    /// Code `not_found` if the collection does not exist.
     pub async fn describe_collection(
         &self,
         database: &str,

@@ -23,7 +23,7 @@ impl JettraClient {
     /// has only [`errors`](NodeReport::errors). Nodes that hang delay the call by up to 35 s.
     ///
     /// # Errors
-    /// Code `forbidden` unless the user may monitor the cluster; `unsupported` from a server before 0.5.0.
+    /// Code `forbidden` unless the user may monitor the cluster.
     pub async fn get_node_reports(&self) -> Result<Vec<NodeReport>> {
         let inner = self.inner()?;
         let mut first = request().with_deadline(ATTEMPT_TIMEOUT);

@@ -17,7 +17,6 @@ use crate::options::{QueryOptions, ReadOptions};
 use crate::request::Request;
 use crate::task::InFlight;
 use crate::transport::Answer;
-use crate::wire::ErrorCode;
 
 /// The first batch is small, so that it arrives quickly. The node limits the others by size and time.
 const FIRST_BATCH_ROWS: usize = 101;
@@ -46,7 +45,7 @@ impl StatementOutput {
 /// The rows of a query, all from one snapshot. The stream buffers one batch of about 1 MiB.
 ///
 /// It may stay idle for 10 minutes. Dropping it ends the query on the node. An incomplete result always ends with an
-/// error. A server before 0.4.0 sends all rows as one batch, which must fit into `max_response_bytes`.
+/// error.
 #[derive(Debug)]
 pub struct RowStream {
     rows: std::vec::IntoIter<Document>,
@@ -220,14 +219,6 @@ impl JettraClient {
     }
 
     async fn first_batch(&self, request: &Request) -> Result<Answer> {
-        match self.call(request.clone().param("batch_rows", FIRST_BATCH_ROWS.to_string())).await {
-            // Servers before 0.4.0 reject the parameter before they run anything.
-            Err(Error::Server { code: ErrorCode::BadRequest, message, outcome_unknown: false, .. })
-                if message.starts_with(&format!("{} takes no parameter", request.name())) =>
-            {
-                self.call(request.clone()).await
-            }
-            response => response,
-        }
+        self.call(request.clone().param("batch_rows", FIRST_BATCH_ROWS.to_string())).await
     }
 }

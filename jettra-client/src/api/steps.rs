@@ -14,9 +14,6 @@ use crate::request::Request;
 use crate::retry::Safety;
 use crate::wire::CommandAnswer;
 
-/// The beginning of the error with which a server before 0.7.0 rejects the request, before it runs anything.
-const UNSUPPORTED: &str = "POST /api/command takes no parameter";
-
 /// An update or a delete of any size, which runs in atomic steps of up to 10,000 documents.
 ///
 /// The whole is not atomic: other clients read and write between the steps, and a failure leaves the earlier steps
@@ -106,7 +103,7 @@ impl Steps {
     /// statement, so a program can store the [`token`](Self::token) before every write.
     ///
     /// # Errors
-    /// Code `bad_request`, before anything is written, if the statement cannot be split, and from a server before 0.7.0.
+    /// Code `bad_request`, before anything is written, if the statement cannot be split.
     /// Code `conflict` with the detail `resumable: false` if the token has expired or the collection was replaced.
     /// Otherwise the errors of the statement. [`Error::outcome_unknown`] describes only this step, so a new run would
     /// change the documents of the earlier steps again.
@@ -120,7 +117,7 @@ impl Steps {
         // The token identifies the step, for longer than a number of this client's session would.
         let request = Request { safety: Safety::Idempotent, ..self.request()? }.param("steps", token);
         let name = request.name();
-        let response = match self.client.call(request).await.map_err(explain_old_server) {
+        let response = match self.client.call(request).await {
             Err(error) if !writes => return Err(error.with_outcome_unknown(false)),
             response => response?,
         };
@@ -153,16 +150,6 @@ impl Steps {
         let params = self.params.as_ref().map_err(Error::clone)?;
         command_request(&self.database, statement, params, &self.options)
     }
-}
-
-fn explain_old_server(mut error: Error) -> Error {
-    if let Error::Server { message, .. } = &mut error
-        && message.starts_with(UNSUPPORTED)
-    {
-        "the request has reached a node before 0.7.0, which cannot run a statement in steps: upgrade every node"
-            .clone_into(message);
-    }
-    error
 }
 
 impl Database {

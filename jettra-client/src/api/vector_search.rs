@@ -72,7 +72,7 @@ impl<T> Collection<T> {
     /// Lists the vector indexes, with the documents that they skip. It reads committed data, also inside a transaction.
     ///
     /// # Errors
-    /// Code `bad_request` from a node that is too old.
+    /// See [`Error`](crate::Error).
     pub async fn vector_indexes(&self) -> Result<Vec<VectorIndexStatus>> {
         let statement = format!("db[{}].getSearchIndexes()", json!(self.name()));
         self.client.outside().database(self.database_name()).command(&statement, &[]).await?.parse()

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use super::call::{Call, Reply};
 use super::routes;
 use super::{Mishap, Received, Shared, lock};
-use crate::wire::{ErrorCode, FEATURE_LEVEL};
+use crate::wire::ErrorCode;
 
 /// The path of background member discovery. It is neither recorded nor failed, which keeps tests deterministic.
 const DISCOVERY: &str = "/api/federated/config";
@@ -108,7 +108,6 @@ fn respond(shared: &Shared, reply: Reply, retry_after: Option<u64>) -> io::Resul
         .status(reply.status)
         .header(CONTENT_TYPE, reply.content_type)
         .header("X-Jettra-Cluster", &store.cluster)
-        .header("X-Jettra-Feature-Level", FEATURE_LEVEL)
         .header("X-Jettra-Node", &node)
         .header("X-Jettra-Role", role)
         .header("X-Jettra-Leader", &store.leader)

@@ -7,13 +7,13 @@ mod attempts;
 use std::sync::Arc;
 
 use crate::client::{JettraClient, decode};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::task::uncancelled;
 use crate::transaction_handle::{Control, TransactionHandle};
-use crate::wire::{Begun, ErrorCode};
+use crate::wire::Begun;
 
 const BEGIN: &str = "/api/tx/begin";
 
@@ -88,11 +88,7 @@ impl JettraClient {
             .param("retry", failed.handle.id())
             .without_attempt_timeout()
             .lane(lane);
-        match self.send_begin(request, control).await {
-            // Servers before 0.4.0 reject the parameter.
-            Err(Error::Server { code: ErrorCode::BadRequest, .. }) => self.begin_first(control).await,
-            begun => begun,
-        }
+        self.send_begin(request, control).await
     }
 
     async fn send_begin(&self, request: Request, control: Control) -> Result<Transaction> {

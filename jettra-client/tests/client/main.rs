@@ -3,7 +3,6 @@
 
 mod collections;
 mod documentation;
-mod earlier_server;
 mod failover;
 mod later_server;
 mod operations;

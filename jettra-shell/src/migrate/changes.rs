@@ -146,7 +146,7 @@ impl<'a> Changes<'a> {
     }
 
     async fn open(&self) -> Result<RawBatchCursor> {
-        // Only expanded events report an erasure. A cluster that rejects them is too old to have one.
+        // Only expanded events report an erasure. A `json` database and a low feature level reject them.
         if self.endpoint.product == Product::JettraDb {
             let mut options = self.resume.clone();
             options.insert("showExpandedEvents", true);

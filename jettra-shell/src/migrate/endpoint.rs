@@ -35,7 +35,7 @@ pub struct Endpoint<'a> {
     pub product: Product,
     /// The product, its version and its addresses.
     pub description: String,
-    /// The id of a JettraDB cluster. Releases before 0.4.0 do not report it.
+    /// The id of a JettraDB cluster.
     pub cluster_id: Option<String>,
     /// The cluster id, or else all known addresses. Any of them identifies the deployment in a later run.
     pub identities: BTreeSet<String>,

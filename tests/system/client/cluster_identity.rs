@@ -7,7 +7,7 @@ use jettra_client::{ErrorCode, JettraClient, WatchOptions};
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, Tunnel, eventually, member_config};
-use crate::compatibility::released::{V0_1, V0_4, V0_5, V0_6, V0_7};
+use crate::compatibility::released::V0_7;
 
 const PASSWORD: &str = "the same password";
 const WRITERS: u64 = 32;
@@ -104,41 +104,11 @@ async fn an_address_that_changes_its_cluster_gets_no_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
-async fn soak_released_ae1c8a1e_addresses_are_checked() {
-    for has_password in [false, true] {
-        take_over_an_address(Some(V0_4.server().await), has_password).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
-async fn soak_released_b257d43f_addresses_are_checked() {
-    for has_password in [false, true] {
-        take_over_an_address(Some(V0_5.server().await), has_password).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
-async fn soak_released_c5d2bbce_addresses_are_checked() {
-    for has_password in [false, true] {
-        take_over_an_address(Some(V0_6.server().await), has_password).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
 async fn soak_released_8e58ecf0_addresses_are_checked() {
     for has_password in [false, true] {
         take_over_an_address(Some(V0_7.server().await), has_password).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
-async fn soak_released_a7c10c3_addresses_are_checked() {
-    take_over_an_address(Some(V0_1.server().await), true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,22 +27,6 @@ function filterBody({ text, db, col, sort, fields }, more) {
   return `{"filter":${text.trim() || "{}"},${JSON.stringify(Object.fromEntries(given)).slice(1)}`;
 }
 
-// During an upgrade, a node may reject a level of strict mode before it runs anything.
-async function sendStrictly(send) {
-  const noted = (answer, note) => ({ ...answer, warning: [note, answer.warning].filter(Boolean).join(" | ") });
-  try {
-    return await send({ strict: "all" });
-  } catch (error) {
-    if (error.message.startsWith('strict: "all" is not')) {
-      return noted(await send({ strict: true }), "The node is older than 0.7.0, so the statement got only the basic checks of strict mode.");
-    }
-    if (error.message.startsWith("POST /api/command takes no parameter")) {
-      return noted(await send({}), "The node has no strict mode, so the statement ran without it.");
-    }
-    throw error;
-  }
-}
-
 export async function run(asked, { signal, after, limit = PAGE }) {
   const { kind, text, db, col, here } = asked;
   if (kind === "filter" || kind === "pipeline") {
@@ -50,8 +34,8 @@ export async function run(asked, { signal, after, limit = PAGE }) {
     if (kind === "filter") return readRows("POST", "/api/query", { query: here, body: filterBody({ ...asked, text: json }, { limit, after }), signal }, MOST);
     return readRows("POST", "/api/aggregate", { query: { db, col, ...here }, body: json, signal }, MOST);
   }
-  const send = (options) => readRows("POST", "/api/command", { query: { db, ...here, ...options }, body: { command: text }, signal }, MOST);
-  const answer = await (asked.isStrict ? sendStrictly(send) : send({}));
+  const strict = asked.isStrict ? { strict: "all" } : {};
+  const answer = await readRows("POST", "/api/command", { query: { db, ...here, ...strict }, body: { command: text }, signal }, MOST);
   if (answer.rows) return answer;
   // One document, or none: everything else that is no array tells something.
   if (/\.\s*(?:findOne(?:And\w+)?|findAndModify)\s*\(/.test(codeOf(text))) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null, warning: answer.warning };

@@ -5,7 +5,7 @@
 //   unfinishedView(onContinue)                  says how much of that run is done, and offers to continue it
 
 import { storageKey } from "../../address.js";
-import { api, ApiError, session } from "../../api.js";
+import { api, session } from "../../api.js";
 import { button } from "../../dialog.js";
 import { h } from "../../dom.js";
 import { counted } from "../../format.js";
@@ -58,9 +58,6 @@ async function send({ text, db, here }, options, signal) {
       return await api.request("POST", "/api/command", { query: { db, tx: here?.tx, timeout: "60s", ...options }, body: { command: text }, signal });
     } catch (thrown) {
       const error = /** @type {Failure} */ (thrown);
-      if (error.message.startsWith("POST /api/command takes no parameter")) {
-        throw new ApiError("bad_request", "The node is older than 0.7.0, and cannot run a statement in steps.");
-      }
       if (signal.aborted || attempt === MAX_ATTEMPTS || !TRANSIENT.includes(error.code)) throw error;
       await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
     }

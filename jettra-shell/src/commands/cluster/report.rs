@@ -2,7 +2,6 @@
 
 use std::time::SystemTime;
 
-use jettra_client::ErrorCode;
 use jettra_client::wire::NodeReport;
 use serde_json::{Value, json};
 
@@ -34,12 +33,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
 
-    let nodes = shell.client.get_node_reports().await.map_err(|error| match error.code() {
-        Some(ErrorCode::Unsupported) => {
-            Failure::Message("this node cannot report; connect to one of version 0.5 or later".into())
-        }
-        _ => error.into(),
-    })?;
+    let nodes = shell.client.get_node_reports().await?;
     let file = json!({
         "created": format!("{}Z", now.replace(' ', "T")),
         "shellVersion": env!("CARGO_PKG_VERSION"),

@@ -60,10 +60,6 @@ pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report,
     };
     for database in databases.filter(|name| only.map_or(!name.starts_with('_'), |only| only == name)) {
         if let Err(cause) = copy_database(shell, &there, &database, &mut copied).await {
-            // Earlier releases printed only the cause.
-            if !shell.settings.is_script {
-                return Err(cause);
-            }
             let effect = format!("{} had been copied", counted(copied.documents, "document"));
             return Err(Failure::Partial { cause: Box::new(cause), count: copied.documents, effect });
         }

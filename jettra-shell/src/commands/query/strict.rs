@@ -8,11 +8,6 @@ use crate::output::note;
 use crate::parameters::BoundQuery;
 use crate::shell::Shell;
 
-/// The beginning of the error with which a server before 0.6.0 rejects strict mode, before it runs anything.
-const UNSUPPORTED: &str = "POST /api/command takes no parameter";
-/// The same for `strict=all` and a server of 0.6.0.
-const UNSUPPORTED_LEVEL: &str = "strict: \"all\" is not";
-
 /// The warnings that reject a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Level {
@@ -54,16 +49,6 @@ pub async fn send_with<T>(
         level = match (run(options).await, level) {
             (Ok(output), _) => return Ok(Response { output, are_warnings_accepted }),
             (Err(error), Level::Off) => return Err(query.failure(error)),
-            (Err(Error::Server { message, .. }), Level::All) if message.starts_with(UNSUPPORTED_LEVEL) => {
-                note("the node is older than 0.7.0, so the statement gets only the basic checks of strict mode");
-                Level::Basic
-            }
-            (Err(Error::Server { message, .. }), _) if message.starts_with(UNSUPPORTED) => {
-                if level == Level::All {
-                    note("the node has no strict mode, so the statement runs without it");
-                }
-                Level::Off
-            }
             // `--yes` does not answer this question, because its author had not seen the warnings.
             (Err(error), _) if shell.is_at_prompt() && !error.warnings().is_empty() => {
                 error.warnings().into_iter().for_each(note);

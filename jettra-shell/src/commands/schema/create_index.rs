@@ -57,7 +57,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let database = shell.database()?;
     if shell.is_interactive && !shell.is_confirmed && words.contains(&"--expire") {
-        // An older node has no preview; any other error recurs when the index is created.
+        // An error of the preview recurs when the index is created.
         let preview = shell.client.preview_index(database, collection, paths, &options).await.ok();
         let deletes = |report: &IndexReport| report.ttl.as_ref().is_some_and(|ttl| ttl.expire_now > 0 || !ttl.complete);
         if let Some(message) = preview.filter(deletes).and_then(|report| report.message) {

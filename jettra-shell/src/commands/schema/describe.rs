@@ -35,9 +35,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
             let suggestion = shell.missing_collections(&[collection], true).await.pop();
             return Err(suggestion.map_or(error.into(), Failure::NotFound));
         }
-        Err(Error::Server { code: ErrorCode::Unsupported, status: 404, .. }) => {
-            return Err(Failure::Message("describe needs a node that runs 0.4.0 or later; try: show indexes".into()));
-        }
         result => result?,
     };
 

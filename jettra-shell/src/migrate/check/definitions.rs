@@ -1,7 +1,7 @@
 //! Checks names, options and indexes. The target has the last word, through `validateOnly`.
 //!
 //! The rules here and the queries come first. They list all problems of a definition instead of one, and they also
-//! work with a target before release 0.5.0.
+//! work for a user who can only read.
 
 use mongodb::bson::oid::ObjectId;
 use mongodb::bson::{Bson, Document, doc};
@@ -174,12 +174,11 @@ async fn validate_index(target: &Endpoint<'_>, index: &Document) -> Result<Optio
     validate(target, JOURNAL_DATABASE, command).await
 }
 
-/// Returns the reason for which the target would reject a command. An older target rejects the argument by name.
+/// Returns the reason for which the target would reject a command.
 async fn validate(target: &Endpoint<'_>, db: &str, mut command: Document) -> Result<Option<String>> {
     command.insert("validateOnly", true);
     // A user who can only read may still run the check.
-    let problem = ignoring(code::UNAUTHORIZED, probe(target, db, command).await)?.flatten();
-    Ok(problem.filter(|problem| !problem.contains("validateOnly")))
+    Ok(ignoring(code::UNAUTHORIZED, probe(target, db, command).await)?.flatten())
 }
 
 /// Returns the reason for which the target rejects a query.
