@@ -189,12 +189,6 @@ impl CsvOptions {
         self.set("raw", true)
     }
 
-    /// Sets whether the layout and the column types are detected. Without detection, the file is read as release 0.1.0
-    /// read it: it has commas and a header, and each cell has its own type.
-    pub fn detect(self, detect: bool) -> Self {
-        self.set("detect", detect)
-    }
-
     fn set(mut self, name: &'static str, value: impl ToString) -> Self {
         self.parameters.set(name, value);
         self
