@@ -13,7 +13,7 @@ pub struct ClusterHealth {
     /// The members and the leader. A node that is down shows here, and is not a fault.
     #[serde(flatten)]
     pub view: ClusterView,
-    /// The partial failures. A server before 0.5.0 reports none.
+    /// The partial failures.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<NodeFault>,
 }

@@ -18,7 +18,7 @@ pub struct UpgradePlan {
     pub reason: String,
     /// What each member supports.
     pub nodes: Vec<MemberVersion>,
-    /// The views and validators to review. A leader before 0.5.0 reports none.
+    /// The views and validators to review.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_definitions: Vec<ChangedDefinition>,
 }
