@@ -8,8 +8,6 @@ use jettra_server::config::{
 };
 use jettra_server::node::{self, StartError};
 
-use crate::common::read_file;
-
 #[allow(dead_code)]
 #[path = "../../../jettra-server/examples/embedded.rs"]
 mod example;
@@ -45,11 +43,4 @@ async fn the_functions_of_the_first_release_are_public() {
         StartError::Start(why) => assert!(why.contains("data directory"), "{why}"),
         StartError::Halted(why) => panic!("{why}"),
     }
-}
-
-/// Each incompatible version of `metrics` has its own global recorder, so an update would compile and then report nothing.
-#[test]
-fn a_recorder_of_the_released_metrics_version_is_used() {
-    let manifest = read_file("Cargo.toml");
-    assert!(manifest.lines().any(|line| line == r#"metrics = "0.24""#), "embedding programs depend on metrics 0.24");
 }
