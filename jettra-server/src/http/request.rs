@@ -10,6 +10,7 @@ use axum::body::Body;
 use axum::http::header::{AsHeaderName, IF_MATCH, IF_NONE_MATCH};
 use axum::http::{HeaderMap, Method};
 use bytes::Bytes;
+use jettra_client::period;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use smol_str::SmolStr;
@@ -420,14 +421,12 @@ fn not_utf8(what: &str) -> Error {
     Error::bad_request(format!("{what} is not UTF-8: percent-encode UTF-8 bytes"))
 }
 
+/// A period, or a number of seconds.
 fn seconds(text: &str) -> Option<Duration> {
-    let (number, unit) = match text {
-        _ if text.ends_with("ms") => (text.strip_suffix("ms")?, 0.001),
-        _ if text.ends_with('s') => (text.strip_suffix('s')?, 1.0),
-        _ => (text, 1.0),
-    };
-    let number: f64 = number.parse().ok()?;
-    Duration::try_from_secs_f64(number * unit).ok()
+    match text.parse() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
+        Err(_) => period::parse(text),
+    }
 }
 
 #[cfg(test)]
@@ -470,6 +469,7 @@ mod tests {
     fn time_limits_have_units() {
         assert_eq!(seconds("500ms"), Some(Duration::from_millis(500)));
         assert_eq!(seconds("2s"), Some(Duration::from_secs(2)));
+        assert_eq!(seconds("1m30s"), Some(Duration::from_secs(90)));
         assert_eq!(seconds("1.5"), Some(Duration::from_millis(1500)));
         assert_eq!((seconds("-1"), seconds("soon"), seconds("1e300")), (None, None, None));
     }
