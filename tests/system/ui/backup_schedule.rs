@@ -14,7 +14,7 @@ async fn the_schedule_form_drops_no_field_and_shows_what_was_turned_off() {
     let mut node = Node::new(root.path(), "alone", json!({}));
     bucket.admit(&mut node);
     node.start().await;
-    let policy = json!({ "every": "1h 30m", "to": "s3://backups/shop", "continuous": true, "removeUploaded": true });
+    let policy = json!({ "every": "90m", "to": "s3://backups/shop", "continuous": true, "removeUploaded": true });
     node.put("/api/backup/schedule", &policy).await.ok();
 
     let browser = Browser::open(&node.url()).await;
