@@ -15,9 +15,11 @@ pub fn parse(text: &str) -> Option<Duration> {
     Duration::try_from(signed).ok()
 }
 
-/// Reads a period as whole milliseconds. See [`parse`].
+/// Reads a period as [`parse`] does, in milliseconds. Returns `None` if it would have to be rounded.
 pub fn parse_ms(text: &str) -> Option<u64> {
-    u64::try_from(parse(text)?.as_millis()).ok()
+    let period = parse(text)?;
+    let millis = u64::try_from(period.as_millis()).ok()?;
+    (Duration::from_millis(millis) == period).then_some(millis)
 }
 
 /// Writes milliseconds in the largest unit that represents them exactly, so that the text is one word.
@@ -45,6 +47,12 @@ mod tests {
         for text in ["", "5", "-5m", "5m ago", "1month", "1M", "1y", "5x", "99999999999999999999d"] {
             assert_eq!(parse(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn milliseconds_are_not_rounded() {
+        assert_eq!(parse("500us"), Some(Duration::from_micros(500)));
+        assert_eq!(parse_ms("500us"), None);
     }
 
     #[test]
