@@ -83,7 +83,7 @@ impl Collation {
     fn compare_in(&self, language: &Language, a: Value<'_>, b: Value<'_>) -> Ordering {
         match (a.kind(), b.kind()) {
             (Kind::String, Kind::String) => language.collator.compare(&a.text(), &b.text()),
-            (Kind::Object, Kind::Object) | (Kind::Array, Kind::Array) => self.key(a).cmp(&self.key(b)),
+            (Kind::Object, Kind::Object) | (Kind::Array, Kind::Array) => self.compare_keys(a, b),
             _ => a.compare(b),
         }
     }

@@ -64,6 +64,29 @@ fn values_sort_keys_and_id_keys_have_mongodbs_order() {
 }
 
 #[test]
+fn nested_values_compare_as_their_keys_do() {
+    let mut nested = vec!["{}".to_owned(), r#"{"a":{}}"#.to_owned(), r#"{"a":[]}"#.to_owned()];
+    for value in ASCENDING {
+        nested.push(format!(r#"{{"a":{value}}}"#));
+        nested.push(format!(r#"{{"b":{value},"a":1}}"#));
+        nested.push(format!(r#"{{"a":[1.0,{value}]}}"#));
+    }
+
+    let values = Vec::from_iter(nested.iter().map(|json| ValueModel::Bson.value(json.as_bytes())));
+    let keys = Vec::from_iter(values.iter().map(|value| value.order_key()));
+    for (a, a_key) in values.iter().zip(&keys) {
+        for (b, b_key) in values.iter().zip(&keys) {
+            assert_eq!(
+                a.compare(*b),
+                a_key.cmp(b_key),
+                "{}",
+                String::from_utf8_lossy(&[a.bytes(), b.bytes()].concat())
+            );
+        }
+    }
+}
+
+#[test]
 fn the_keys_are_those_on_disk() {
     for (json, key) in [
         ("1", "\u{4}03810b00"),

@@ -5,6 +5,7 @@
 
 use std::cmp::Ordering;
 
+use super::order_key::compare_lists;
 use super::{Kind, Value};
 use crate::document::collation::Collation;
 use crate::document::json::compare_plain;
@@ -24,31 +25,11 @@ impl Value<'_> {
             (
                 Kind::Object | Kind::Binary | Kind::Date | Kind::Timestamp | Kind::Regex | Kind::DbPointer | Kind::Code,
                 kind,
-            ) if kinds.0 == kind && self.model().is_bson() => self.order_key().cmp(&other.order_key()),
-            (Kind::Object, Kind::Object) => {
-                let (mut a, mut b) = (self.members(), other.members());
-                loop {
-                    match (a.next(), b.next()) {
-                        (Some((a_key, a)), Some((b_key, b))) => match a_key.cmp(&b_key).then_with(|| a.compare(b)) {
-                            Ordering::Equal => {}
-                            order => return order,
-                        },
-                        (a, b) => return a.is_some().cmp(&b.is_some()),
-                    }
-                }
-            }
-            (Kind::Array, Kind::Array) => {
-                let (mut a, mut b) = (self.elements(), other.elements());
-                loop {
-                    match (a.next(), b.next()) {
-                        (Some(a), Some(b)) => match a.compare(b) {
-                            Ordering::Equal => {}
-                            order => return order,
-                        },
-                        (a, b) => return a.is_some().cmp(&b.is_some()),
-                    }
-                }
-            }
+            ) if kinds.0 == kind && self.model().is_bson() => Collation::SIMPLE.compare_keys(self, other),
+            (Kind::Object, Kind::Object) => compare_lists(self.members(), other.members(), |(a_key, a), (b_key, b)| {
+                a_key.cmp(&b_key).then_with(|| a.compare(b))
+            }),
+            (Kind::Array, Kind::Array) => compare_lists(self.elements(), other.elements(), |a, b| a.compare(b)),
             _ => kinds.0.cmp(&kinds.1),
         }
     }

@@ -21,6 +21,8 @@
 //! member of an object begins with the number of its value's type instead of `01`, since MongoDB compares that first.
 //! Numbers and strings continue as above; `push_wrapped` defines the other types.
 
+use std::cmp::Ordering;
+
 use super::{Kind, Value};
 use crate::document::collation::Collation;
 use crate::document::extended::Typed;
@@ -69,6 +71,19 @@ impl Collation {
         out
     }
 
+    /// Compares the keys of two values. It stops at the first difference, because the key of a deep value is expensive.
+    pub(in crate::document) fn compare_keys(&self, a: Value<'_>, b: Value<'_>) -> Ordering {
+        match (a.kind(), b.kind()) {
+            _ if a.bytes() == b.bytes() => Ordering::Equal,
+            (Kind::Object, Kind::Object) => compare_lists(a.members(), b.members(), |(a_name, a), (b_name, b)| {
+                (member_byte(a), a_name).cmp(&(member_byte(b), b_name)).then_with(|| self.compare_keys(a, b))
+            }),
+            (Kind::Array, Kind::Array) => compare_lists(a.elements(), b.elements(), |a, b| self.compare_keys(a, b)),
+            (a_kind, b_kind) if a_kind == b_kind => self.key(a).cmp(&self.key(b)),
+            (a_kind, b_kind) => first_byte(a_kind, a.model()).cmp(&first_byte(b_kind, b.model())),
+        }
+    }
+
     /// Appends the order key of a value, which may be missing.
     pub(crate) fn push_key(&self, out: &mut Vec<u8>, value: Option<&[u8]>, is_descending: bool, model: ValueModel) {
         let start = out.len();
@@ -79,6 +94,32 @@ impl Collation {
         if is_descending {
             complement(&mut out[start..]);
         }
+    }
+}
+
+/// The order of the first items that differ. A list precedes those that continue it.
+pub(super) fn compare_lists<T>(
+    mut a: impl Iterator<Item = T>,
+    mut b: impl Iterator<Item = T>,
+    compare: impl Fn(T, T) -> Ordering,
+) -> Ordering {
+    loop {
+        match (a.next(), b.next()) {
+            (Some(a), Some(b)) => match compare(a, b) {
+                Ordering::Equal => {}
+                order => return order,
+            },
+            (a, b) => return a.is_some().cmp(&b.is_some()),
+        }
+    }
+}
+
+/// The byte with which the encoding of an object's member starts.
+fn member_byte(value: Value<'_>) -> u8 {
+    match value.kind() {
+        _ if value.model().is_json() => 1,
+        Kind::True => Kind::False as u8,
+        kind => kind as u8,
     }
 }
 
@@ -105,11 +146,7 @@ pub(in crate::document) fn push_value(out: &mut Vec<u8>, value: Value<'_>, colla
         Kind::String => push_text(out, &value.text()),
         Kind::Object => {
             for (key, value) in value.members() {
-                out.push(match value.kind() {
-                    _ if value.model().is_json() => 1,
-                    Kind::True => Kind::False as u8,
-                    kind => kind as u8,
-                });
+                out.push(member_byte(value));
                 push_text(out, &key);
                 push_value(out, value, collation);
             }
@@ -273,6 +310,7 @@ mod tests {
             let (a, b, c) = (compact(a.as_bytes(), ValueModel::Json).unwrap(), compact(b.as_bytes(), ValueModel::Json).unwrap(), compact(c.as_bytes(), ValueModel::Json).unwrap());
             let order = ValueModel::Json.value(&a).compare(ValueModel::Json.value(&b));
             prop_assert_eq!(ValueModel::Json.value(&a).order_key().cmp(&ValueModel::Json.value(&b).order_key()), order);
+            prop_assert_eq!(Collation::SIMPLE.compare_keys(ValueModel::Json.value(&a), ValueModel::Json.value(&b)), order);
             // A suffix must not affect the order, whether ascending or descending.
             let joined = |first: &[u8], is_descending| {
                 let mut out = Vec::new();
