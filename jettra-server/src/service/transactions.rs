@@ -190,8 +190,12 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
                 // Without the record of an earlier attempt, the log would apply the command a second time.
                 if matches!(command.request, Some(RequestKey::Key { .. }))
                     && may_be_forgotten(service, context, id).await?
+                    && let Err(error) = outcome(service, context, id, false).await
                 {
-                    outcome(service, context, id, false).await?;
+                    // The command can never be applied now, and its snapshot would hold up compaction and erasures.
+                    service.transactions.end(id, "the outcome of its commit is not known");
+                    service.attempts.end(id);
+                    return Err(error);
                 }
                 command
             }
