@@ -87,7 +87,7 @@ impl Changes {
         let mut out = buffer_for(&old);
         let mut object = ObjectWriter::new(&mut out);
         let mut is_changed = false;
-        let mut are_there = smallvec::from_elem::<bool, FEW_CHANGES>(false, self.list.len());
+        let mut are_there = smallvec::SmallVec::<bool, FEW_CHANGES>::from_elem(false, self.list.len());
         for field in Fields::of_object(old.bytes()).into_iter().flatten().map_while(Result::ok) {
             context.meter.charge(|| MEMBER_STEPS)?;
             let place = self.position(&field.key());
