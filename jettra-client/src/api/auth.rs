@@ -137,7 +137,7 @@ impl JettraClient {
     /// running requests stay valid.
     ///
     /// # Errors
-    /// As [`change_password`](Self::change_password); code `conflict` below feature level 10.
+    /// As [`change_password`](Self::change_password).
     pub async fn rotate_password(&self, old: &str, new: &str) -> Result<()> {
         self.change_password_with(old, new, &PasswordChangeOptions::new().keep_connections()).await
     }
@@ -145,8 +145,7 @@ impl JettraClient {
     /// Like [`change_password`](Self::change_password), with options such as retaining the old password.
     ///
     /// # Errors
-    /// As [`change_password`](Self::change_password). Retaining fails with the code `conflict` below feature level 13,
-    /// and then changes nothing.
+    /// As [`change_password`](Self::change_password).
     pub async fn change_password_with(&self, old: &str, new: &str, options: &PasswordChangeOptions) -> Result<()> {
         let known = self.inner()?.identity().credentials.clone().map(|(user, _)| user);
         // The change revokes the token, so the client needs the user name, which a token does not reveal.

@@ -21,7 +21,7 @@ impl JettraClient {
     /// Changes the autopilot's policy.
     ///
     /// # Errors
-    /// Code `bad_request` for a value out of range; `conflict` below feature level 11.
+    /// Code `bad_request` for a value out of range.
     ///
     /// ```no_run
     /// # async fn example(client: jettra_client::JettraClient) -> jettra_client::Result<()> {
@@ -49,7 +49,7 @@ impl JettraClient {
     /// Changes a member's zone or leader priority, or whether it is a spare.
     ///
     /// # Errors
-    /// Code `not_found` if there is no such member; `conflict` below feature level 11, or if a voter is to be a spare.
+    /// Code `not_found` if there is no such member; `conflict` if a voter is to be a spare.
     pub async fn change_placement(&self, change: &PlacementChange) -> Result<AutopilotStatus> {
         self.call_json(placement_request(change)).await
     }

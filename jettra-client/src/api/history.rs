@@ -11,7 +11,7 @@ use crate::wire::{CleanupStatus, Erased, HistoryReport, Purged, RecoveryWindow, 
 
 /// # History and undo
 impl JettraClient {
-    /// The recovery window as the connected node sees it, even without a leader; `None` below feature level 9.
+    /// The recovery window as the connected node sees it, even without a leader; `None` until the cluster has been formed.
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -57,8 +57,8 @@ impl JettraClient {
     /// Like an import, it may outlast the client's deadline.
     ///
     /// # Errors
-    /// Code `forbidden` unless the user is an administrator, `not_found` for an unknown collection, and `conflict` below
-    /// feature level 13 or if other clients keep writing the documents.
+    /// Code `forbidden` unless the user is an administrator, `not_found` for an unknown collection, and `conflict`
+    /// if other clients keep writing the documents.
     pub async fn erase_documents(&self, database: &str, collection: &str, ids: &[impl AsRef<str>]) -> Result<Erased> {
         let ids: Vec<&str> = ids.iter().map(AsRef::as_ref).collect();
         let request = place(Request::write(Method::POST, "/api/history/erase"), database, collection);
@@ -87,7 +87,7 @@ impl JettraClient {
     ///
     /// # Errors
     /// Code `forbidden` unless the user is an administrator, `not_found` for an unknown name, `bad_request` for a collection
-    /// without a database, and `conflict` below feature level 13.
+    /// without a database.
     pub async fn purge_history_and_clean(&self, database: Option<&str>, collection: Option<&str>) -> Result<Purged> {
         let request = Request::write(Method::POST, "/api/history/purge").param("clean", "true");
         let request = request.maybe("db", database).maybe("col", collection);

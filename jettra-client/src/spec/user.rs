@@ -147,7 +147,7 @@ impl UserUpdate {
     }
 
     /// Keeps the current password and its logins valid in addition to the new [`password`](Self::password), until it is
-    /// [discarded](Self::discard_old_password). Needs feature level 13.
+    /// [discarded](Self::discard_old_password).
     ///
     /// ```
     /// use jettra_client::UserUpdate;

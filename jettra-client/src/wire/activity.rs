@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct OperationList {
     /// The operations, oldest first.
     pub operations: Vec<RunningOperation>,
-    /// The members that are not included, because they did not respond or the feature level is below 9.
+    /// The members that are not included, because they did not respond.
     pub missing_nodes: Vec<String>,
 }
 
@@ -71,7 +71,7 @@ pub struct SlowQueryList {
     pub queries: Vec<SlowQuery>,
     /// `SlowQueryMs` of the responding node.
     pub threshold_ms: u64,
-    /// The members that are not included, because they did not respond or the feature level is below 9.
+    /// The members that are not included, because they did not respond.
     pub missing_nodes: Vec<String>,
 }
 
@@ -141,7 +141,7 @@ impl SuggestedIndex {
 pub struct IndexUsageList {
     /// The indexes, least used first.
     pub indexes: Vec<IndexUsage>,
-    /// The members that are not included, because they did not respond or the feature level is below 9.
+    /// The members that are not included, because they did not respond.
     pub missing_nodes: Vec<String>,
 }
 

@@ -12,7 +12,7 @@ use super::QueryShape;
 pub struct ContentionList {
     /// One entry for each collection and shape, by descending waiting time.
     pub queries: Vec<ContendedQuery>,
-    /// The members that are not included, because they did not respond or the feature level is below 10.
+    /// The members that are not included, because they did not respond.
     pub missing_nodes: Vec<String>,
     /// One entry for each database and user, by descending `applyMs`. Present only if requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

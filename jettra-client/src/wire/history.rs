@@ -65,7 +65,7 @@ pub struct CollectionUsage {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct HistoryReport {
-    /// Absent below feature level 9.
+    /// Absent until the cluster has been formed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<RecoveryWindow>,
     /// The existing collections, then the dropped ones that are retained.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct JobList {
     /// The jobs in progress, oldest first.
     pub jobs: Vec<BackgroundJob>,
-    /// The members that are not included, because they did not respond or the feature level is below 10.
+    /// The members that are not included, because they did not respond.
     pub missing_nodes: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use super::{Auth, Principal, token};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::state::{Command, CommandResult, Op, State};
+use crate::state::{Command, CommandResult, Op};
 
 const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -30,10 +30,7 @@ impl Auth {
     ///
     /// # Errors
     /// `busy` if there are too many active logins.
-    pub(super) async fn record_login(&self, state: &State, user: &str, record: Op) -> Result<()> {
-        if record.feature_level() > state.feature_level() {
-            return Ok(());
-        }
+    pub(super) async fn record_login(&self, user: &str, record: Op) -> Result<()> {
         let consensus = self.cluster.consensus()?;
         if consensus.standing().1.is_none() {
             tracing::info!("login not recorded yet: there is no leader");

@@ -408,7 +408,7 @@ impl Auth {
             user: valid.user.clone(),
             expires_ms,
         });
-        let record = valid.record(now).filter(|record| record.feature_level() <= state.feature_level());
+        let record = valid.record(now);
         // A login that could not be recorded is recorded at its next use.
         let limit = Duration::from_secs(10);
         let renewal = renewal.map(|op| (op, Call::internal(limit)));
@@ -459,7 +459,7 @@ impl Auth {
         let (token, record) = token::issue(&state, &principal.name, rev, now, &self.cluster.environment().random)?;
         if user.is_some() {
             self.logins.note(&principal.name)?;
-            self.record_login(&state, &principal.name, record).await?;
+            self.record_login(&principal.name, record).await?;
         }
         if let Some(password_hash) = password_hash {
             self.store_verifier(name, password, password_hash).await;
@@ -495,21 +495,15 @@ impl Auth {
     /// Revokes all tokens of the caller by storing the unchanged user at a new revision.
     ///
     /// # Errors
-    /// `conflict` in protected mode and below the required feature level, and the errors of a write.
+    /// `conflict` in protected mode, and the errors of a write.
     pub async fn logout_everywhere(&self, caller: &Principal, call: &Call) -> Result<()> {
         let state = self.cluster.state()?;
         let Some(user) = state.user(&caller.name) else {
             return Err(Error::conflict("there are no tokens to revoke until a password is set"));
         };
         self.ends.note(&caller.name)?;
-        // Below this level `apply` does not check the user's revision, so this write could undo a concurrent password change.
-        if state.feature_level() < crate::feature::RIGHTS {
-            return Err(Error::conflict(
-                "the cluster's feature level does not support revoking all tokens: upgrade the cluster first",
-            ));
-        }
-        // A grant leaves the revision that `apply` checks unchanged, and must not be undone either.
-        let expected = (state.feature_level() >= crate::feature::DATABASE_ROLES).then_some(user.changed);
+        // A grant leaves the revision that `apply` checks unchanged, and must not be undone.
+        let expected = Some(user.changed);
         let user = NewUser::new(caller.name.clone(), user.roles, user.password_hash);
         let op = Op::SetUser { user, only_if_no_admin: false, expected };
         let done = self.cluster.write(call, &Command::new(op)).await?;

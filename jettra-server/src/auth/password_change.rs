@@ -75,7 +75,7 @@ impl Auth {
         let user =
             NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins, old_password };
         // Must not undo a concurrent change or deletion of the user.
-        let expected = known.map(|user| user.changed).filter(|_| state.feature_level() >= crate::feature::USERS);
+        let expected = known.map(|user| user.changed);
         self.run((call, None), Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
         if let Some(new) = new {
             self.store_verifier(name, new, password_hash).await;

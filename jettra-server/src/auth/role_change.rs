@@ -4,7 +4,6 @@ use super::Role;
 use crate::document::DatabaseName;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::state::{ALL_DATABASES, BuiltInRole, RoleGrant, Roles};
 
 /// The maximum number of databases that one user can be granted by name.
@@ -54,8 +53,8 @@ impl RoleChange {
         self.roles.is_some() || !self.grant.is_empty() || !self.revoke.is_empty()
     }
 
-    /// The roles that replace `old`, which a new user lacks, in a cluster at a feature level.
-    pub(super) fn apply(&self, old: Option<&Roles>, level: u64) -> Result<Roles> {
+    /// The roles that replace `old`, which a new user lacks.
+    pub(super) fn apply(&self, old: Option<&Roles>) -> Result<Roles> {
         let role = self.role.as_deref().map(parse_role).transpose()?;
         let databases = self.databases.as_deref();
         check_databases(databases.unwrap_or_default())?;
@@ -92,7 +91,7 @@ impl RoleChange {
         check_grants(roles.grants())?;
         check_databases(roles.databases())?;
 
-        Ok(if level < feature::DATABASE_ROLES { uniform_if_possible(roles) } else { roles })
+        Ok(roles)
     }
 }
 
@@ -133,30 +132,13 @@ fn with_summary(old: &Roles, role: Role, databases: &[String]) -> Roles {
     Roles::from_grants(grants)
 }
 
-/// The role of JettraDB that an older client takes to include `role`, so that a demotion must remove both.
+/// The role of JettraDB that the summary takes to include `role`, so that a demotion must remove both.
 fn including_role(role: BuiltInRole) -> Option<Role> {
     match role {
         BuiltInRole::DbAdmin | BuiltInRole::DbAdminAnyDatabase => Some(Role::Owner),
         BuiltInRole::ClusterAdmin => Some(Role::Admin),
         role => role.rank(),
     }
-}
-
-/// The meaning that release 0.3.0 gives to MongoDB's roles. Other roles remain, and the command then names the level.
-fn uniform_if_possible(roles: Roles) -> Roles {
-    if roles.is_uniform() {
-        return roles;
-    }
-    if roles.is_admin() {
-        return Roles::admin();
-    }
-
-    let uniform = Roles::uniform(roles.role(), roles.databases().to_vec());
-    let is_included = |grant: &RoleGrant| {
-        let rank = including_role(grant.role).unwrap_or(Role::Admin);
-        uniform.covers(&RoleGrant::new(rank, &grant.db))
-    };
-    if roles.grants().iter().all(is_included) { uniform } else { roles }
 }
 
 fn parse_role(text: &str) -> Result<Role> {
@@ -239,23 +221,6 @@ mod tests {
         ] {
             let databases: Vec<String> = databases.split_whitespace().map(str::to_owned).collect();
             assert_eq!(with_summary(&roles(old), role, &databases), roles(new), "{old}");
-        }
-    }
-
-    #[test]
-    fn an_older_cluster_accepts_the_roles_of_its_release() {
-        let at_level_9 =
-            |text: &str| RoleChange { grant: grants(text), ..RoleChange::default() }.apply(None, 9).unwrap();
-        for (given, stored) in [
-            ("read@a read@admin", "reader@a reader@admin"),
-            ("dbAdmin@a readWrite@a read@a", "owner@a"),
-            ("readWriteAnyDatabase dbAdminAnyDatabase dbOwner@a", "owner@*"),
-            ("read@a clusterAdmin userAdminAnyDatabase", "admin"),
-        ] {
-            assert_eq!(at_level_9(given), roles(stored));
-        }
-        for given in ["readAnyDatabase readWrite@a", "read@a readWrite@b", "dbAdmin@a", "backup"] {
-            assert!(!at_level_9(given).is_uniform(), "{given}");
         }
     }
 }

@@ -14,7 +14,6 @@ use super::scram::{self, Challenge, ClientFirst};
 use super::{ADMIN, Auth, CATCH_UP_TIMEOUT, Origin, PasswordLogin, Principal};
 use crate::cluster::Call;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::state::{Op, SCRAM_VERIFIERS, ScramKeys, ScramVerifier, ScramVerifiers, Settings, User};
 use crate::sys::task;
 
@@ -101,8 +100,7 @@ impl Auth {
         let proved = current.zip(verify(&verifiers.current)).or(retained.zip(verify(&verifiers.retained)));
 
         // A client can delay its proof, so the password may have been retained or discarded since the challenge.
-        let state = self.state().filter(|state| state.feature_level() >= feature::RETAINED_PASSWORDS);
-        let present = state.map_or_else(|| user.clone(), |state| state.user(name));
+        let present = self.state().map_or_else(|| user.clone(), |state| state.user(name));
         let valid = present.as_ref().zip(proved).and_then(|(user, (password_hash, signature))| {
             Some((user, password_hash, self.password_id_of(user, password_hash)?, signature))
         });
@@ -125,12 +123,10 @@ impl Auth {
         self.principal_of(&login.name, self.state()?.users().get(&login.name)?, &login.password_id)
     }
 
-    /// Turns the setting `scramVerifiers` on, as soon as the cluster's feature level allows it.
+    /// Turns the setting `scramVerifiers` on, as soon as the cluster has been formed.
     pub async fn enable_verifiers(&self) {
         loop {
-            if let Some(state) =
-                self.state().filter(|state| state.cluster_id().is_some() && state.feature_level() >= feature::SCRAM)
-            {
+            if let Some(state) = self.state().filter(|state| state.cluster_id().is_some()) {
                 if state.settings().scram_verifiers != 0 {
                     return;
                 }

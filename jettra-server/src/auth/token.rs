@@ -27,7 +27,7 @@ struct Content {
     user: String,
     rev: u64,
     issued: u64,
-    /// Cluster time at the issue. Releases before 0.5 neither write nor read it.
+    /// Cluster time at the issue. Tokens that a release before 0.5 issued lack it.
     #[serde(default)]
     time: Option<u64>,
 }
@@ -59,8 +59,7 @@ pub struct Valid {
 const RECORD_DELAY_MS: u64 = 5_000;
 
 impl Valid {
-    /// The command that records this login, if the record is overdue: there was no leader, or an earlier version issued the
-    /// token.
+    /// The command that records this login, if the record is overdue because there was no leader.
     pub fn record(&self, now: u64) -> Option<Op> {
         let is_due = !self.listed && self.issued.saturating_add(RECORD_DELAY_MS) < now;
         is_due.then(|| record(&self.id, &self.user, self.user_rev, self.issued))
@@ -167,7 +166,7 @@ mod tests {
             cluster_id: "c".into(),
             token_key: vec![7; 32],
             settings: Box::<Settings>::default(),
-            feature_level: 2,
+            feature_level: crate::feature::LEVEL,
         };
         for (n, op) in std::iter::once(init).chain(ops).enumerate() {
             let command = Command::new(op).encode(NOW);

@@ -4,7 +4,6 @@ use super::{ADMIN, Auth, OldPasswordOptions, Principal, RoleChange, password};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::limits;
 use crate::state::{Command, NewUser, OldPassword, Op, Permission, RequestKey, Roles, User};
 
@@ -26,11 +25,11 @@ pub struct UserChange {
 }
 
 impl UserChange {
-    /// Validates a new user of this name, and returns its roles at a feature level.
+    /// Validates a new user of this name, and returns its roles.
     ///
     /// # Errors
     /// `bad_request` for an invalid name, password or role, and the errors of an invalid list of databases.
-    pub fn check_new(&self, name: &str, level: u64) -> Result<Roles> {
+    pub fn check_new(&self, name: &str) -> Result<Roles> {
         let is_fine = (1..=MAX_NAME_CHARS).contains(&name.chars().count())
             && name.len() <= MAX_NAME_BYTES
             && !name.contains(|c: char| c.is_control() || c == ':');
@@ -46,16 +45,16 @@ impl UserChange {
         if self.old_password.check(true)? != OldPassword::Replace {
             return Err(Error::bad_request("a new user has no old password to retain: omit the option"));
         }
-        self.roles.apply(None, level)
+        self.roles.apply(None)
     }
 
     /// The value of [`NewUser::keeps_logins`]. A grant interrupts nothing, whether or not that was requested.
-    fn keeps_logins(&self, old: &Roles, new: &Roles, level: u64) -> Result<bool> {
+    fn keeps_logins(&self, old: &Roles, new: &Roles) -> Result<bool> {
         let loses_nothing = || old.list().iter().all(|grant| new.covers(grant));
         if !self.keeps_connections {
             let is_grant =
                 self.roles.has_grants() && self.password.is_none() && self.old_password.discard != Some(true);
-            return Ok(is_grant && level >= feature::DATABASE_ROLES && loses_nothing());
+            return Ok(is_grant && loses_nothing());
         }
 
         if loses_nothing() {
@@ -92,10 +91,10 @@ impl Auth {
         name: &str,
         change: UserChange,
     ) -> Result<()> {
-        // The stored form of the roles depends on the feature level.
+        // The checks below need the current users.
         self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
         let state = self.cluster.state()?;
-        let roles = change.check_new(name, state.feature_level())?;
+        let roles = change.check_new(name)?;
         check_manager(caller, name, &roles)?;
         if state.users().len() >= limits::USERS && !caller.roles.is_admin() {
             return Err(Error::forbidden(format!("the cluster has {} users: ask an administrator", limits::USERS)));
@@ -131,11 +130,10 @@ impl Auth {
         let mut permit = None;
         loop {
             self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
-            let level = self.cluster.state()?.feature_level();
             let old = self.known(name)?;
             check_manager(caller, name, &old.roles)?;
 
-            let roles = change.roles.apply(Some(&old.roles), level)?;
+            let roles = change.roles.apply(Some(&old.roles))?;
             if !roles.list().is_empty() {
                 check_manager(caller, name, &roles)?;
             }
@@ -148,7 +146,7 @@ impl Auth {
 
             let user = NewUser {
                 name: name.to_owned(),
-                keeps_logins: change.keeps_logins(&old.roles, &roles, level)?,
+                keeps_logins: change.keeps_logins(&old.roles, &roles)?,
                 roles: roles.into(),
                 password_hash: new_hash.clone().unwrap_or(old.password_hash),
                 old_password,

@@ -60,7 +60,7 @@ pub struct Head {
     pub rev: u64,
     /// See [`Point::time`].
     pub time: u64,
-    /// Version 0.3 neither writes nor reads it.
+    /// Heads of release 0.3 lack it.
     #[serde(default)]
     pub fingerprint: Fingerprint,
 }
@@ -80,7 +80,7 @@ pub struct HeadFile {
     /// A restore needs them here, because it stops before the records that reveal a clock error.
     #[serde(default, skip_serializing_if = "ClockErrors::is_empty")]
     pub clock_errors: ClockErrors,
-    /// The names of the newest segments, oldest first, which a late listing may omit. From feature level 13.
+    /// The names of the newest segments, oldest first, which a late listing may omit. Older heads have none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recent: Vec<String>,
 }

@@ -472,7 +472,7 @@ impl Importer<'_> {
                 password: user["password"].as_str().map(str::to_owned),
             };
             // Checked here too, so that a dry run finds what the node would reject.
-            if let Err(e) = change.check_new(name, crate::feature::LEVEL) {
+            if let Err(e) = change.check_new(name) {
                 self.report.problem(format!("user {name}"), e.message());
                 continue;
             }

@@ -69,11 +69,6 @@ impl Cluster {
         self.local.state()
     }
 
-    /// The cluster's feature level, or 0 while this node has no state.
-    pub fn feature_level(&self) -> u64 {
-        self.state().map_or(0, |state| state.feature_level())
-    }
-
     /// Spawns a task that the node depends on. If the task panics, the node stops.
     pub fn keep(self: &Arc<Self>, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
         self.local.supervise(name, work);

@@ -351,7 +351,6 @@ impl Cluster {
                 let status = self.autopilot.preview_on_leader(&consensus, &preview).await?;
                 status.map(|status| Forwarded::Answer(serde_json::json!(status)))
             }
-            Work::Hold(namespace) => gate.hold(&consensus, &namespace, limit).await?.map(Forwarded::ReadIndex),
             Work::Lease(request) => {
                 self.check_forwarded_permission(&consensus, who.by.as_ref(), limit).await?;
                 gate.grant(&consensus, request, limit).await?.map(Forwarded::ReadIndex)

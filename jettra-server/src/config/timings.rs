@@ -16,12 +16,10 @@ struct Millis {
 }
 
 /// Fits round trips of up to 150 ms and fsyncs of up to 500 ms. A heartbeat counts only if it is answered within two
-/// intervals, and a vote only if it is saved and answered within `election_min`. The heartbeat must stay well below
-/// 600 ms, after which a follower of version 0.1 starts an election.
+/// intervals, and a vote only if it is saved and answered within `election_min`.
 const DEFAULT: Millis = Millis { heartbeat: 250, election_min: 1200, election_max: 1600, inactive_after: 3000 };
 
-/// The defaults of version 0.1. A derived timing is not shorter than these unless a configured one requires it, so a
-/// configuration written for that version still starts and yields the same read lease on both versions.
+/// A derived timing is not shorter than these unless a configured one requires it.
 const FLOOR: Millis = Millis { heartbeat: 50, election_min: 200, election_max: 400, inactive_after: 3000 };
 
 /// Validated timings.

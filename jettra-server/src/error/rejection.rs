@@ -20,8 +20,7 @@ pub enum KeyRejection {
 impl KeyRejection {
     /// Recognizes a rejection in the serialized form of an error.
     ///
-    /// That form has only the code and the message. Nodes of release 0.3.0 send nothing else during a rolling upgrade,
-    /// and they would pass an added field on to their clients. The messages therefore must not change.
+    /// That form has only the code and the message, and is stored. The messages therefore must not change.
     pub fn decode(code: ErrorCode, message: &str) -> Option<KeyRejection> {
         let after_number = message.strip_prefix("request ").map(|rest| rest.trim_start_matches(char::is_numeric));
         match code {

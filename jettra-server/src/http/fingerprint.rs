@@ -11,7 +11,6 @@ use axum::http::header::{IF_MATCH, IF_NONE_MATCH};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
-use crate::feature;
 use crate::state::RequestKey;
 use crate::sys::random::to_hex;
 
@@ -38,9 +37,9 @@ pub(super) struct Fingerprint<'a> {
 }
 
 impl Fingerprint<'_> {
-    /// The hashes by which a retry is recognized at a feature level. A retry may be that of an earlier release's request.
-    pub fn hashes(mut self, level: u64, hash: fn(Self) -> String) -> String {
-        if level < feature::SECOND_HASHES || self.parameters.iter().all(|(name, _)| *name != CACHE_BUSTER) {
+    /// The hashes by which a retry is recognized. A retry may be that of an earlier release's request.
+    pub fn hashes(mut self, hash: fn(Self) -> String) -> String {
+        if self.parameters.iter().all(|(name, _)| *name != CACHE_BUSTER) {
             return hash(self);
         }
 

@@ -183,8 +183,7 @@ impl Exchange<'_> {
 
         // A HEAD request is served as a GET, and the HTTP library drops the body.
         let head = RequestHead { method: route.method.clone(), path, query, headers };
-        let mut request =
-            Request::new(head, bytes, origin, principal, call).with_key(self.app.service.cluster.feature_level());
+        let mut request = Request::new(head, bytes, origin, principal, call).with_key();
         *request.upload.get_mut() = upload;
         Ok((request, whole))
     }
@@ -220,7 +219,7 @@ impl Exchange<'_> {
         let app = self.app;
         let route = self.route;
         // Pages accept any parameters, so `tx` means nothing there.
-        let result = match proxy::transaction_owner(&app.service, request).filter(|_| route.kind != Kind::Page) {
+        let result = match proxy::cursor_owner(&app.service, request).filter(|_| route.kind != Kind::Page) {
             Some(owner) => Box::pin(proxy::to_owner(&app.service, &owner, request)).await,
             None => {
                 let run = || (route.handler)(app, request);

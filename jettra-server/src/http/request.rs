@@ -193,10 +193,10 @@ impl Request {
         Request { method, path, query, headers, body, upload: Mutex::default(), origin, context }
     }
 
-    /// Reads the headers that identify a retry, for a cluster at a feature level.
+    /// Reads the headers that identify a retry.
     #[must_use]
-    pub fn with_key(mut self, level: u64) -> Self {
-        self.context.idempotency_key = self.key(level);
+    pub fn with_key(mut self) -> Self {
+        self.context.idempotency_key = self.key();
         self
     }
 
@@ -276,7 +276,7 @@ impl Request {
     ///
     /// # Errors
     /// `bad_request` if the header is malformed, or if both are present.
-    fn key(&self, level: u64) -> Result<Option<RequestKey>> {
+    fn key(&self) -> Result<Option<RequestKey>> {
         let key = self.header(IDEMPOTENCY_KEY)?;
         let session = self.header(SESSION)?;
         let principal = || self.context.principal.name.clone();
@@ -286,7 +286,7 @@ impl Request {
             (Some(key), None) if (1..=MAX_KEY_LENGTH).contains(&key.chars().count()) => Ok(Some(RequestKey::Key {
                 principal: principal(),
                 key: key.to_owned(),
-                hash: self.fingerprint().hashes(level, Fingerprint::for_key),
+                hash: self.fingerprint().hashes(Fingerprint::for_key),
             })),
             (Some(_), None) => {
                 Err(Error::bad_request(format!("Idempotency-Key: must be 1 to {MAX_KEY_LENGTH} characters long")))
@@ -311,7 +311,7 @@ impl Request {
                     session: id.to_owned(),
                     sequence: n.parse().map_err(|_| wrong())?,
                     acked: acked.parse().map_err(|_| wrong())?,
-                    hash: self.fingerprint().hashes(level, Fingerprint::for_session),
+                    hash: self.fingerprint().hashes(Fingerprint::for_session),
                 }))
             }
         }
@@ -457,7 +457,7 @@ mod tests {
         let head = RequestHead { method: Method::PUT, path: "/api/doc".to_owned(), query, headers };
         let call = Call::internal(Duration::ZERO);
         let request = Request::new(head, Bytes::from_static(b"{}"), Origin::internal(), Principal::nobody(), call);
-        let request = request.with_key(crate::feature::LEVEL);
+        let request = request.with_key();
         let hash = "f89d01edd509a9e3d3ab6b4dfa949637".to_owned();
         assert_eq!(
             request.context.key(),

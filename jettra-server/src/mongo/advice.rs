@@ -18,7 +18,6 @@ const REMEDIES: &[(&str, &str)] = &[
     ("with POST /api/cluster/register and the other cluster routes", "with the cluster commands of jettra-shell"),
     ("curl -X POST http://<a member>/api/cluster/register -d '*'", "run `cluster register` in jettra-shell"),
     ("curl -X POST */api/cluster/upgrade", "run `cluster upgrade` in jettra-shell"),
-    ("with POST /api/cluster/upgrade", "with `cluster upgrade` in jettra-shell"),
     ("see GET /api/cluster/doctor", "run `cluster doctor` in jettra-shell"),
     ("see GET /api/cluster", "run `cluster status` in jettra-shell"),
 ];

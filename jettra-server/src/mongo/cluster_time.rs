@@ -1,6 +1,7 @@
 //! The times of log entries as BSON timestamps: the second of cluster time, and the low 32 bits of the log index.
 //!
-//! Below [`feature::WALL_CLOCK_TIMES`], the seconds are the high bits of the index plus 1. Such times stay valid, and sort first.
+//! If that second is unknown, and in times that release 0.2 issued, the seconds are the high bits of the index plus 1. Such
+//! times stay valid, and sort first.
 
 use bson::RawBsonRef;
 use jettra_client::wire::Position;
@@ -8,7 +9,6 @@ use jettra_client::wire::Position;
 use super::failure::{Cause, fail};
 use crate::document::extended::Typed;
 use crate::error::Result;
-use crate::feature;
 use crate::service::Service;
 use crate::service::watch::changes;
 use crate::state::State;
@@ -31,20 +31,20 @@ impl ClusterTime {
     }
 
     /// The time of the entry `index`, which was applied in `second`.
-    pub fn new(state: &State, index: u64, second: u64) -> Self {
-        let is_wall = second >= MIN_WALL_SECONDS.into() && state.feature_level() >= feature::WALL_CLOCK_TIMES;
+    pub fn new(index: u64, second: u64) -> Self {
+        let is_wall = second >= MIN_WALL_SECONDS.into();
         ClusterTime { seconds: if is_wall { second } else { (index >> 32) + 1 } as u32, increment: index as u32 }
     }
 
     /// The time of an entry that has just been applied.
     pub fn recent(state: &State, index: u64) -> Self {
-        Self::new(state, index, state.recent_second(state.rev_of(index)).unwrap_or(0))
+        Self::new(index, state.recent_second(state.rev_of(index)).unwrap_or(0))
     }
 
     /// The time of any entry.
     pub async fn of_entry(service: &Service, index: u64) -> Result<Self> {
         let state = service.cluster.state()?;
-        Ok(Self::new(&state, index, changes::second_of(service, state.rev_of(index)).await?))
+        Ok(Self::new(index, changes::second_of(service, state.rev_of(index)).await?))
     }
 
     pub fn is_wall_clock(self) -> bool {

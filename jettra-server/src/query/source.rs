@@ -196,8 +196,8 @@ pub trait Source: Send + Sync {
     /// The result of a query depends on which indexes exist, and on their definitions.
     fn depend_on_indexes(&self) {}
 
-    /// A plan relies on no further path of `index` being multikey. Without that assumption it would read `otherwise`.
-    fn assume_single_key(&self, _index: u64, _otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {}
+    /// A plan relies on no further path of `index` being multikey.
+    fn assume_single_key(&self, _index: u64) {}
 
     /// Fetches a document by its id.
     fn document(&self, id: &str) -> Result<Option<Bytes>>;

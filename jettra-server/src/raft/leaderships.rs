@@ -1,7 +1,7 @@
 //! Gives each of this node's leaderships an id, and tracks the leaderships in its log.
 //!
-//! openraft begins a term with a blank entry. From feature level 12, the log stores the id in its place. openraft reads the
-//! log to replicate and to apply, so no node ever holds an entry of the term without its id.
+//! openraft begins a term with a blank entry. The log stores the id in its place. openraft reads the log to replicate and to
+//! apply, so no node ever holds an entry of the term without its id.
 
 use std::io;
 use std::sync::Arc;
@@ -101,11 +101,12 @@ impl Leaderships {
         Ok(())
     }
 
-    /// Whether this node leads `term`, and every member can decode an id. A follower stores what it receives.
+    /// Whether this node leads `term`; a follower stores what it receives. The entry stays blank in a directory that awaits
+    /// its upgrade, so that the release that wrote the directory can open it until the level is raised.
     fn must_identify(&self, term: u64) -> bool {
         let leader = self.log.vote().filter(|vote| vote.is_committed()).map(|vote| *vote.leader_id());
         leader.is_some_and(|leader| leader.term == term && leader.voted_for == self.id)
-            && self.store.state().feature_level() >= feature::LEADERSHIP_IDS
+            && self.store.state().feature_level() >= feature::LEVEL - 1
     }
 
     /// Call this before the log loses the entries that `is_retained` rejects by their index.

@@ -70,7 +70,7 @@ impl Consensus {
     }
 
     /// Compares this node's log with the `history` of the leader with `vote`, and removes the uncommitted entries that have
-    /// the leader's log ids but not its content. Leaders below feature level 12 send no history.
+    /// the leader's log ids but not its content. A leader whose log has no leadership ids sends no history.
     pub(super) async fn admit_leader(&self, vote: Vote, history: Option<&History>) -> Admission {
         // Otherwise one stream could truncate entries that another has appended since the comparison.
         let _comparing = self.comparison.lock().await;

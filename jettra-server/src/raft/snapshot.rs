@@ -8,8 +8,7 @@
 //! ```
 //! A stream without the end marker is incomplete, and is rejected.
 //!
-//! If the highest bit of a chunk's length is set, its records are one zstd frame. Only a state at
-//! [`feature::CATCH_UP`] or above is sent that way, so every version that can open the state can read the stream.
+//! If the highest bit of a chunk's length is set, its records are one zstd frame.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -22,7 +21,6 @@ use zstd::bulk::{Compressor, Decompressor};
 
 use super::log::{Vote, json};
 use super::types::SnapshotMeta;
-use crate::feature;
 use crate::peers::StreamKey;
 use crate::state::{Halt, Pin, State};
 use crate::storage::Pair;
@@ -50,7 +48,7 @@ pub struct Head {
     /// The state's last log id and membership.
     #[serde(with = "json")]
     pub meta: SnapshotMeta,
-    /// The size of the state on the sender's disk, without known garbage. Version 0.1 neither sends nor reads it.
+    /// The size of the state on the sender's disk, without known garbage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
 }
@@ -100,8 +98,7 @@ pub struct Writer {
 
 impl Writer {
     pub fn new(state: &State, pin: &Pin, key: StreamKey) -> Writer {
-        let may_compress = pin.feature_level() >= feature::CATCH_UP;
-        let compressor = if may_compress { Compressor::new(COMPRESSION_LEVEL).ok() } else { None };
+        let compressor = Compressor::new(COMPRESSION_LEVEL).ok();
         let framer = Framer { key, compressor, position: 0, ready: VecDeque::new() };
         Writer { export: Some(Box::new(state.export(pin))), records: RecordWriter::default(), framer }
     }

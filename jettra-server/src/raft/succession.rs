@@ -21,7 +21,6 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 
 use super::consensus::Consensus;
-use crate::feature;
 use crate::peers::Peers;
 use crate::probes::probe;
 use crate::sys::environment::Environment;
@@ -36,8 +35,8 @@ impl Consensus {
     /// Handles a closed connection from `leader`. If its port refuses too, ends the promise once the lease has expired, and
     /// campaigns.
     pub(super) async fn has_hung_up(&self, leader: u64) {
-        // A leader of an earlier release relies on a full election timeout. So may a promise from before a restart.
-        if self.state().feature_level() < feature::SUCCESSION || self.has_recently_restarted() {
+        // A promise from before a restart may rely on a full election timeout.
+        if self.has_recently_restarted() {
             return;
         }
 

@@ -33,7 +33,7 @@ pub struct Envelope<T> {
     pub body: T,
 }
 
-/// A leader's or a candidate's call, with the history of its log. Earlier releases ignore the additional field.
+/// A leader's or a candidate's call, with the history of its log.
 #[derive(Serialize)]
 pub(super) struct CallWithHistory<'a, T> {
     #[serde(flatten)]

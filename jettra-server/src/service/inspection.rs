@@ -2,7 +2,6 @@
 
 use super::shared::Service;
 use crate::cluster::addresses::Addresses;
-use crate::feature;
 use crate::limits;
 use crate::state::State;
 use crate::sys::environment::{Amounts, Inspect};
@@ -27,7 +26,7 @@ impl Inspect for Service {
 
         work.insert("the file of addresses".to_owned(), u64::from(!self.has_stored_addresses(&state)));
         // The only member of a cluster does not report its capacity.
-        if self.config.distributed && state.feature_level() >= feature::MEMBER_CAPACITY && state.members().len() > 1 {
+        if self.config.distributed && state.members().len() > 1 {
             let unknown = state.members().iter().filter(|member| member.entry_capacity.is_none()).count();
             work.insert("unreported capacities".to_owned(), unknown as u64);
         }

@@ -13,7 +13,6 @@ use crate::cluster::Consistency;
 use crate::document::extended::id;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
 
 /// How often a request starts again. Each time needs another drop or creation of its database.
 const MAX_RESTARTS: usize = 3;
@@ -21,8 +20,7 @@ const MAX_RESTARTS: usize = 3;
 impl Service {
     /// The value model of a database; `None` if it does not exist. The request must be parsed in that model.
     pub async fn model(&self, context: &Context, db: &DatabaseName) -> Option<ValueModel> {
-        // Below `CARRIED_MODELS`, a mismatch is recorded as the result of a keyed write, which then cannot start again.
-        if self.needs_barrier(context, db, matches!(context.idempotency_key, Ok(Some(_)))) {
+        if self.needs_barrier(context, db) {
             self.refresh_catalog(context, context.call.left()).await;
         }
         self.local_model(context, db)
@@ -36,9 +34,9 @@ impl Service {
         db: &DatabaseName,
         mut ids: impl Iterator<Item = &'a str>,
     ) -> Option<ValueModel> {
-        if self.needs_barrier(context, db, true) {
-            // Below `CARRIED_MODELS`, `apply` cannot tell the model of a transaction's write or of an id that is a key.
-            let must_know = context.transaction.is_some() || self.lookup(context, db).is_some() || ids.any(id::is_key);
+        if self.needs_barrier(context, db) {
+            // A wrong guess would fail a transaction only at its commit, and would misread an id that is a key.
+            let must_know = context.transaction.is_some() || ids.any(id::is_key);
             self.refresh_catalog(context, if must_know { context.call.left() } else { self.brief_wait(context) }).await;
         }
         self.local_model(context, db)
@@ -67,15 +65,9 @@ impl Service {
     }
 
     /// Whether this node must catch up before it looks up the model of `db`.
-    pub fn needs_barrier(&self, context: &Context, db: &DatabaseName, is_write: bool) -> bool {
-        let level = self.cluster.state().map_or(0, |state| state.feature_level());
+    pub fn needs_barrier(&self, context: &Context, db: &DatabaseName) -> bool {
         // An unknown database may just have been created through another node.
-        level >= feature::BSON
-            && self.lookup(context, db).is_none_or(|known| {
-                is_write
-                    && level < feature::CARRIED_MODELS
-                    && !(known.is_json() && context.call.models.default_model().is_json())
-            })
+        self.lookup(context, db).is_none()
     }
 
     /// Runs a request, and starts it again if it failed without effect because it was parsed in an outdated model.

@@ -11,8 +11,7 @@ use super::stream::Output;
 use super::{access, relay};
 use crate::dialect::{Find, Operation, Statement};
 use crate::document::{Collation, DatabaseName, ValueModel};
-use crate::error::{Error, Result};
-use crate::feature;
+use crate::error::Result;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
 use crate::service::budgets::parsing::ParseCost;
 use crate::state::Pin;
@@ -28,7 +27,6 @@ pub async fn find(
     batch: Option<usize>,
 ) -> Result<QueryResult<Output>> {
     if let Some(owner) = relay::owner(service, context) {
-        check_collation_relay(service, spec.collation.as_deref())?;
         let (db, col) = (db.to_string(), col.to_string());
         let operation = if is_explained {
             relay::Operation::Explain { db, col, spec }
@@ -54,7 +52,6 @@ pub async fn count(
     spec: CountSpec,
 ) -> Result<QueryResult<u64>> {
     if let Some(owner) = relay::owner(service, context) {
-        check_collation_relay(service, spec.collation.as_deref())?;
         let operation = relay::Operation::Count { db: db.to_string(), col: col.to_string(), spec };
         return owner.call(service, context, operation).await;
     }
@@ -85,7 +82,6 @@ pub async fn explain_count(
     spec: CountSpec,
 ) -> Result<QueryResult<Output>> {
     if let Some(owner) = relay::owner(service, context) {
-        check_explain_relay(service)?;
         let operation = relay::Operation::ExplainCount { db: db.to_string(), col: col.to_string(), spec };
         return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
     }
@@ -125,10 +121,8 @@ pub async fn aggregate(
     if let Some(owner) = relay::owner(service, context)
         && let Ok(pipeline) = String::from_utf8(json.to_vec())
     {
-        check_collation_relay(service, collation.as_deref())?;
         let (db, col) = (db.to_string(), collection.to_string());
         let operation = if is_explained {
-            check_explain_relay(service)?;
             relay::Operation::ExplainAggregate { db, col, pipeline, collation }
         } else {
             relay::Operation::Aggregate { db, col, pipeline, collation }
@@ -148,24 +142,6 @@ pub async fn aggregate(
 
 fn explain_if(is_explained: bool, statement: Statement) -> Statement {
     if is_explained { Operation::Explain(Box::new(statement)) } else { statement }
-}
-
-fn check_explain_relay(service: &Service) -> Result<()> {
-    check_relay(service, "explain", feature::EXPLAIN_RELAY)
-}
-
-/// An older node would ignore the collation.
-fn check_collation_relay(service: &Service, collation: Option<&str>) -> Result<()> {
-    collation.map_or(Ok(()), |_| check_relay(service, "collation", feature::COLLATIONS))
-}
-
-fn check_relay(service: &Service, option: &str, level: u64) -> Result<()> {
-    if service.cluster.state()?.feature_level() >= level {
-        return Ok(());
-    }
-    Err(Error::bad_request(format!(
-        "{option}: below feature level {level}, send this request to the node that began the transaction"
-    )))
 }
 
 /// Parses an operation in the value model of its database, within the memory for parsed requests, and executes it.

@@ -243,7 +243,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
 }
 
 /// Determines the result of a commit from the log after relaying it to the transaction's owner failed with `error`.
-pub async fn resolve_relayed_commit(
+async fn resolve_relayed_commit(
     service: &Service,
     context: &Context,
     owner: &Owner,
@@ -307,7 +307,7 @@ pub async fn abandon_as(service: &Service, by: Option<&AuthContext>, id: &str) {
 }
 
 /// Determines the result of a rollback after relaying it to the transaction's owner failed with `error`.
-pub async fn resolve_relayed_rollback(service: &Service, context: &Context, owner: &Owner, error: Error) -> Result<()> {
+async fn resolve_relayed_rollback(service: &Service, context: &Context, owner: &Owner, error: Error) -> Result<()> {
     if !is_undecided(&error) {
         return Err(error);
     }

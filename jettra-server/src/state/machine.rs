@@ -8,7 +8,6 @@ use bytes::Bytes;
 use parking_lot::{FairMutex, Mutex, RwLock};
 
 use super::apply;
-use super::command::Op;
 use super::feed::{self, ChangeFeed};
 use super::large_documents::LargeDocuments;
 use super::model::{
@@ -22,7 +21,6 @@ use super::timeline::Timeline;
 use super::vectors::VectorCache;
 use super::view::View;
 use crate::document::{DatabaseName, ValueModel};
-use crate::error::Error;
 use crate::planted::{self, Bug, inject};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
@@ -275,16 +273,6 @@ impl State {
             })?;
         }
         Ok(outcomes)
-    }
-
-    /// Whether `op` must pass [`State::preflight`] before it is proposed.
-    pub(crate) fn needs_preflight(&self, op: &Op) -> bool {
-        apply::preflight::is_needed(&self.view().core, op)
-    }
-
-    /// Checks the size limits that `apply` does not enforce at the current feature level. Blocks.
-    pub(crate) fn preflight(&self, op: &Op) -> Result<(), Error> {
-        apply::preflight::check(&mut Stage::new(&self.0.store, &self.view(), Vec::new()), op)
     }
 
     /// Runs `write`, and applies its staged writes as one atomic batch. If `write` fails, nothing is applied.

@@ -191,11 +191,6 @@ impl Pin {
         self.0.view.meta.time_ms
     }
 
-    /// The feature level at the pinned revision.
-    pub(crate) fn feature_level(&self) -> u64 {
-        self.0.view.core.feature_level
-    }
-
     /// The log index of the pinned revision.
     pub fn index(&self) -> Option<u64> {
         self.0.view.meta.index

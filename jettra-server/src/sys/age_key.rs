@@ -44,11 +44,6 @@ fn read_key_file(path: &Path) -> io::Result<String> {
     super::text_file::decode(bytes).map(|text| normalize(&text)).map_err(io::Error::other)
 }
 
-/// Whether `text` is a single post-quantum public key, the only kind that every release can use.
-pub fn is_post_quantum(text: &str) -> bool {
-    text.parse::<pq::Recipient>().is_ok()
-}
-
 /// Writes a private key to the new file `path`, and its public key to a second file, whose path is returned.
 pub fn generate(path: &Path) -> io::Result<PathBuf> {
     let key = pq::Identity::generate();

@@ -7,7 +7,7 @@ use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
 
 /// The longest notice of an expiry: 30 days.
-pub const MAX_NOTICE_MS: u64 = 30 * 86_400_000;
+const MAX_NOTICE_MS: u64 = 30 * 86_400_000;
 /// Otherwise the notice is a quarter of the lifetime. ACME clients renew earlier, with a third or half of it left.
 const NOTICE_DIVISOR: u64 = 4;
 

@@ -25,7 +25,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
 
-use self::chain::{MAX_NOTICE_MS, TrustPath};
+use self::chain::TrustPath;
 use crate::config::Config;
 use crate::sys::task;
 
@@ -90,9 +90,8 @@ pub struct Tls {
 pub struct CertificateStatus {
     /// When the certificate, or its issuer `authority`, expires, in milliseconds since 1970.
     pub good_until: u64,
-    /// From when that expiry is reported. Version 0.2 does not send this.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub warn_from: Option<u64>,
+    /// From when that expiry is reported.
+    pub warn_from: u64,
     /// The subject of the CA or intermediate certificate, if its expiry is more urgent than that of the node's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authority: Option<String>,
@@ -107,7 +106,7 @@ pub struct CertificateStatus {
 impl CertificateStatus {
     /// Whether the expiry is close enough to be reported, or has passed.
     pub fn needs_renewal(&self, now_ms: u64) -> bool {
-        now_ms >= self.warn_from.unwrap_or(self.good_until.saturating_sub(MAX_NOTICE_MS))
+        now_ms >= self.warn_from
     }
 }
 
@@ -155,7 +154,7 @@ impl Tls {
         let expiry = now.path.most_urgent(crate::sys::clock::now_ms())?;
         Some(CertificateStatus {
             good_until: expiry.at,
-            warn_from: Some(expiry.warn_from),
+            warn_from: expiry.warn_from,
             authority: expiry.authority.clone(),
             problem: self.problem.lock().clone(),
             rejection: self.files.client_fault(&now),

@@ -8,7 +8,6 @@ use crate::document::MergePatch;
 use crate::document::budget::steps::{MAX_STEPS, StepBudget};
 use crate::document::path::set::PathSet;
 use crate::error::Result;
-use crate::feature;
 use crate::state::{Action, DeferredUpdate, Edit, RULES, Write};
 
 /// The part of a commit's budget for deferred updates. Further updates are committed as bodies, which cost less.
@@ -22,7 +21,7 @@ impl Session {
     /// Whether updates of this collection may be committed as operators.
     pub fn defers_updates(&self, place: &Namespace) -> bool {
         // Rules are checked and audited by their bodies.
-        self.state.feature_level() >= feature::OBSERVED_READS && place.1.as_str() != RULES
+        place.1.as_str() != RULES
     }
 
     /// Records that the result of a statement depends on `paths` of an existing document.

@@ -13,7 +13,6 @@ use super::reads::Read;
 use super::session::{Session, failed};
 use super::writes::Transition;
 use crate::error::Result;
-use crate::feature;
 use crate::state::{CollectionView, Definition, Index};
 use crate::sys::random::to_hex;
 
@@ -77,11 +76,6 @@ impl Session {
         write: &Transition,
         stored: Option<&Bytes>,
     ) -> Result<()> {
-        // Below this level, an update depends on its whole document.
-        if self.state.feature_level() < feature::OBSERVED_READS {
-            return Ok(());
-        }
-
         let model = index.definition.model;
         let paths = index.definition.input_paths();
         let digest = |body: &Bytes| paths.digest(model.value(body));

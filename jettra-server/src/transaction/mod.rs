@@ -401,7 +401,7 @@ impl Transaction {
         open_scans.iter().filter_map(std::sync::Weak::upgrade).for_each(|record| record());
         let mut work = self.work.lock();
         let is_retry = work.is_being_committed();
-        Ok(match work.commit(&self.id, self.by.as_ref(), self.rev(), self.state.feature_level())? {
+        Ok(match work.commit(&self.id, self.by.as_ref(), self.rev())? {
             Some(command) if is_retry => Commit::Retry(Box::new(command)),
             Some(command) => Commit::Write(Box::new(command)),
             None => Commit::Read(self.rev()),

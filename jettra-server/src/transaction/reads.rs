@@ -1,5 +1,4 @@
-//! The read set of a transaction: revisions and ranges, and from [`crate::feature::OBSERVED_READS`] on the values and
-//! queries that it observed.
+//! The read set of a transaction: revisions, ranges, and the values and queries that it observed.
 //!
 //! Observations and scans do not make a transaction fail. Beyond their limits, it depends on the whole collection instead.
 

@@ -20,7 +20,6 @@ use crate::document::sort::NaturalOrder;
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{CollectionFault, Error, KeyRejection, Result};
-use crate::feature;
 use crate::state::{
     Action, CollectionView, DeferredUpdate, Definition, Halt, InsertPosition, Pin, RequestKey, State, Write,
     WriteResult,
@@ -114,9 +113,7 @@ impl Session {
 
     /// Makes a change of this part of a collection's definition a conflict.
     pub(super) fn use_definition(&self, place: &Namespace, snapshot: &CollectionView, part: Definition) {
-        if self.state.feature_level() >= feature::DEFINITION_READS {
-            self.work.lock().record(place, || snapshot.mark(), |reads| reads.use_definition(part, snapshot));
-        }
+        self.work.lock().record(place, || snapshot.mark(), |reads| reads.use_definition(part, snapshot));
     }
 
     /// Runs `work` once per request key: a retry receives the stored result, which is the number of matched documents and
@@ -127,13 +124,10 @@ impl Session {
         work: impl FnOnce() -> Result<(u64, Vec<WriteResult>)>,
     ) -> Result<(u64, Vec<WriteResult>)> {
         let is_numbered = matches!(key, Some(RequestKey::Session { .. }));
-        let has_hashes = self.state.feature_level() >= feature::SESSION_HASHES;
         let (key, hash) = match key {
             None => return work(),
             // The key omits `acked`, which can differ between the attempts of one request.
-            Some(RequestKey::Session { session, sequence, hash, .. }) => {
-                (format!("{sequence} {session}"), if has_hashes { &hash[..] } else { "" })
-            }
+            Some(RequestKey::Session { session, sequence, hash, .. }) => (format!("{sequence} {session}"), &hash[..]),
             Some(RequestKey::Key { key, hash, .. }) => (format!("- {key}"), &hash[..]),
             Some(RequestKey::Step { key, .. }) => (format!("- {key}"), ""),
         };
@@ -224,7 +218,7 @@ impl Session {
         // Nor does it see a rejected write.
         let Some(options) = self.state.collection_options(db, col.as_str()) else { return Ok(()) };
         let result = self.enforce(&options, place, id, new);
-        if result.is_err() && self.state.feature_level() >= feature::DEFINITION_READS {
+        if result.is_err() {
             let digest = Definition::Writing.digest(Some(&options), &[]);
             self.work.lock().record(
                 place,
@@ -324,13 +318,7 @@ impl Session {
             None => None,
         };
         let is_update = !model.is_json() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
-        self.work.lock().write(
-            &place,
-            id.as_str(),
-            document,
-            WriteKind { model, is_update, deferred },
-            self.state.feature_level(),
-        )?;
+        self.work.lock().write(&place, id.as_str(), document, WriteKind { model, is_update, deferred })?;
         Ok(WriteResult { id: shown_id, rev: 0, existed })
     }
 }

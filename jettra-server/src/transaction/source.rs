@@ -22,7 +22,6 @@ use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
-use crate::feature;
 use crate::query::source::{Entry, Found, Index, Items, Observable, Source};
 use crate::query::{Database, MemoryCollection, Pinned};
 use crate::state::{Definition, InsertPosition, VectorReader};
@@ -111,9 +110,7 @@ impl TransactionSource {
     }
 
     fn use_definition(&self, part: Definition) {
-        if self.feature_level >= feature::DEFINITION_READS {
-            self.noting.record(|reads| reads.use_definition(part, self.stored.view()));
-        }
+        self.noting.record(|reads| reads.use_definition(part, self.stored.view()));
     }
 
     /// A scan of stored items. `range` returns the part up to an item, or all of it.
@@ -215,21 +212,13 @@ impl Source for TransactionSource {
     }
 
     fn observable(&self) -> Option<&dyn Observable> {
-        (self.is_recorded && self.feature_level >= feature::OBSERVED_READS).then_some(self)
+        self.is_recorded.then_some(self)
     }
 
     /// If the read set cannot hold the assumption, the commit fails.
-    fn assume_single_key(&self, index: u64, otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {
-        if !self.is_recorded {
-            return;
-        }
-        if self.feature_level >= feature::MULTIKEY_CONFLICTS {
+    fn assume_single_key(&self, index: u64) {
+        if self.is_recorded {
             self.noting.note(Read::SingleKey(index)).ok();
-            return;
-        }
-        // `apply` cannot check the assumption, so validate the wider ranges, without reading them.
-        for (from, to) in otherwise {
-            self.noting.note(Read::Keys(index, (to_hex(from), to.as_deref().map(to_hex)))).ok();
         }
     }
 
@@ -239,8 +228,7 @@ impl Source for TransactionSource {
 
     fn count(&self) -> u64 {
         // The error can be ignored here: if the read set is full, the commit fails.
-        let is_observed = self.feature_level >= feature::OBSERVED_READS;
-        self.noting.note(if is_observed { Read::Count(self.stored.count()) } else { Read::COLLECTION }).ok();
+        self.noting.note(Read::Count(self.stored.count())).ok();
 
         let is_stored = |id: &str| self.stored.document(id).is_ok_and(|document| document.is_some());
         let change = self.noting.work.lock().writes.count_change(&self.noting.place, is_stored);

@@ -13,14 +13,14 @@ use super::writes::{Namespace, WriteKind, Writes};
 use crate::document::ValueModel;
 use crate::document::path::set::PathSet;
 use crate::error::{Error, Result};
+use crate::limits;
 use crate::state::{AuthContext, Command, Op, RequestKey, WriteResult};
-use crate::{feature, limits};
 
 /// The maximum number of writes in a transaction.
 pub const WRITES: usize = 10_000;
 /// The maximum total size of the ids and documents that a transaction writes, in bytes.
 pub const WRITE_BYTES: usize = 16 << 20;
-/// The same limit in `bson` databases from [`feature::BSON_SIZES`] on: enough for the largest document and its id.
+/// The same limit in `bson` databases: enough for the largest document and its id.
 pub const BSON_WRITE_BYTES: usize = limits::DOCUMENT_TEXT + (1 << 20);
 
 /// The estimated memory overhead of a buffered write or a stored result, in bytes.
@@ -129,17 +129,10 @@ impl TransactionState {
     }
 
     /// Buffers a write of the document `id`. `None` deletes it.
-    pub fn write(
-        &mut self,
-        place: &Namespace,
-        id: &str,
-        document: Option<OwnDocument>,
-        kind: WriteKind,
-        level: u64,
-    ) -> Result<()> {
+    pub fn write(&mut self, place: &Namespace, id: &str, document: Option<OwnDocument>, kind: WriteKind) -> Result<()> {
         self.check_open()?;
         let bytes = self.writes.bytes() + id.len() + document.as_ref().map_or(0, |document| document.body.len());
-        let limit = if kind.model.is_json() || level < feature::BSON_SIZES { WRITE_BYTES } else { BSON_WRITE_BYTES };
+        let limit = if kind.model.is_json() { WRITE_BYTES } else { BSON_WRITE_BYTES };
         if self.writes.count() >= WRITES || bytes > limit {
             let message = format!(
                 "a transaction can write at most {WRITES} documents and {} MiB: commit it, and continue in a new \
@@ -183,7 +176,7 @@ impl TransactionState {
     ///
     /// # Errors
     /// `too_large` if the read set exceeds its limit; `not_found` after a rollback.
-    pub fn commit(&mut self, id: &str, by: Option<&AuthContext>, since: u64, level: u64) -> Result<Option<Command>> {
+    pub fn commit(&mut self, id: &str, by: Option<&AuthContext>, since: u64) -> Result<Option<Command>> {
         if self.command.is_none() {
             self.check_open()?;
         }
@@ -195,7 +188,7 @@ impl TransactionState {
             // A read that could not be recorded cannot be validated, so it must fail the commit.
             self.reads.check()?;
             let key = self.options.commit_key.clone().unwrap_or_else(|| key(id, by));
-            let command = Command { request: Some(key), op: self.op(since, level) };
+            let command = Command { request: Some(key), op: self.op(since) };
             self.command = Some(command);
         }
         Ok(self.command.clone())
@@ -219,14 +212,13 @@ impl TransactionState {
         }
     }
 
-    fn op(&mut self, since: u64, level: u64) -> Op {
+    fn op(&mut self, since: u64) -> Op {
         // Without a merge the read set has the whole document, so its updates yield exactly the buffered version.
-        let may_repeat = level >= feature::UPDATE_WORK && !self.has_bypassed_validation;
-        let repeated = if may_repeat { self.writes.shorter_as_updates() } else { HashSet::new() };
+        let repeated = if self.has_bypassed_validation { HashSet::new() } else { self.writes.shorter_as_updates() };
         let is_deferred =
             |place: &Namespace, id: &str| self.reads.allows_merge(place, id) || repeated.contains(&(place, id));
 
-        let writes = self.writes.to_commit(level, is_deferred);
+        let writes = self.writes.to_commit(is_deferred);
         Op::Commit { since, reads: std::mem::take(&mut self.reads).into_command(), writes }
     }
 }

@@ -253,10 +253,10 @@ impl Writes {
 
     /// The writes to commit, in order. Those of one document are combined, unless the change feed reports each.
     /// `is_deferred` selects the documents that are committed as deferred updates.
-    pub fn to_commit(&self, feature_level: u64, is_deferred: impl Fn(&Namespace, &str) -> bool) -> Vec<Write> {
+    pub fn to_commit(&self, is_deferred: impl Fn(&Namespace, &str) -> bool) -> Vec<Write> {
         let mut groups: HashMap<_, Vec<usize>> = HashMap::new();
         for (n, write) in self.log.iter().enumerate() {
-            let is_reported = !write.kind.model.is_json() && feature_level >= feature::BSON_EVENTS;
+            let is_reported = !write.kind.model.is_json();
             groups.entry((&write.place, &write.id, is_reported.then_some(n))).or_default().push(n);
         }
 

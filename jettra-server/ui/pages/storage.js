@@ -82,7 +82,7 @@ export function storagePage(main) {
 
 /** @param {RecoveryWindow} [recovery] */
 function describeWindow(recovery) {
-  if (!recovery) return "There is no recovery window below feature level 9.";
+  if (!recovery) return "The recovery window has not begun yet.";
   return `The oldest restorable time is ${dateOf(recovery.oldestRestorableTime)}. The recovery window of ${duration(recovery.lengthMs)} ` +
     `holds ${bytes(recovery.bytes)} of at most ${bytes(recovery.maxBytes)}.`;
 }

@@ -146,7 +146,7 @@ impl<'a> Changes<'a> {
     }
 
     async fn open(&self) -> Result<RawBatchCursor> {
-        // Only expanded events report an erasure. A `json` database and a low feature level reject them.
+        // Only expanded events report an erasure. A `json` database rejects them.
         if self.endpoint.product == Product::JettraDb {
             let mut options = self.resume.clone();
             options.insert("showExpandedEvents", true);

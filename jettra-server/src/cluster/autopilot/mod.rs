@@ -36,7 +36,6 @@ use super::status::Monitoring;
 use super::status::events::{EVENT_TIMEOUT, EventLog};
 use super::status::report::Reports;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::raft::{Consensus, RaftStatus};
 use crate::state::NewEvent;
 
@@ -73,13 +72,13 @@ impl Autopilot {
         })
     }
 
-    /// The leader's status, or this node's own if the leader does not respond or may not know the call.
+    /// The leader's status, or this node's own if the leader does not respond.
     ///
     /// # Errors
     /// `unavailable` while the node is not a member.
     pub async fn status(&self) -> Result<AutopilotStatus> {
         let consensus = self.local.consensus()?;
-        if consensus.state().feature_level() >= feature::AUTOPILOT && consensus.raft_status().live_leader.is_some() {
+        if consensus.raft_status().live_leader.is_some() {
             match self.preview(&Call::internal(STATUS_TIMEOUT), &AutopilotPreview::default()).await {
                 Ok(status) => return Ok(status),
                 Err(error) => tracing::debug!(%error, "the leader did not return the autopilot's status"),
@@ -88,7 +87,7 @@ impl Autopilot {
         Ok(Observation::new(&self.local, &consensus, BTreeMap::new()).status(Vec::new()))
     }
 
-    /// The leader's status as it would be after a change. Needs [`feature::AUTOPILOT`].
+    /// The leader's status as it would be after a change.
     ///
     /// # Errors
     /// `no_leader`, `not_leader`, `timeout`.

@@ -13,7 +13,6 @@ use crate::cluster::status::events::recent_events;
 use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::type_losses::{self, TypeLoss};
 use crate::cluster::status::{changed_definitions, remaining_roles};
-use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Settings, State};
 use crate::sys::environment::Environment;
@@ -117,7 +116,7 @@ pub(super) fn cluster_time_ahead(state: &State, clock_ms: u64) -> Option<Finding
     }
 
     let lead = SignedDuration::from_secs(((now.cluster_ms - clock_ms) / 1000).cast_signed());
-    let mut finding = Finding {
+    Some(Finding {
         since: state.clock_errors().open_since_ms().unwrap_or(clock_ms),
         what: format!(
             "cluster time is {lead:#} ahead of the clocks, because they were set back; it stands still until {}",
@@ -127,13 +126,7 @@ pub(super) fn cluster_time_ahead(state: &State, clock_ms: u64) -> Option<Finding
         at_risk: "a restore to a time in this period is rejected, and history does not expire by age".to_owned(),
         next: "check that the clocks are right now, and restore by revision until they reach cluster time".to_owned(),
         collection: None,
-    };
-
-    if state.feature_level() < feature::CLOCK_ERRORS {
-        finding.at_risk.push_str("; TTL indexes delete nothing, tokens are not renewed, and $currentDate can be ahead");
-        finding.next.push_str("; to resume expiry, raise the feature level: cluster upgrade");
-    }
-    Some(finding)
+    })
 }
 
 /// The notices about views and validators whose meaning differs between releases.

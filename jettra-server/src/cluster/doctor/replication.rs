@@ -45,9 +45,9 @@ pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
             what: format!("the data of {node} in {collection} differs from that of the other members{doubt}"),
             works: "writes, and reads on the other members".to_owned(),
             at_risk: format!(
-                "reads on {node} may be wrong, and all data is at risk if it becomes the leader. From feature level 12, \
-                 a repeated difference from a majority of the voters puts it in quarantine: it then rejects linearizable \
-                 reads of this collection, and gives up leadership"
+                "reads on {node} may be wrong, and all data is at risk if it becomes the leader. A repeated difference \
+                 from a majority of the voters puts it in quarantine: it then rejects linearizable reads of this \
+                 collection, and gives up leadership"
             ),
             next: format!(
                 "prevent it from becoming the leader: {}; then stop it, run {repair} --refetch, and start it",

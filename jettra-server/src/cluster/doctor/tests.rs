@@ -32,7 +32,7 @@ fn member(n: u64) -> MemberHealth {
         disk_free: 100 << 30,
         disk_total: 200 << 30,
         disk_reserve: 256 * MIB,
-        disk_deficit: Some(0),
+        disk_deficit: 0,
         unmerged_runs: 3,
         slowdown: None,
         garbage: None,
@@ -311,6 +311,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
                 let tls = |good_until, problem: Option<&str>| {
                     Some(crate::tls::CertificateStatus {
                         good_until,
+                        warn_from: good_until - 30 * 86_400_000,
                         problem: problem.map(str::to_owned),
                         ..Default::default()
                     })

@@ -35,7 +35,7 @@ pub use self::observations::{Member, Observations, stall_limit};
 pub use self::observer::{Observer, Sample, TICK};
 pub use self::peer::{PeerSample, PortState};
 pub use self::verdicts::{Condition, Fault, FaultKind, Handover, Verdicts};
-pub use self::vitals::{Probe, Space, Vitals};
+pub use self::vitals::{Probe, Space};
 
 /// This node's observations, and the latest verdicts.
 #[derive(Default)]

@@ -1,7 +1,7 @@
 //! The evaluation, as seen by the leader n1.
 
-use super::vitals::{FailingLink, Wait};
-use super::{Condition, Member, Observations, Space, Vitals, evaluate};
+use super::vitals::{FailingLink, Vitals, Wait};
+use super::{Condition, Member, Observations, Space, evaluate};
 
 fn cluster(voters: u64) -> Observations {
     let member = |id| Member {
@@ -124,14 +124,6 @@ fn a_full_disk_moves_leadership_if_a_majority_has_space() {
     let full = || cluster(3).with(&[1], |vitals| vitals.space = Space::of(799, 800));
     full().with(&[3], |vitals| vitals.space = Space::of(900, 800)).gives("full_disk n1", Some(2));
     full().with(&[3], |vitals| vitals.space = Space::of(899, 800)).gives("full_disk n1", None);
-}
-
-#[test]
-fn older_versions_are_healthy_but_prove_no_stalled_apply() {
-    let mixed = || cluster(3).with(&[2, 3], |vitals| *vitals = Vitals { space: Space::Unknown, ..Vitals::default() });
-    assert!(evaluate(&mixed()).may_lead(2));
-    mixed().applying(&[1], 30_000).gives("", None);
-    mixed().syncing(&[1], 4_000).gives("disk n1", Some(2));
 }
 
 #[test]

@@ -2,14 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The request and the response of the call `nodes`, if it is a probe. Versions before 0.5 ignore the field, and respond
-/// with their list of members.
+/// The request and the response of the call `nodes`, if it is a probe.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Probe {
     pub vitals: Option<Vitals>,
 }
 
-/// A node's measurements of itself. The default shows no problem, and stands for a version that sends none.
+/// A node's measurements of itself. The default shows no problem.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Vitals {
@@ -48,13 +47,10 @@ pub struct Wait {
 #[serde(rename_all = "camelCase")]
 pub enum Space {
     #[default]
-    Ample = 0,
+    Ample,
     /// Just above the reserve. This margin keeps leadership from circling among disks that fill up together.
-    Marginal = 2,
-    Full = 3,
-    /// The member runs a version that sends no vitals, or another value.
-    #[serde(other)]
-    Unknown = 1,
+    Marginal,
+    Full,
 }
 
 impl Space {

@@ -15,7 +15,6 @@ use crate::cluster::local::node_url::normalize_url;
 use crate::cluster::routing::consistency::ReadBarrier;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Envelope, Member};
 use crate::state::{MemberDoc, NodeChange, Op};
@@ -199,14 +198,13 @@ pub async fn follow_moves(
     consensus: &Arc<Consensus>,
     moves: Vec<(MemberDoc, String)>,
 ) -> Result<()> {
-    let has_aliases = consensus.state().feature_level() >= feature::MEMBER_ALIASES;
     let mut proved = Vec::new();
     let mut keeps_alias = BTreeMap::new();
     for (doc, url) in moves {
         if doc.raft_id == consensus.id() {
             // This node cannot verify its own URL: a name such as localhost leads other members to their own machines.
             if is_reached_by_others(&changes.local, consensus).await {
-                keeps_alias.insert(doc.raft_id, has_aliases && is_own_alias(&changes.local, &doc.url).await);
+                keeps_alias.insert(doc.raft_id, is_own_alias(&changes.local, &doc.url).await);
                 proved.push((doc, url));
             }
             continue;
@@ -220,7 +218,7 @@ pub async fn follow_moves(
         }
         match prove_move(&changes.local, &doc, &url).await {
             Ok(is_alias) => {
-                keeps_alias.insert(doc.raft_id, has_aliases && is_alias);
+                keeps_alias.insert(doc.raft_id, is_alias);
                 proved.push((doc, url));
             }
             Err(e) => {

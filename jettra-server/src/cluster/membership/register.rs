@@ -22,11 +22,11 @@ use crate::cluster::routing::call::NODE_PRINCIPAL;
 use crate::cluster::status::render::node_view;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
+use crate::limits;
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Member};
 use crate::state::{CommandResult, MemberDoc, NodeChange, Op, Placement, PlacementUpdate};
 use crate::sys::task;
-use crate::{feature, limits};
 
 /// The progress of a registration.
 pub enum Joined {
@@ -157,9 +157,7 @@ pub async fn register(
                 if let Some(e) = moved_role_conflict(&node.local, &info, voter)? {
                     return Err(e);
                 }
-                if voter != Some(false) || node.local.state()?.feature_level() >= feature::REPLICAS {
-                    node.events.record_intent(&principal, "register", &at).await?;
-                }
+                node.events.record_intent(&principal, "register", &at).await?;
             }
             let joined = join_node(&node, &consensus, &at, description, voter == Some(false)).await?;
             inherit_placement(&node, &joined, placement).await?;

@@ -23,7 +23,6 @@ use tokio::time::Instant;
 use super::call::Call;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::limits;
 use crate::peers::PeerError;
 use crate::raft::{Consensus, Envelope};
@@ -154,14 +153,10 @@ impl Reservation {
             }
             None => {
                 let name = doc.map_or_else(|| "one of them".to_owned(), |doc| doc.id);
-                let upgrade = match state.feature_level() < feature::MEMBER_CAPACITY {
-                    true => "; members report it only after you run cluster upgrade",
-                    false => "",
-                };
                 Err(Error::busy(format!(
                     "this write needs more than {} MiB of memory on every member, and {name} does not answer and has not \
                      reported its capacity; nothing was written: send fewer documents at once, or try again when all \
-                     members are up{upgrade}",
+                     members are up",
                     limits::MIN_ENTRY_CAPACITY >> 20
                 )))
             }

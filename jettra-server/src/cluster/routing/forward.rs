@@ -11,7 +11,6 @@ use super::forward_batch::{ForwardBatcher, MAX_COMMAND_BYTES};
 use super::messages::{Forward, Forwarded, Work};
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::limits;
 use crate::peers::PeerError;
 use crate::probes::probe;
@@ -208,8 +207,7 @@ impl Forwarder {
             },
         };
         // The commit of a holder must keep its position in the leader's queue, which a deferred command loses.
-        let may_batch = is_small && transport == Transport::Batch && call.lease.is_none();
-        if may_batch && consensus.state().feature_level() >= feature::FORWARD_BATCHES {
+        if is_small && transport == Transport::Batch && call.lease.is_none() {
             return self.batcher.send(peer, envelope, limit).await;
         }
         // A read index can be requested again safely, so a short timeout avoids waiting for a leader that has just failed.

@@ -13,9 +13,6 @@ use crate::raft::Committed;
 use crate::state::{AuthContext, PlacementUpdate};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
-/// A database name and a collection name.
-pub type Namespace = (String, String);
-
 /// Work that only the leader can execute.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -24,10 +21,8 @@ pub enum Work {
     Command(EncodedCommand),
     /// Change the membership.
     Cluster(ClusterRequest),
-    /// Return the autopilot's status. Sent only from [`crate::feature::AUTOPILOT`] on.
+    /// Return the autopilot's status.
     Autopilot(AutopilotPreview),
-    /// Delay other writes to a collection until its next `amend`. Sent only below [`crate::feature::LEASES`].
-    Hold(Namespace),
     /// Wait for a lease, and return the index that its holder must have applied.
     Lease(LeaseRequest),
     /// End a lease without a command.
@@ -85,7 +80,7 @@ pub struct LeaseRequest {
 pub struct Forward {
     /// The user on whose behalf the work runs.
     pub principal: String,
-    /// The caller's authorization. From feature level 2, a command also carries it.
+    /// The caller's authorization. A command also carries it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<AuthContext>,
     /// The request id for log lines.

@@ -13,7 +13,6 @@ use super::leases::{Gate, LeaseId};
 use super::messages::Forwarded;
 use crate::cluster::local::clock::ClusterClock;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::raft::{Committed, Consensus};
 use crate::state::{Command, Op, stamp};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
@@ -38,14 +37,8 @@ impl Proposal<'_> {
     }
 
     /// Whether it should be sent again alone if it has to wait, because the commands of a batch share one response.
-    fn is_deferrable(&self, consensus: &Consensus) -> bool {
-        self.transport == Transport::Batch && consensus.state().feature_level() >= feature::LEASES
-    }
-
-    /// Whether other writers may be waiting for this command.
-    fn ends_lease(&self, consensus: &Consensus) -> bool {
-        self.lease.is_some()
-            || (matches!(self.op, Op::Amend { .. }) && consensus.state().feature_level() < feature::LEASES)
+    fn is_deferrable(&self) -> bool {
+        self.transport == Transport::Batch
     }
 }
 
@@ -64,7 +57,7 @@ impl Proposer {
         let mut ticket = self.request_admission(consensus, user, proposal)?;
 
         if ticket.as_ref().is_some_and(Ticket::is_waiting) {
-            if proposal.is_deferrable(consensus) {
+            if proposal.is_deferrable() {
                 return Ok(Ok(Forwarded::Deferred));
             }
             let queued = QueuedWrite { proposer: self, consensus, proposal, ticket };
@@ -78,7 +71,8 @@ impl Proposer {
 
     fn request_admission(&self, consensus: &Consensus, user: &str, proposal: &Proposal<'_>) -> Result<Option<Ticket>> {
         let Some(demand) = Demand::of(user, proposal.op, proposal.unstamped.len()) else { return Ok(None) };
-        if proposal.ends_lease(consensus) {
+        // Other writers may be waiting for the holder of a lease.
+        if proposal.lease.is_some() {
             return Ok(Some(self.admission.force(demand)));
         }
         self.admission.request(consensus, demand, proposal.deadline).map(Some)
@@ -93,7 +87,7 @@ impl Proposer {
         let mut permit = self.gate.admit(consensus, proposal.op, proposal.lease).await;
         let mut waited = Duration::ZERO;
         if permit.is_blocked() {
-            if proposal.is_deferrable(consensus) {
+            if proposal.is_deferrable() {
                 return Ok(Ok(Forwarded::Deferred));
             }
             let leases = permit.wait(consensus, proposal.time_left()).boxed();

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
@@ -26,7 +25,6 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::write_throttle::MIN_DELAYED_BYTES;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::planted::inject;
 use crate::probes::probe;
 use crate::raft::{Committed, Consensus};
@@ -34,8 +32,6 @@ use crate::state::Allowance;
 use crate::state::{Command, CommandResult, Head, Models, Op, RequestKey};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
-/// Commands whose size limits are checked concurrently. Each check may hold several large documents.
-const MAX_PREFLIGHTS: usize = 4;
 /// Larger commands take over a millisecond to encode, for which other requests must not wait.
 const MAX_INLINE_WRITES: usize = 1_000;
 /// With its old versions, index entries and redo record, a larger command may exceed [`crate::limits::ENTRY_MEMORY`].
@@ -50,7 +46,6 @@ pub struct Writer {
     reads: Arc<ReadBarrier>,
     proposer: Proposer,
     pub entry_memory: Arc<EntryMemory>,
-    preflights: Arc<Semaphore>,
 }
 
 impl Writer {
@@ -70,7 +65,6 @@ impl Writer {
             reads: reads.clone(),
             proposer,
             entry_memory: EntryMemory::new(local),
-            preflights: Arc::new(Semaphore::new(MAX_PREFLIGHTS)),
         })
     }
 
@@ -83,16 +77,7 @@ impl Writer {
     /// Proposes a command, and returns the recorded outcome if it is a retry that is rejected before it reaches the log.
     pub fn submit<'a>(self: &'a Arc<Self>, call: &'a Call, command: &'a Command) -> BoxFuture<'a, Result<Committed>> {
         Box::pin(async move {
-            self.protect_restores(call, command)?;
-            let done = match &command.request {
-                Some(RequestKey::Step { principal, key, .. })
-                    if self.local.state()?.feature_level() < feature::SESSION_STEPS =>
-                {
-                    let key = RequestKey::Key { principal: principal.clone(), key: key.clone(), hash: String::new() };
-                    self.commit_step_as(key, call, command).boxed().await
-                }
-                _ => self.commit(call, command).await,
-            };
+            let done = self.commit(call, command).await;
             // No commit has confirmed the read from which a rejected command was computed.
             if let Some(term) = call.term
                 && done.as_ref().is_err_and(may_depend_on_data)
@@ -119,29 +104,6 @@ impl Writer {
             }
             Ok(committed)
         })
-    }
-
-    /// Below [`feature::SESSION_STEPS`], this node checks the session's number, and the log gets only the step's `key`.
-    async fn commit_step_as(self: &Arc<Self>, key: RequestKey, call: &Call, command: &Command) -> Result<Committed> {
-        self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
-        match self.local_outcome(command).await {
-            Some(decided) => Ok(decided),
-            None => self.commit(call, &Command { request: Some(key), op: command.op.clone() }).await,
-        }
-    }
-
-    /// Below the feature level at which `apply` verifies a restore, clients may not modify its staging area.
-    fn protect_restores(&self, call: &Call, command: &Command) -> Result<()> {
-        if call.is_audited()
-            && self.local.state()?.feature_level() < feature::VERIFIED_RESTORES
-            && command.op.modifies_staging()
-        {
-            return Err(Error::conflict(
-                "this is the staging area of a restore: wait until the restore is complete, or drop it to cancel \
-                 the restore",
-            ));
-        }
-        Ok(())
     }
 
     async fn recorded(&self, call: &Call, command: &Command, rejection: &Error) -> Option<Committed> {
@@ -194,10 +156,7 @@ impl Writer {
 
     async fn commit_within_memory(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         // An attempt that lacks memory would use up the lease, and the next one would conflict again.
-        if call.lease.is_some()
-            && document_bytes(command) > MAX_UNRESERVED_LEASED_BYTES
-            && self.local.state()?.feature_level() >= feature::ENTRY_MEMORY
-        {
+        if call.lease.is_some() && document_bytes(command) > MAX_UNRESERVED_LEASED_BYTES {
             return self.commit_large(call, command).boxed().await;
         }
 
@@ -229,12 +188,8 @@ impl Writer {
         if command.op.check_names(&|_| ValueModel::Json).is_err() || !command.op.bson_database_names().is_empty() {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
-        self.check_feature_level(call, command.op.feature_level()).await?;
-        let unstamped = encode(command, &head(call, &command.op, memory, self.local.state()?.feature_level()))?;
+        let unstamped = encode(command, &head(call, &command.op, memory))?;
 
-        if self.local.state()?.needs_preflight(&command.op) {
-            self.preflight(call, command).boxed().await?;
-        }
         let own = call.principal == NODE_PRINCIPAL;
         // An idempotent command takes effect at most once, so it may be sent again if its response is lost.
         let repeatable = command.is_idempotent();
@@ -308,15 +263,13 @@ impl Writer {
             check()?;
         }
 
-        let level =
-            if op.bson_database_names().is_empty() { feature::BSON_NAMES } else { feature::BSON_DATABASE_NAMES };
-        self.check_feature_level(call, level).await
+        Ok(())
     }
 
-    /// Fails unless the cluster has reached the `needed` feature level, below which a member could not read the command.
+    /// Fails unless the cluster has reached the `needed` feature level, below which a member could misread a command.
     pub async fn check_feature_level(&self, call: &Call, needed: u64) -> Result<()> {
         // The level only rises, so a sufficient local level needs no confirmation.
-        if needed == 1 || needed <= self.local.state()?.feature_level() {
+        if needed <= self.local.state()?.feature_level() {
             return Ok(());
         }
         // The local state may be stale, so catch up before rejecting.
@@ -331,34 +284,6 @@ impl Writer {
             self.local.url()
         ))
         .because(Cause::FeatureLevel, level))
-    }
-
-    /// Rejects a command that exceeds a size limit which `apply` does not enforce yet.
-    async fn preflight(&self, call: &Call, command: &Command) -> Result<()> {
-        match self.preflight_locally(call, command).await {
-            // This node's state may be old.
-            Err(error) if error.code() == ErrorCode::TooLarge => {
-                self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
-                self.preflight_locally(call, command).await
-            }
-            result => result,
-        }
-    }
-
-    async fn preflight_locally(&self, call: &Call, command: &Command) -> Result<()> {
-        let permit = tokio::time::timeout(call.left(), self.preflights.clone().acquire_owned()).await;
-        let permit = permit.map_err(|_| Error::busy("too many large updates are in progress: try again"))?;
-
-        let state = self.local.state()?;
-        let command = command.clone();
-        let now_ms = self.clock.time_ms();
-        let check = self.local.environment.blocking.spawn(move || {
-            let _permit = permit;
-            // The retry of an applied command only returns the recorded outcome.
-            let is_retry = command.request.is_some_and(|key| matches!(state.outcome_of(&key, now_ms), Ok(Some(_))));
-            if is_retry || !state.needs_preflight(&command.op) { Ok(()) } else { state.preflight(&command.op) }
-        });
-        check.await.map_err(|e| Error::internal(e.to_string()))?
     }
 
     /// Proposes a command that another node forwarded, if this node leads.
@@ -379,10 +304,6 @@ impl Writer {
         if who.principal != NODE_PRINCIPAL {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
             self.disk.check_leader_space(consensus, &command.op)?;
-        }
-        // The sender may run a version that does not check.
-        if consensus.state().needs_preflight(&command.op) {
-            self.preflight(&Call::internal(limit), &command).boxed().await?;
         }
 
         self.throttle(unstamped.len(), limit).await;
@@ -421,20 +342,16 @@ fn is_renewable(op: &Op) -> bool {
     }
 }
 
-/// The metadata of a call's command that all members understand at a feature level.
-fn head(call: &Call, op: &Op, memory: Allowance, level: u64) -> Head {
-    debug_assert!(call.audit.is_none() || level >= feature::ATOMIC_AUDIT);
-
-    let has_models = level >= feature::CARRIED_MODELS && op.depends_on_model();
+/// The metadata of a call's command.
+fn head(call: &Call, op: &Op, memory: Allowance) -> Head {
     Head {
         time_ms: None,
-        // Below this level, only the leader checks the caller.
-        by: call.by.clone().filter(|_| level >= feature::RIGHTS),
-        models: if has_models { call.models.get() } else { Models::default() },
-        bypasses_validation: call.bypasses_validation && level >= feature::COLLECTION_OPTIONS,
+        by: call.by.clone(),
+        models: if op.depends_on_model() { call.models.get() } else { Models::default() },
+        bypasses_validation: call.bypasses_validation,
         audit: call.audit.clone().filter(|_| !call.is_step),
-        transaction_tag: call.transaction_tag.clone().filter(|_| level >= feature::TRANSACTION_TAGS),
-        memory: if level >= feature::ENTRY_MEMORY { memory } else { Allowance::Ordinary },
+        transaction_tag: call.transaction_tag.clone(),
+        memory,
     }
 }
 

@@ -12,7 +12,6 @@ use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
 use crate::cluster::routing::write::Writer;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Audit, Command, NewEvent, Op, RequestKey};
 use crate::storage::Order;
@@ -90,7 +89,7 @@ impl EventLog {
     /// without this one.
     pub async fn record_intent(&self, principal: &str, action: &str, target: &str) -> Result<()> {
         let mut call = Call::internal(EVENT_TIMEOUT);
-        if principal != NODE_PRINCIPAL && self.local.state()?.feature_level() >= feature::ATOMIC_AUDIT {
+        if principal != NODE_PRINCIPAL {
             call.audit = Some(Arc::new(Audit {
                 user: principal.to_owned(),
                 address: None,

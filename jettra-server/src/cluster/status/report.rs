@@ -19,7 +19,6 @@ use crate::cluster::local::garbage_monitor::GarbageReport;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::task_failures::FailingTask;
 use crate::cluster::local::write_throttle::Slowdown;
-use crate::feature;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 use crate::sys::window_counter::WindowCounter;
@@ -40,7 +39,7 @@ pub struct Report {
     pub version: String,
     /// The highest feature level that the node supports.
     pub feature_level: u64,
-    /// Its `MongoPort`. Versions before 0.6 do not send this.
+    /// Its `MongoPort`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub driver_port: Option<u16>,
     /// Its `MongoAdvertise`.
@@ -54,9 +53,8 @@ pub struct Report {
     pub disk_total: u64,
     /// Writes are rejected unless this many bytes are free.
     pub disk_reserve: u64,
-    /// The bytes that it lacks and cannot gain from garbage or its log. Versions before 0.5 do not send this.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disk_deficit: Option<u64>,
+    /// The bytes that it lacks and cannot gain from garbage or its log.
+    pub disk_deficit: u64,
     /// Sorted runs in its store that wait for a compaction.
     #[serde(default)]
     pub unmerged_runs: usize,
@@ -66,13 +64,13 @@ pub struct Report {
     /// Present while its store has notable garbage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub garbage: Option<GarbageReport>,
-    /// Its background tasks that keep failing. Versions before 0.7 do not send this.
+    /// Its background tasks that keep failing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failing_tasks: Vec<FailingTask>,
-    /// The changes that it holds for the continuous backup, if there are any. Versions before 0.7 do not send this.
+    /// The changes that it holds for the continuous backup, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog_bytes: Option<u64>,
-    /// The segments of the archive in the bucket, if it has counted them. Versions before 0.7 do not send this.
+    /// The segments of the archive in the bucket, if it has counted them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bucket_segments: Option<u64>,
     /// The number of Raft log fsyncs in the last minute.
@@ -92,7 +90,7 @@ pub struct Report {
     /// The number of wrong passwords that the node received in the last minute.
     #[serde(default)]
     pub wrong_passwords: u64,
-    /// Since when its `AdminPassword` is known to differ from the stored password. Sent from level 13 on.
+    /// Since when its `AdminPassword` is known to differ from the stored password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admin_password_differs_since: Option<u64>,
     /// The URLs in its `Peers` at which a node of another cluster responds.
@@ -106,7 +104,7 @@ pub struct Report {
     /// The status of its TLS certificate, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<tls::CertificateStatus>,
-    /// Its timings and log. Version 0.1 does not send this.
+    /// Its timings and log; absent while Raft is not running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raft: Option<RaftReport>,
 }
@@ -208,8 +206,6 @@ impl Reports {
         let consensus = self.local.lifecycle.running();
         let fsyncs = consensus.as_ref().map(|c| c.log().fsyncs());
         let archive = ArchiveUsage::of(&self.backups.observed.lock());
-        let reports_password =
-            consensus.as_ref().is_some_and(|c| c.state().feature_level() >= feature::RETAINED_PASSWORDS);
         Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: self.local.environment.feature_level,
@@ -219,7 +215,7 @@ impl Reports {
             disk_free: machine.disk_free,
             disk_total: machine.disk_total,
             disk_reserve: self.disk.reserve(),
-            disk_deficit: Some(self.disk.deficit_bytes()),
+            disk_deficit: self.disk.deficit_bytes(),
             unmerged_runs: self.disk.backlog().runs,
             slowdown: self.disk.throttle.slowdown(),
             garbage: self.disk.garbage_monitor.report(),
@@ -234,7 +230,7 @@ impl Reports {
             raft: consensus.as_ref().map(|c| self.raft_report(c)),
             digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
             wrong_passwords: self.wrong_passwords.within_a_minute(),
-            admin_password_differs_since: self.admin_password_differs_since.lock().filter(|_| reports_password),
+            admin_password_differs_since: *self.admin_password_differs_since.lock(),
             foreign_peers: self.foreign_peers.lock().clone(),
             copies: self.local.copies.current(),
             data_dir: self.local.full_data_dir(),

@@ -22,9 +22,7 @@ pub struct NodeTraffic {
     /// The time until their first results; null if there were none.
     pub read_ms: Option<Percentiles>,
     pub connections: usize,
-    /// Versions before 0.6 do not send this.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub process: Option<ProcessUsage>,
+    pub process: ProcessUsage,
 }
 
 /// The usage of a node's own process. `MachineMetrics` describes the whole machine.
@@ -97,7 +95,7 @@ impl Traffic {
             reads_per_second: per_second(reads.count, period),
             read_ms: Percentiles::of(reads),
             connections: self.count_connections.get().map_or(0, |count| count()),
-            process: Some(process),
+            process,
         }
     }
 

@@ -28,7 +28,6 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{ARCHIVE_GAP, open_alarms};
 use crate::cluster::status::events::recent_events;
-use crate::feature;
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Backlog, ClockErrors, Fingerprint, Halt, Redo, Settings};
 use crate::sys::age_key::Recipients;
@@ -285,7 +284,7 @@ impl Archiver {
             // After the clocks were set back, the head must not go on claiming writes up to a future time.
             let is_outdated = |time: u64| time + IDLE_MS <= now.time || (is_confirmed && now.time + IDLE_MS <= time);
             if let Some(head) = self.head.filter(|head| head.rev == now.rev && is_outdated(head.time)) {
-                self.set_head(consensus, archive, Head { time: now.time, ..head }, &clock_errors).await?;
+                self.set_head(archive, Head { time: now.time, ..head }, &clock_errors).await?;
             }
             // The backlog may have overflowed completely. The report then becomes its next record.
             if is_leader && stalled >= GAP_GRACE {
@@ -306,7 +305,7 @@ impl Archiver {
         let recipients = Recipients::parse(&consensus.state().settings().backup_recipients)?;
         let segment = archive.store(records, end.point(), recipients).await?;
         self.recent.extend(segment);
-        self.set_head(consensus, archive, end, &clock_errors).await?;
+        self.set_head(archive, end, &clock_errors).await?;
         if let Some(gap_end) = gap_end {
             cx.backups.observed.lock().archived = Some(end.point());
             report_gap(cx, consensus, gap_end).await;
@@ -314,18 +313,8 @@ impl Archiver {
         Ok(end.rev < now.rev)
     }
 
-    async fn set_head(
-        &mut self,
-        consensus: &Consensus,
-        archive: &Archive,
-        head: Head,
-        clock_errors: &ClockErrors,
-    ) -> Result<(), String> {
-        let count = match self.polling.idle_time() {
-            _ if consensus.state().feature_level() < feature::RECENT_SEGMENTS => 0,
-            idle if idle >= RECENT_TIME => 1,
-            _ => MAX_RECENT_SEGMENTS,
-        };
+    async fn set_head(&mut self, archive: &Archive, head: Head, clock_errors: &ClockErrors) -> Result<(), String> {
+        let count = if self.polling.idle_time() >= RECENT_TIME { 1 } else { MAX_RECENT_SEGMENTS };
         self.recent.drain(..self.recent.len().saturating_sub(count));
 
         archive.set_head(head, clock_errors, &self.recent).await?;

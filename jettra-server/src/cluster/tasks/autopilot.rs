@@ -10,7 +10,6 @@ use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::task_table::Task;
 use crate::document::NodeName;
 use crate::error::Result;
-use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{NodeChange, Op, PlacementUpdate};
 
@@ -68,9 +67,9 @@ impl PeriodicTask for ZoneRecorder {
         Due::After(INTERVAL)
     }
 
-    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+    async fn run(&mut self, cx: &TaskContext, _: &Arc<Consensus>) {
         let Some(zone) = &cx.local.options().zone else { return };
-        if self.is_recorded || consensus.state().feature_level() < feature::AUTOPILOT {
+        if self.is_recorded {
             return;
         }
         match cx.local.failures.track(&Task::MEMBER_ZONE, record_zone(cx, zone).await) {

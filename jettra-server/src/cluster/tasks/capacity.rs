@@ -9,7 +9,6 @@ use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::document::NodeName;
 use crate::error::Result;
-use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Command, NodeChange, Op};
 
@@ -33,12 +32,11 @@ impl PeriodicTask for CapacityRecorder {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let state = consensus.state();
-        if state.feature_level() < feature::MEMBER_CAPACITY || consensus.applied_index() < self.reported_at {
+        if consensus.applied_index() < self.reported_at {
             return;
         }
 
-        let members = state.members();
+        let members = consensus.state().members();
         let Some(own) = members.iter().find(|doc| doc.raft_id == consensus.id()) else { return };
         let capacity = cx.local.options().memory.entry_capacity();
         self.is_stored = own.entry_capacity == Some(capacity);

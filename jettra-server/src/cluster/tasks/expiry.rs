@@ -9,9 +9,8 @@ use super::context::TaskContext;
 use super::indexes::{RUN, propose};
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::task_table::Task;
-use crate::feature;
 use crate::raft::Consensus;
-use crate::state::{Op, State};
+use crate::state::Op;
 use crate::sys::scheduler::{JobKind, LogJob};
 
 /// The pause between two searches for expired documents.
@@ -39,10 +38,6 @@ impl PeriodicTask for Expiry {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        if would_expire_early(cx, &consensus.state()) {
-            return self.reset();
-        }
-
         // Each run continues only for a backlog, not for the documents that have expired during the previous one.
         let backlog_ms = if self.steps.is_some() { IDLE.as_millis() as u64 } else { 0 };
         let due_ms = cx.clock.time_ms().saturating_sub(backlog_ms);
@@ -60,16 +55,13 @@ impl PeriodicTask for Expiry {
         };
         let (steps, since) = self.steps.get_or_insert_with(start);
         let is_urgent = since.elapsed() >= MAX_BACKLOG;
-        let is_sized = !is_urgent && state.feature_level() >= feature::SIZED_STEPS;
         steps.job.set_urgency(f64::from(is_urgent));
 
         while began.elapsed() < RUN {
-            let limit = steps.limit(state.applied().rev).filter(|_| is_sized);
+            let limit = steps.limit(state.applied().rev).filter(|_| !is_urgent);
             let op = limit.map_or(Op::Expire, |documents| Op::ExpireUpTo { documents: documents as u64 });
             let started = Instant::now();
-            if would_expire_early(cx, &state)
-                || !cx.local.failures.track(&Task::EXPIRY, propose(cx, op).await).unwrap_or(false)
-            {
+            if !cx.local.failures.track(&Task::EXPIRY, propose(cx, op).await).unwrap_or(false) {
                 return self.reset();
             }
 
@@ -78,9 +70,4 @@ impl PeriodicTask for Expiry {
             steps.rest(started.elapsed(), limit).await;
         }
     }
-}
-
-/// Below [`feature::CLOCK_ERRORS`], `apply` deletes by cluster time, so expiry must wait while that is ahead.
-fn would_expire_early(cx: &TaskContext, state: &State) -> bool {
-    state.feature_level() < feature::CLOCK_ERRORS && state.time_ms() > cx.clock.time_ms()
 }

@@ -23,7 +23,6 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{ARCHIVE_FORK, open_alarms};
 use crate::cluster::status::events::{EVENT_TIMEOUT, recent_events};
-use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{NEW_TIMELINE, NewEvent};
 
@@ -102,12 +101,6 @@ pub(super) async fn branch(
     let description =
         format!("{} at {} with the data in {}", cx.local.name(), cx.local.url(), cx.local.full_data_dir());
     ForkLog::new(repository, &cluster_tag(consensus.cluster())).record(fork, description).await?;
-    if consensus.state().feature_level() < feature::ARCHIVE_CHAIN {
-        return Err(format!(
-            "{}; no backups are stored there until you run `cluster upgrade` or choose another destination",
-            describe(repository)
-        ));
-    }
 
     tracing::warn!(from = %fork.from, to = %fork.to, "the archive has forked; continuing in a new timeline");
     cx.events.end_alarm(&recent_events(consensus).await, ARCHIVE_FORK, None, "the archive has forked again").await;
@@ -158,7 +151,7 @@ impl PeriodicTask for ForkMonitor {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let settings = consensus.state().settings();
-        let is_on = settings.is_backup_continuous() && consensus.state().feature_level() >= feature::ARCHIVE_CHAIN;
+        let is_on = settings.is_backup_continuous();
         if self.is_idle && !is_on && timeline(consensus) == Timeline::default() {
             return;
         }

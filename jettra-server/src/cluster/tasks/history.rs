@@ -11,7 +11,6 @@ use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
-use crate::cluster::status::report::Report;
 use crate::raft::Consensus;
 use crate::state::{Command, HistoryOp, Op, State};
 
@@ -83,7 +82,7 @@ impl WindowKeeper {
         let members = consensus.state().members();
         let is_low = self.last_full.is_some() || has_deficit || {
             let reports = cx.reports.all(consensus, &members).await;
-            reports.values().filter_map(|peer| peer.report.as_ref()).any(is_nearly_full)
+            reports.values().filter_map(|peer| peer.report.as_ref()).any(|report| report.disk_deficit > 0)
         };
         if is_low && !self.is_shortening {
             tracing::warn!("shortening the recovery window because the disk of a member is nearly full");
@@ -91,11 +90,4 @@ impl WindowKeeper {
         self.is_shortening = is_low;
         is_low
     }
-}
-
-fn is_nearly_full(report: &Report) -> bool {
-    if let Some(deficit) = report.disk_deficit {
-        return deficit > 0;
-    }
-    report.disk_total > 0 && report.disk_free < report.disk_reserve.saturating_add(report.disk_reserve / 4)
 }

@@ -10,10 +10,10 @@ use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::task_table::Task;
 use crate::cluster::routing::call::Call;
 use crate::error::Result;
+use crate::limits;
 use crate::raft::Consensus;
 use crate::state::{Command, Op};
 use crate::sys::scheduler::{JobKind, LogJob};
-use crate::{feature, limits};
 
 /// The pause while there is nothing to build.
 const IDLE: Duration = Duration::from_millis(100);
@@ -60,7 +60,6 @@ impl PeriodicTask for IndexBuilds {
             steps.job.set_total(total);
 
             let limit = steps.limit(rev).into_iter().chain(cx.local.environment.tunables.index_step_documents).min();
-            let limit = limit.filter(|_| state.feature_level() >= feature::SIZED_STEPS);
             let proposals = builds.iter().map(|&(collection, index)| match limit {
                 Some(documents) => propose(cx, Op::BuildIndexUpTo { collection, index, documents: documents as u64 }),
                 None => propose(cx, Op::BuildIndex { collection, index }),

@@ -9,7 +9,6 @@ use serde::de::IgnoredAny;
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::node::LocalNode;
-use crate::feature;
 use crate::peers::{Other, Target};
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
@@ -63,9 +62,6 @@ impl PeriodicTask for ClaimRelay {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let Some(notice) = cx.local.split_brain.notice(consensus.id()) else { return };
-        if consensus.state().feature_level() < feature::CLAIM_RELAY {
-            return;
-        }
         let mut calls = Vec::new();
         for member in consensus.state().members().into_iter().filter(|member| member.raft_id != consensus.id()) {
             let (cluster, from, to) = (consensus.cluster().to_owned(), consensus.id(), member.raft_id);

@@ -5,17 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Deserialize as _;
-use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
-use crate::cluster::health::{PortState, Probe, Space, Vitals};
+use crate::cluster::health::{PortState, Probe};
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::status::report::fetch_report;
 use crate::peers::{Peer, PeerError};
 use crate::raft::{Consensus, Envelope, RaftStatus, ServerState};
 use crate::state::MemberDoc;
@@ -70,13 +67,12 @@ pub(super) fn is_probed(local: &LocalNode, raft_status: &RaftStatus, doc: &Membe
 async fn probe(local: Arc<LocalNode>, consensus: Arc<Consensus>, peer: Arc<Peer>) {
     let to = peer.target().raft_id;
     let own = local.health.observer.lock().own().clone();
-    let needs_space = own.space == Space::Full && own.leads_in.is_some();
     let body = Probe { vitals: Some(own) };
     let call = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to, body };
 
-    // Every version answers this call from memory.
+    // A member answers this call from memory.
     let started = Instant::now();
-    let response = match peer.call_json::<Value>("/raft/rpc/nodes", &call, TIMEOUT).await {
+    let response = match peer.call_json::<Probe>("/raft/rpc/nodes", &call, TIMEOUT).await {
         Ok(response) => response,
         // An overloaded member rejects calls before it decrypts them, but its link works.
         Err(PeerError::Refused(_)) => return local.peers.round_trips.note_response(to),
@@ -84,16 +80,7 @@ async fn probe(local: Arc<LocalNode>, consensus: Arc<Consensus>, peer: Arc<Peer>
     };
     local.peers.round_trips.record(to, started.elapsed());
 
-    // Versions before 0.5 send no vitals, and only their report shows their free space.
-    let vitals = match response.get("vitals") {
-        Some(vitals) => Vitals::deserialize(vitals).ok(),
-        None if needs_space => {
-            let report = fetch_report(&local, &consensus, to, &peer.target().url).await;
-            report.map(|report| Vitals { space: Space::of(report.disk_free, report.disk_reserve), ..Vitals::default() })
-        }
-        None => Some(Vitals { space: Space::Unknown, ..Vitals::default() }),
-    };
-    local.health.observer.lock().receive(to, vitals);
+    local.health.observer.lock().receive(to, response.vitals);
 }
 
 /// Opens a bare connection to a member that does not respond, to distinguish a firewall from a slow proxy or resolver.

@@ -8,61 +8,31 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::messages::{REQUEST_HEADERS, RESPONSE_HEADERS, Relayed, Reply, select};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::http::request::Request;
 use crate::http::response::Response;
+use crate::service::Service;
 use crate::service::relay::{self, Caller, Owner};
-use crate::service::{Service, transactions};
 use crate::state::MemberDoc;
 
 /// The routes that take a body and change nothing.
 const READ_ONLY_POSTS: [&str; 5] =
     ["/api/query", "/api/cursor", "/api/aggregate", "/api/rules/check", "/api/backup/verify"];
 
-/// The node that owns the request's transaction, if it is another one and the service cannot relay the request:
-/// the feature level is too low, or the request opens a cursor.
-pub fn transaction_owner(service: &Service, request: &Request) -> Option<Box<Owner>> {
+/// The node that owns the request's transaction, if it is another one and the request uses a cursor, which must live there.
+pub fn cursor_owner(service: &Service, request: &Request) -> Option<Box<Owner>> {
+    request.query.get("batch_rows")?;
     let id = request.query.get("tx").or_else(|| request.query.get("txID")).filter(|id| !id.is_empty())?;
-    Owner::of(service, id).filter(|_| !relay::is_supported(service) || request.query.get("batch_rows").is_some())
+    Owner::of(service, id)
 }
 
-/// An owner of an earlier release would ignore the options of a statement. The message begins like that of such a
-/// release, so that clients need only one fallback.
-fn check_options(service: &Service, request: &Request) -> Result<()> {
-    if request.path != "/api/command" || service.cluster.feature_level() >= feature::STATEMENT_OPTIONS {
-        return Ok(());
-    }
-
-    let is_set = |name: &&str| request.query.get(name).is_some_and(|value| !matches!(value, "false" | "json"));
-    let Some(name) = ["strict", "columns", "format"].into_iter().find(is_set) else { return Ok(()) };
-    Err(Error::bad_request(format!(
-        "POST /api/command takes no parameter {name} below feature level {}, except on the node that began the transaction",
-        feature::STATEMENT_OPTIONS
-    )))
-}
-
-/// Forwards a request of a transaction to its owner.
+/// Forwards a statement or a query of a transaction to its owner.
 ///
 /// # Errors
 /// `not_found` if the owner has exited; `unavailable` or `timeout` if it does not respond.
 pub async fn to_owner(service: &Service, owner: &Owner, request: &Request) -> Result<Response> {
-    check_options(service, request)?;
-    let context = &request.context;
-    let timeout = Owner::timeout(context, matches!(request.path.as_str(), "/api/tx/commit" | "/api/tx/rollback"));
-    let error = match send(service, &owner.member, request, None, timeout).await {
-        Ok(response) => return Ok(response),
-        Err(error) => error,
-    };
-    match request.path.as_str() {
-        "/api/tx/commit" => {
-            let commit = transactions::resolve_relayed_commit(service, context, owner, error).await?;
-            Response::status_with_rev("committed", commit.rev)
-        }
-        "/api/tx/rollback" => {
-            transactions::resolve_relayed_rollback(service, context, owner, error).await?;
-            Response::status_only("rolledback")
-        }
-        _ => Err(owner.explain(error).await),
+    match send(service, &owner.member, request, None, request.context.call.left()).await {
+        Ok(response) => Ok(response),
+        Err(error) => Err(owner.explain(error).await),
     }
 }
 

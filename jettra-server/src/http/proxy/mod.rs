@@ -1,5 +1,5 @@
 //! Forwards a whole HTTP request to the node that must serve it: the one that the request names, the one that has a backup
-//! file or, below feature level 8, the one that owns a transaction.
+//! file, or the one that owns a transaction if the service cannot relay the request.
 
 pub mod client;
 mod messages;

@@ -29,8 +29,7 @@ pub async fn serve(app: &Arc<App>, relayed: Relayed, collector: &mut Collector) 
     let body = BASE64.decode(relayed.body).map_err(|e| Error::bad_request(e.to_string()))?;
     let (principal, call) = relay::server::admit(&app.service, relayed.caller).await?;
     let head = RequestHead { method, path: relayed.path, query: Query::of(relayed.query), headers };
-    let request = Request::new(head, body.into(), Origin::internal(), principal, call)
-        .with_key(app.service.cluster.feature_level());
+    let request = Request::new(head, body.into(), Origin::internal(), principal, call).with_key();
     let (parts, body) = (route.handler)(app, &request).await?.into_response().into_parts();
     let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {

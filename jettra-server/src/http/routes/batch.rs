@@ -75,7 +75,7 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 fn unknown_database(app: &App, context: &Context, operations: &[BatchOperation]) -> Option<DatabaseName> {
     let runs = operations.chunk_by(|a, b| a.db == b.db);
-    runs.filter_map(|run| DatabaseName::parse(&run[0].db).ok()).find(|db| app.service.needs_barrier(context, db, true))
+    runs.filter_map(|run| DatabaseName::parse(&run[0].db).ok()).find(|db| app.service.needs_barrier(context, db))
 }
 
 impl BatchOperation {

@@ -81,7 +81,6 @@ async fn federated_config(app: &Arc<App>, request: &Request) -> Result<Response>
     let drivers = if request.query.flag("drivers")? { Some(DriverAddresses::of(&app.service).await?) } else { None };
     let response = Response::json(&Addresses { config, drivers })?;
 
-    // The level tells a client whether all of these members support `Jettra-Cluster`.
     let level = app.service.cluster.state()?.feature_level();
     Ok(response.header("x-jettra-feature-level", level.to_string()))
 }

@@ -1,7 +1,6 @@
 //! `GET /api/cluster/report`: the responses of one node's diagnostic routes, for a bug report.
 //!
-//! Each section is a request of its own. A stalled part of the node therefore costs only its section, and a member of an
-//! older release contributes the routes that it has.
+//! Each section is a request of its own. A stalled part of the node therefore costs only its section.
 
 use std::sync::Arc;
 use std::time::Duration;

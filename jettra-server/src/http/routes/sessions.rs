@@ -18,7 +18,6 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/logout", Access::Role(READ), Plain, [], logout, BodyKind::lenient::<LogoutRequest>()),
     route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], logins),
     route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], end_login),
-    // Earlier releases would ignore these options in the body, and end the old password. They reject them in the URL.
     route!(POST "/api/change-password", Access::Role(READ), Plain, ["retain_old_password?", "retain_for_ms?", "discard_old_password?"], change_password, BodyKind::lenient::<ChangePasswordRequest>()),
 ];
 

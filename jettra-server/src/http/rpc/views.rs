@@ -20,7 +20,7 @@ struct After {
     /// The caller's clock.
     #[serde(default)]
     clock: u64,
-    /// The caller's reads and connections. Older versions neither send nor read them.
+    /// The caller's reads and connections.
     traffic: Option<NodeTraffic>,
 }
 

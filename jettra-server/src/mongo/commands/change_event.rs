@@ -79,7 +79,7 @@ impl ChangeStream {
             return Ok(None);
         }
         let state = request.service.cluster.state()?;
-        self.time = Some(ClusterTime::new(&state, state.index_of(rev), second));
+        self.time = Some(ClusterTime::new(state.index_of(rev), second));
 
         // The standard collections go only with their database. A stream over all databases follows a renamed one.
         let leaves_scope = changed.change == Change::Dropped || self.db.is_some();

@@ -9,8 +9,7 @@ use super::indexes;
 use crate::document::extended::Typed;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::{Collation, DatabaseName, IndexDefinition, Value, ValueModel};
-use crate::error::{Cause, Error, Result};
-use crate::feature;
+use crate::error::Result;
 use crate::mongo::failure::unsupported;
 use crate::state::{Change, Changed, State};
 
@@ -19,11 +18,6 @@ type Members = Vec<(&'static str, Vec<u8>)>;
 
 /// Fails if the change log lacks the events that the option promises.
 pub fn check_available(state: &State, db: Option<&DatabaseName>) -> Result<()> {
-    let level = feature::SCHEMA_EVENTS;
-    if state.feature_level() < level {
-        let message = format!("showExpandedEvents needs feature level {level}: run cluster upgrade");
-        return Err(Error::conflict(message).because(Cause::FeatureLevel, level));
-    }
     if db.and_then(|db| state.value_model(db)) == Some(ValueModel::Json) {
         return Err(unsupported("showExpandedEvents in a json database"));
     }

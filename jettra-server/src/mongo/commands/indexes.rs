@@ -291,8 +291,8 @@ async fn explain_failure(
         return error;
     }
     let (model, ids) = (definition.model, error.detail("ids").and_then(Value::as_array).cloned().unwrap_or_default());
-    let level = request.service.cluster.state().map_or(feature::LEVEL, |state| state.feature_level());
-    let definition = IndexDefinition { key_version: definition.newest_key_version(level), ..definition.clone() };
+    let definition =
+        IndexDefinition { key_version: definition.newest_key_version(feature::LEVEL), ..definition.clone() };
     let read = |n: usize| {
         let id = ids.get(n).and_then(Value::as_str).and_then(|id| DocumentId::of_text(id, model).ok());
         async move { documents::get(request.service, context, namespace.clone(), id?).await.ok()?.document }

@@ -77,7 +77,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     request.fields.get("roles").ok_or_else(|| missing("roles"))?;
 
     let change = parse_change(request)?;
-    change.check_new(name, request.service.cluster.state()?.feature_level())?;
+    change.check_new(name)?;
     create_databases(request, &change.roles).await?;
     users::create(request.service, &request.context, name, change).await.map(|()| Reply::empty())
 }

@@ -9,11 +9,11 @@ use super::load::warn;
 use crate::backup::keys::{BackupKeys, labels};
 use crate::backup::newest_keys::{self, RestoredPoint};
 use crate::backup::source::Source;
-use crate::state::{BACKUP_EVERY, Op, Settings, State};
+use crate::state::{BACKUP_EVERY, Settings, State};
 
 /// Gives `state` the newest keys of its cluster in the folder of `source`, or turns its schedule off.
 pub(super) fn keep_newest(state: &State, source: Source, point: &RestoredPoint) -> Result<(), String> {
-    let changes = match newest(source, point).and_then(|keys| changes_for(state, &point.keys, keys)) {
+    let changes = match newest(source, point).and_then(|keys| changes_for(&point.keys, keys)) {
         Ok(changes) if changes.is_empty() => return Ok(()),
         Ok(changes) => {
             warn(
@@ -52,7 +52,7 @@ fn newest(source: Source, point: &RestoredPoint) -> Result<BackupKeys, String> {
 }
 
 /// The valid change of the settings from the keys `old` to `new`.
-fn changes_for(state: &State, old: &BackupKeys, new: BackupKeys) -> Result<Map<String, Value>, String> {
+fn changes_for(old: &BackupKeys, new: BackupKeys) -> Result<Map<String, Value>, String> {
     let mut changes = Map::new();
     if new.data != old.data {
         changes.insert(Settings::BACKUP_RECIPIENTS.to_owned(), new.data.into());
@@ -62,10 +62,6 @@ fn changes_for(state: &State, old: &BackupKeys, new: BackupKeys) -> Result<Map<S
     }
     Settings::check(&changes).map_err(|e| e.message().to_owned())?;
 
-    let needed = Op::SetSettings(changes.clone()).feature_level();
-    if needed > state.feature_level() {
-        return Err(format!("they need feature level {needed}, which is after the restore point: run cluster upgrade"));
-    }
     Ok(changes)
 }
 

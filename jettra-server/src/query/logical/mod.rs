@@ -12,7 +12,7 @@
 //! - `reads`: the paths that a transaction must validate
 //! - `sources`: the collections whose writes a query must wait for
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
-//! - `report`: the stages that return statistics; `view_level`: the stages that an older member cannot read
+//! - `report`: the stages that return statistics
 //! - `short_steps`, `shape_hash`: whether a plan may run inline, and the key of its history
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
 
@@ -51,7 +51,6 @@ mod sources;
 mod target;
 mod unwind;
 mod vector_search;
-mod view_level;
 mod window;
 
 pub(super) use crate::document::projection::reshape::placed;

@@ -20,7 +20,6 @@ use super::report::{Report, ReportKind};
 use super::target::Target;
 use super::unwind::Unwind;
 use super::vector_search;
-use super::view_level;
 use super::window::Window;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
@@ -210,12 +209,6 @@ impl Pipeline {
         Ok(pipeline)
     }
 
-    /// Checks that a member at feature level `level` can parse the stages of a view.
-    pub fn check_level(json: Value<'_>, level: u64) -> Result<()> {
-        pipeline(json, &ParseContext { semantics: Semantics::Level(level), ..ParseContext::query(json.model()) })
-            .map(drop)
-    }
-
     /// Parses the pipeline of an update, whose stages turn one document into another.
     pub fn parse_update(text: &[u8], model: ValueModel) -> Result<UpdatePipeline> {
         let parsed = UpdatePipeline::parse(text, &ParseContext::query(model));
@@ -284,7 +277,6 @@ fn stages_from(json: Value<'_>, first: usize, at: &ParseContext) -> Result<Pipel
         if matches!(&*name, "$documents" | "$collStats" | "$indexStats") && first + n > 0 {
             return Err(here.error(format!("{name} must be the first stage")));
         }
-        view_level::check(&name, operand, n, &here)?;
         has_text_ids &= keeps_id(operand);
         let label = Consumer::Stage(here.text.as_str().into());
         let operators = parse(operand, &here)?;

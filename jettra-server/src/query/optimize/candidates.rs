@@ -291,7 +291,7 @@ impl<'a> Planner<'a> {
             let other = self.with_request(|request| request.path(&index, 0));
             let is_same = other.ranges == access.ranges && other.order == access.order;
             if !is_same || access.is_special() || !access.key_filters.is_empty() || access.alternatives.is_some() {
-                self.source.assume_single_key(index.id, &other.ranges);
+                self.source.assume_single_key(index.id);
             }
         }
     }

@@ -30,7 +30,6 @@ pub struct Search<'a> {
     scan: Scan,
     /// The size of the collection; without it, neither merges nor scans are planned.
     size: Option<Stats>,
-    feature_level: u64,
     /// Whether a search on this node has just found a match, so that even a long walk is worth a log entry.
     pub expects_match: bool,
 }
@@ -46,19 +45,13 @@ struct Streams {
 impl<'a> Search<'a> {
     /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan. That never
     /// holds with the option `insertionOrder`. The scan must be collated.
-    pub fn new(
-        source: &'a dyn Source,
-        mut scan: Scan,
-        is_ordered: bool,
-        size: Option<Stats>,
-        feature_level: u64,
-    ) -> Self {
+    pub fn new(source: &'a dyn Source, mut scan: Scan, is_ordered: bool, size: Option<Stats>) -> Self {
         debug_assert!(is_ordered || size.is_none(), "a merge needs an order");
         scan.goal = (is_ordered || source.natural_order() == NaturalOrder::ByInsertion).then_some(1);
         // A document with a string as its id may be inserted before the command is applied.
         scan.sort.has_collated_ids = !scan.sort.collation.is_simple() && !scan.sort.is_natural();
         scan.sort.resolve(source.natural_order());
-        Search { source, scan, size, feature_level, expects_match: false }
+        Search { source, scan, size, expects_match: false }
     }
 
     fn planner(&self) -> Planner<'_> {
@@ -126,7 +119,7 @@ impl<'a> Search<'a> {
 
     /// The access for a path that gives the order except within runs of equal values. Blocks.
     fn walk(&self, path: &Access) -> Option<state::Access> {
-        if self.feature_level < feature::INDEX_WALKS || self.size.is_none() || !path.is_ordered() {
+        if self.size.is_none() || !path.is_ordered() {
             return None;
         }
 

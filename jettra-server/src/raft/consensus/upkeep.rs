@@ -9,7 +9,6 @@ use openraft::ServerState;
 use tokio::sync::Semaphore;
 
 use super::{Consensus, RaftStatus, Settings};
-use crate::feature;
 use crate::peers::Target;
 use crate::raft::log::LogStore;
 use crate::raft::retention::{Extent, Limit, LogGrowth, MemberPosition, Resources, Retention};
@@ -135,9 +134,8 @@ impl Consensus {
 
     fn follower_floor(&self, retention: &Retention, raft_status: &RaftStatus) -> u64 {
         let unneeded = retention.log.purge_point(retention.base);
-        let is_supported = self.state().feature_level() >= feature::CATCH_UP;
-        let floor = if is_supported { retention.follow(self.log_floor()) } else { retention.floor([]) };
-        if is_supported && floor < unneeded {
+        let floor = retention.follow(self.log_floor());
+        if floor < unneeded {
             self.request_floor(raft_status);
         }
 

@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::tracker::Tracker;
 use crate::document::DatabaseName;
-use crate::error::{Cause, Error, Result};
+use crate::error::Result;
+use crate::limits;
 use crate::service::context::{Context, Namespace};
 use crate::service::relay::call_member;
 use crate::service::sessions::{SessionSet, SessionUse};
 use crate::service::shared::Service;
 use crate::state::{Index, MemberDoc, State};
 use crate::sys::scheduler::{JobStatus, Scheduler};
-use crate::{feature, limits};
 
 /// How long a report waits for a nearby member.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -217,18 +217,5 @@ pub(super) async fn call_all(
 }
 
 async fn call(service: &Service, member: &MemberDoc, request: &Request, timeout: Duration) -> Result<Response> {
-    let level = match request {
-        Request::Contention { .. } => feature::LEASES,
-        Request::Jobs => feature::JOB_REPORTS,
-        Request::KillSessions(_) => feature::SESSION_KILLS,
-        Request::Sessions { .. } | Request::ResetIndexUsage { .. } => feature::MORE_ACTIVITY,
-        _ => feature::ACTIVITY,
-    };
-    if service.cluster.state()?.feature_level() < level {
-        let node = &member.id;
-        let message =
-            format!("reaching another node's operations requires feature level {level}: send the request to {node}");
-        return Err(Error::conflict(message).because(Cause::FeatureLevel, level));
-    }
     call_member(service, member, ("/raft/rpc/activity", request), timeout, false).await
 }

@@ -5,13 +5,13 @@ use serde_json::Map;
 
 use super::check_distributed;
 use crate::cluster::AutopilotPreview;
+use crate::config;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::service::access::MANAGE_CLUSTER;
 use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::state::{NodeChange, Op, PlacementUpdate, Settings};
-use crate::{config, feature};
 
 const MAX_PRIORITY: u32 = 1_000;
 
@@ -83,8 +83,7 @@ fn check_placement(update: &PlacementUpdate) -> Result<()> {
 /// Also waits until this node knows the current members.
 async fn check_available(service: &Service, context: &Context) -> Result<()> {
     check_distributed(service)?;
-    service.wait_until_readable(context).await?;
-    service.cluster.routing.writer.check_feature_level(&context.call, feature::AUTOPILOT).await
+    service.wait_until_readable(context).await.map(drop)
 }
 
 async fn preview(service: &Service, context: &Context, change: &AutopilotPreview) -> Result<AutopilotStatus> {

@@ -7,13 +7,12 @@ use jettra_client::wire::Erased;
 
 use crate::document::names::is_reserved;
 use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
-use crate::error::{Cause, Error, Result};
-use crate::feature;
+use crate::error::{Error, Result};
 use crate::service::access::ADMINISTER;
 use crate::service::context::{Context, Namespace};
 use crate::service::quarantine::Extent;
 use crate::service::shared::Service;
-use crate::state::{CommandResult, ErasureAction, ErasurePlan, HistoryOp, Op, Outcome, PurgedResults, State};
+use crate::state::{CommandResult, ErasureAction, ErasurePlan, HistoryOp, Op, Outcome, PurgedResults};
 
 /// The ids of one request.
 pub const MAX_ERASED_IDS: usize = 1_000;
@@ -84,18 +83,8 @@ fn without_key(context: &Context) -> Context {
     Context { idempotency_key: Ok(None), ..context.for_copying() }
 }
 
-/// Rejects `work` of several commands before the first, if a later one needs a higher `level`.
-pub(super) fn check_level(state: &State, level: u64, work: &str) -> Result<()> {
-    if state.feature_level() < level {
-        let message = format!("{work} needs feature level {level}: run cluster upgrade");
-        return Err(Error::conflict(message).because(Cause::FeatureLevel, level));
-    }
-    Ok(())
-}
-
 fn check(service: &Service, db: &DatabaseName, col: &CollectionName, ids: &[String]) -> Result<()> {
     let state = service.cluster.state()?;
-    check_level(&state, feature::ERASURE, "erasing documents")?;
     if db.is_system() || is_reserved(col.as_str()) {
         return Err(Error::bad_request(format!("{db}/{col} belongs to the system: name a collection of documents")));
     }

@@ -6,7 +6,6 @@ use super::erasure;
 use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::service::access::{self, ADMINISTER};
 use crate::service::context::Context;
 use crate::service::shared::Service;
@@ -72,10 +71,6 @@ pub async fn purge(
     db.as_ref().map_or(Ok(()), DatabaseName::check_creatable)?;
     let db = db.map(|db| db.to_string());
     let col = col.flatten().map(|col| col.to_string());
-    if cleans {
-        service.wait_until_readable(&context.for_copying()).await?;
-        erasure::check_level(&service.cluster.state()?, feature::FILE_CLEANUP, "a purge with a cleanup")?;
-    }
 
     let committed = service.propose(context, Op::History(HistoryOp::Purge { db, col })).await?;
     let mut index = committed.index;

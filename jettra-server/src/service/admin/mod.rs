@@ -109,14 +109,8 @@ pub async fn settings(service: &Service, context: &Context) -> Result<(Arc<Setti
 fn effective_settings(service: &Service) -> Result<Arc<Settings>> {
     let state = service.cluster.state()?;
     // A client must be able to send back what it has read, so a removed setting is not shown.
-    let mut settings = Settings { manual_moves: 0, ..Settings::clone(&state.settings()) };
-    if state.oldest_restorable().is_some() {
-        settings = settings.with_window();
-    }
-    if state.feature_level() >= crate::feature::SCRUB_INTERVAL {
-        settings = settings.with_scrub_interval();
-    }
-    Ok(Arc::new(settings))
+    let settings = Settings { manual_moves: 0, ..Settings::clone(&state.settings()) };
+    Ok(Arc::new(settings.with_window().with_scrub_interval()))
 }
 
 /// Changes the named settings. Returns all settings and the log index of the change.

@@ -12,7 +12,6 @@ use crate::cluster::schedule_changes::{DEFAULT_KEEP, acknowledgement, keep_omiss
 use crate::cluster::{Call, Consistency};
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::service::access::{ADMINISTER, LIST_BACKUPS};
 use crate::service::admin;
 use crate::service::context::Context;
@@ -126,10 +125,6 @@ async fn validate(service: &Service, context: &Context, change: &BackupScheduleC
 
     if before.backup_every_ms == 0 && after.backup_every_ms > 0 && after.backup_keep == 0 {
         settings.insert(BACKUP_KEEP.to_owned(), DEFAULT_KEEP.into());
-    }
-    if state.feature_level() < feature::CONTINUOUS_BACKUP {
-        // These settings do not exist yet, so they are off already.
-        settings.retain(|name, value| *value != 0 || (name != BACKUP_CONTINUOUS && name != BACKUP_REMOVE_UPLOADED));
     }
     Ok(settings)
 }

@@ -2,14 +2,13 @@
 //!
 //! The size of a slice depends on the load, yet a retry repeats nothing. A slice has the key of its whole step, and its
 //! stored outcome says how many documents it took. Whichever attempt reaches the log first therefore decides where the
-//! next step begins, and all others follow it, at any feature level.
+//! next step begins, and all others follow it.
 
 use futures_util::FutureExt as _;
 
 use crate::document::extended::id::for_client;
 use crate::document::{IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::raft::Committed;
 use crate::service::catalog::rules;
 use crate::service::job::slice_size;
@@ -69,10 +68,8 @@ impl<'a> Inserter<'a> {
         }
 
         self.is_slicing = false;
-        let skips_rejected =
-            !self.is_ordered && self.service.cluster.state()?.feature_level() >= feature::UNORDERED_BATCHES;
         let writes = self.writes(step);
-        let op = if skips_rejected { Op::UnorderedBatch(writes) } else { Op::Batch(writes) };
+        let op = if self.is_ordered { Op::Batch(writes) } else { Op::UnorderedBatch(writes) };
         let committed = self.service.propose(context, op).await?;
         self.results(step, committed)
     }
@@ -86,10 +83,11 @@ impl<'a> Inserter<'a> {
         let slice = &step[..size.fitting(step.iter().map(|insert| insert.document.json.len()))];
 
         // The remainder after other slices is a slice too, because that has the shorter outcome.
-        let state = self.service.cluster.state()?;
-        if state.feature_level() < feature::INSERT_SLICES || (slice.len() == step.len() && !self.is_slicing) {
+        if slice.len() == step.len() && !self.is_slicing {
             return Ok(None);
         }
+
+        let state = self.service.cluster.state()?;
         Ok(Some(Op::InsertSlice {
             writes: self.writes(slice),
             step_len: step.len() as u64,

@@ -202,7 +202,6 @@ fn parse_insert(
     generated_bytes: usize,
 ) -> Result<Parsed> {
     let document = Document::parse_unlimited(json, limit.model)?;
-    document.check_id_at(limit.feature_level)?;
 
     let mut has_generated_id = false;
     let document = document.with_own_id(|model| {
@@ -210,8 +209,7 @@ fn parse_insert(
         service.id_generator()(model)
     })?;
     limit.check(&document.json, None)?;
-    let ignored_bytes = if limit.feature_level >= crate::feature::STABLE_STEPS { generated_bytes } else { 0 };
-    let stable_bytes = document.json.len() - ignored_bytes;
+    let stable_bytes = document.json.len() - generated_bytes;
     Ok(Parsed::Insert(Insert { position, document, has_generated_id, stable_bytes }))
 }
 

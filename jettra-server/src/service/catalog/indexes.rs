@@ -17,11 +17,11 @@ use crate::document::names::quote_truncated;
 use crate::document::value::private_keys;
 use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
+use crate::limits;
 use crate::service::access;
 use crate::service::context::{Context, Namespace};
 use crate::service::shared::Service;
 use crate::state::{Command, CommandResult, Index, IndexBy, IndexState, Op, RequestKey};
-use crate::{feature, limits};
 
 /// The interval at which a request checks the progress of its index build.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -155,14 +155,6 @@ pub async fn create_within(
     };
     let Some(definition) = definition else { return unchanged(None) };
     let mut definition = definition.with_default_collation(default_collation(service, context, (&db, &col)).await?)?;
-    if service.cluster.state()?.feature_level() < feature::INDEX_TYPES {
-        (definition.background, definition.lists_sparse) = (None, false);
-    }
-    if service.cluster.state()?.feature_level() < feature::EQUAL_COLLATIONS {
-        for (existing, _) in service.cluster.state()?.indexes(&db, &col) {
-            definition.adopt_collation(&existing.definition);
-        }
-    }
 
     let mut ttl = None;
     if definition.expire_after.is_some() || definition.filter.is_some() {
@@ -175,7 +167,6 @@ pub async fn create_within(
         if definition.expire_after.is_some() && (is_dry_run || existing.is_none_or(|index| !index.is_maintained())) {
             let place = (db.clone(), col.clone());
             let report = ExpiryReport::scan(service, place, definition.clone(), context.call.left()).await?;
-            report.check()?;
             ttl = Some(report);
         }
     }
@@ -192,9 +183,7 @@ async fn default_collation(
     context: &Context,
     (db, col): (&DatabaseName, &CollectionName),
 ) -> Result<Collation> {
-    if service.cluster.state()?.feature_level() >= feature::COLLATIONS {
-        service.wait_until_readable(context).await?;
-    }
+    service.wait_until_readable(context).await?;
     Ok(service.cluster.state()?.collation(db, col.as_str()))
 }
 
@@ -279,8 +268,7 @@ pub async fn drop(
     } else {
         name
     };
-    let by = (service.cluster.state()?.feature_level() >= feature::INDEX_NAMES).then_some(by);
-    let committed = service.propose(context, Op::DeleteIndex { db, col, name, by }).await?;
+    let committed = service.propose(context, Op::DeleteIndex { db, col, name, by: Some(by) }).await?;
     let existed = !matches!(committed.outcome.into_result()?, CommandResult::Done { changed: false });
     Ok((existed, committed.index))
 }

@@ -81,7 +81,7 @@ pub async fn create_database(
 /// `forbidden` if it is missing and the user may not create it.
 pub async fn ensure_database(service: &Service, context: &Context, db: &DatabaseName) -> Result<ValueModel> {
     context.principal.check(INSPECT, db.as_str())?;
-    if service.needs_barrier(context, db, true) {
+    if service.needs_barrier(context, db) {
         service.wait_until_readable(context).boxed().await?;
     }
     if let Some(existing) = service.local_model(context, db) {

@@ -5,16 +5,13 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 
 use super::index_change;
-use super::ttl_report::ExpiryReport;
 use crate::document::json::{self, push_string};
 use crate::document::options::{CollectionOptions, INSERTION_ORDER};
 use crate::document::parsing::context::quoted;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::private_keys;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
-use crate::error::{Cause, CollectionFault, Error, Result};
-use crate::feature;
-use crate::query::logical::Pipeline;
+use crate::error::{CollectionFault, Error, Result};
 use crate::query::views::check_view;
 use crate::service::activity::reports;
 use crate::service::budgets::parsing::off_runtime;
@@ -60,11 +57,8 @@ pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Re
 /// `conflict` if it exists with other options.
 pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<u64> {
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
-    let mut options =
-        checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), options_level(&state)))?;
-    if state.feature_level() < feature::EQUAL_COLLATIONS {
-        options.adopt_collation(&state.collation(&db, name.as_str()))?;
-    }
+    let options =
+        checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), state.feature_level()))?;
 
     let json = options.json_to_create(state.feature_level());
     if json == "{}" && state.collection_options(&db, name.as_str()).is_none() {
@@ -86,12 +80,11 @@ pub fn validate(
     db.check_creatable_in(model)?;
     name.check_creatable_in(model)?;
 
-    let level = options_level(&service.cluster.state()?);
+    let level = service.cluster.state()?.feature_level();
     let json = compact_object(text, model)?;
     off_runtime(|| {
         let options = CollectionOptions::parse(model.value(&json), level)?;
-        check_view(name.as_str(), &options, &|_| None)?;
-        check_view_level(&options, level)
+        check_view(name.as_str(), &options, &|_| None)
     })
 }
 
@@ -126,16 +119,10 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     object.end();
     let current = state.collection_options(&db, name.as_str());
     checked(&state, (&db, &name), || {
-        CollectionOptions::changed(current.as_deref(), model.value(&changes), options_level(&state))
+        CollectionOptions::changed(current.as_deref(), model.value(&changes), state.feature_level())
     })?;
     let index = model.value(&json).member("index").filter(|index| !index.is_null());
     let index_change = index.map(|index| index_change::parse(&state, (&db, &name), index)).transpose()?;
-    if let Some((old, change)) = &index_change
-        && (old.expire_after.is_none() && change.expire_after.is_some())
-    {
-        let definition = IndexDefinition { expire_after: change.expire_after, ..IndexDefinition::clone(old) };
-        ExpiryReport::scan(service, (db.clone(), name.clone()), definition, context.call.left()).await?.check()?;
-    }
 
     let is_dry_run = model.value(&json).member("dryRun").map_or(Some(false), index_change::flag);
     let is_conversion = changes == b"{}" && index.is_some_and(|index| index.member("unique").is_some());
@@ -182,10 +169,7 @@ pub async fn rename(
     (from, to): (CollectionName, CollectionName),
     drops_target: bool,
 ) -> Result<u64> {
-    let state = service.cluster.state()?;
-    // A rename to a free name, or to the same one, works at every feature level.
-    let may_replace = state.feature_level() >= feature::COLLECTION_OPTIONS || state.has_collection(&db, &to);
-    if !drops_target || !may_replace || from == to {
+    if !drops_target || from == to {
         return catalog::rename_collection(service, context, db, (from, to)).await;
     }
     access::check_schema_change(&context.principal, &db, &to)?;
@@ -217,11 +201,6 @@ fn compact_object(text: &[u8], model: ValueModel) -> Result<Vec<u8>> {
     Ok(json.into_owned())
 }
 
-/// The level for new options. A cluster that is too old for any options rejects the command, and names the level.
-fn options_level(state: &State) -> u64 {
-    state.feature_level().max(feature::COLLECTION_OPTIONS)
-}
-
 /// Parses options, and checks the definition of a view, which `apply` only stores.
 fn checked(
     state: &State,
@@ -231,20 +210,7 @@ fn checked(
     let (state, db) = (state.clone(), db.clone());
     off_runtime(|| {
         let options = parse()?;
-        let level = options_level(&state);
         check_view(name.as_str(), &options, &move |other| state.collection_options(&db, other))?;
-        check_view_level(&options, level)?;
         Ok(options)
     })
-}
-
-/// Every member must be able to read a view.
-fn check_view_level(options: &CollectionOptions, level: u64) -> Result<()> {
-    let needed = feature::VIEW_SYNTAX;
-    let Some(view) = options.view.as_ref().filter(|_| level < needed) else { return Ok(()) };
-    let Err(error) = Pipeline::check_level(options.model.value(&view.pipeline), level) else { return Ok(()) };
-
-    let name = error.location().unwrap_or("this pipeline");
-    let message = format!("{name} in a view needs feature level {needed}: run cluster upgrade");
-    Err(Error::conflict(message).because(Cause::FeatureLevel, needed))
 }

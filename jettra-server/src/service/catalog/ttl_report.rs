@@ -8,13 +8,11 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
-use crate::error::{Error, Result};
-use crate::feature;
+use crate::error::Result;
 use crate::query::Pinned;
 use crate::query::source::Source;
 use crate::service::shared::Service;
 use crate::storage::Order;
-use crate::sys::plural::count_of;
 
 /// The longest scan for a report. A larger collection is reported in part.
 const MAX_SCAN: Duration = Duration::from_secs(10);
@@ -31,9 +29,6 @@ pub struct ExpiryReport {
     without_date: u64,
     /// Whether the whole collection was examined.
     complete: bool,
-    /// Documents that are overdue only because the current feature level reads every number as milliseconds.
-    #[serde(skip)]
-    misread: u64,
     /// Decides which values are dates.
     #[serde(skip, default = "ValueModel::when_omitted")]
     model: ValueModel,
@@ -41,7 +36,7 @@ pub struct ExpiryReport {
 
 impl ExpiryReport {
     fn new(model: ValueModel) -> ExpiryReport {
-        ExpiryReport { examined: 0, expire_now: 0, without_date: 0, complete: false, misread: 0, model }
+        ExpiryReport { examined: 0, expire_now: 0, without_date: 0, complete: false, model }
     }
 
     /// Scans a collection for at most half of `time_left`.
@@ -79,29 +74,10 @@ impl ExpiryReport {
         self.examined += 1;
         match definition.due_ms(document, level) {
             None => self.without_date += 1,
-            Some(due) if due <= now_ms => {
-                self.expire_now += 1;
-                let is_misread = level < feature::DATES
-                    && definition.due_ms(document, feature::DATES).is_none_or(|due| due > now_ms);
-                self.misread += u64::from(is_misread);
-            }
+            Some(due) if due <= now_ms => self.expire_now += 1,
             Some(_) => {}
         }
         Ok(())
-    }
-
-    /// Rejects an index that would delete documents because of numbers that are not milliseconds.
-    pub fn check(&self) -> Result<()> {
-        if self.misread == 0 {
-            return Ok(());
-        }
-        Err(Error::conflict(format!(
-            "this index would immediately delete {} whose number is too small to be milliseconds since 1970: \
-             store milliseconds or RFC 3339 strings, or raise the cluster to feature level {} with POST \
-             /api/cluster/upgrade, where such numbers never expire",
-            count_of(self.misread, "document"),
-            feature::DATES
-        )))
     }
 }
 

@@ -13,7 +13,6 @@ use super::shapes;
 use crate::cluster::{Call, Lease, MAX_LEASE_TERM};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
-use crate::feature;
 use crate::raft::{Committed, Envelope};
 use crate::service::access;
 use crate::service::activity::contention_log::Delay;
@@ -85,9 +84,7 @@ pub async fn commit(
 
     let failure =
         Failure { commit: &command.op, losses, query, duration, is_lease_expired: committed.is_lease_expired };
-    if service.cluster.state()?.feature_level() >= feature::LEASES
-        && let Some(mut notice) = next_lease(service, context, attempt.history, &attempt.hints, failure)
-    {
+    if let Some(mut notice) = next_lease(service, context, attempt.history, &attempt.hints, failure) {
         notice.user.clone_from(&context.principal.name);
         notice.name = attempt.hints.name.unwrap_or_else(|| id.to_owned());
         notice.first_statement = attempt.hints.first_statement;

@@ -7,7 +7,6 @@ use tokio::time::Instant;
 use crate::cluster::{Call, Claims, Lease};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::raft::Committed;
 use crate::service::shared::Service;
 use crate::state::Command;
@@ -72,7 +71,7 @@ impl<'a> Retries<'a> {
         self.conflicts += 1;
         self.lease = None;
 
-        if !self.acquire(call).await? {
+        if !self.acquire(call).await {
             tokio::time::sleep(RETRY_DELAY).await;
         }
         if call.left().is_zero() {
@@ -89,15 +88,12 @@ impl<'a> Retries<'a> {
         Ok(())
     }
 
-    async fn acquire(&mut self, call: &Call) -> Result<bool> {
+    async fn acquire(&mut self, call: &Call) -> bool {
         let leases = &self.service.cluster.routing.leases;
-        if self.service.cluster.state()?.feature_level() < feature::LEASES {
-            return Ok(self.conflicts > 1 && leases.hold(call, &(self.db.to_string(), self.col.to_string())).await);
-        }
 
         let claims = self.targets.take().unwrap_or_else(|| Claims::collection(self.db.as_str(), self.col.as_str()));
         let attempt = self.attempt_time.take().unwrap_or_else(|| self.attempt_started.elapsed());
         self.lease = leases.acquire(call, claims, self.conflicts, attempt).await;
-        Ok(self.has_lease())
+        self.has_lease()
     }
 }

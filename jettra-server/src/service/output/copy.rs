@@ -4,7 +4,7 @@ use super::capped::{last_documents, options_with};
 use super::replace::{Template, swap_in};
 use super::writer::Writer;
 use crate::document::options::CollectionOptions;
-use crate::error::{Cause, CollectionFault, Error, Result};
+use crate::error::{CollectionFault, Error, Result};
 use crate::feature;
 use crate::query::Budget;
 use crate::service::access;
@@ -46,11 +46,6 @@ pub async fn run(
 
     service.wait_until_readable(context).await?;
     service.check_sound(Extent::Collection(db, name.as_str()))?;
-    if service.cluster.state()?.feature_level() < feature::COLLECTION_COPIES {
-        let level = feature::COLLECTION_COPIES;
-        let message = format!("copying a collection needs feature level {level}: run cluster upgrade");
-        return Err(Error::conflict(message).because(Cause::FeatureLevel, level));
-    }
 
     let model = service.local_model(context, db).ok_or_else(|| missing(&source))?;
     let mut writer = Writer::new(service, context, target, model)?;

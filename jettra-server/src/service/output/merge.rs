@@ -14,7 +14,6 @@ use tokio::time::Instant;
 use super::merge_batch;
 use super::writer::{MAX_STEP, Writer, fill};
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::query::Budget;
 use crate::query::logical::{Merge, Pipeline, WhenMatched};
 use crate::query::source::Items;
@@ -36,7 +35,7 @@ enum Progress {
     /// This attempt or an earlier one has written `count` results.
     Written {
         count: usize,
-        /// `None` without an idempotency key, below feature level 8, or if a node of version 0.3 wrote the batch.
+        /// `None` without an idempotency key, or in an outcome that was stored before the batches had digests.
         digest: Option<String>,
     },
     /// Nothing was written, and the batch must be computed again.
@@ -133,7 +132,6 @@ impl Attempt<'_> {
             return written(earlier);
         }
 
-        let stores_digest = key.is_some() && state.feature_level() >= feature::MODIFY;
         let (count, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
         if count == 0 {
             return Ok(Progress::Complete);
@@ -144,7 +142,7 @@ impl Attempt<'_> {
 
         let rows = &rows[..count];
         let inserts = count_inserts(&writes);
-        let returned = if stores_digest { Some(self.digest(rows.iter().cloned().map(Ok))?.into()) } else { None };
+        let returned = if key.is_some() { Some(self.digest(rows.iter().cloned().map(Ok))?.into()) } else { None };
         let op = Op::Amend { matched: count as u64, writes, search: None, returned };
         let outcome = self.writer.submit(op, key);
         let is_replayed = outcome.as_ref().is_ok_and(|outcome| outcome.replayed);

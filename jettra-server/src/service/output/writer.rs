@@ -11,7 +11,6 @@ use crate::cluster::{AssumedModels, Call, Claims, Cluster, Consistency, Lease};
 use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::query::Budget;
 use crate::query::source::Items;
 use crate::service::context::{Context, Namespace};
@@ -131,9 +130,6 @@ impl Writer {
     #[allow(clippy::disallowed_methods, reason = "output stages are not simulated")]
     pub fn wait_for_turn(&mut self, conflicts: u32, attempt: Duration, budget: &Budget) -> Result<bool> {
         debug_assert!(self.lease.is_none(), "a holder never waits for another lease");
-        if self.cluster.state()?.feature_level() < feature::LEASES {
-            return Ok(false);
-        }
 
         let call = step_call(&self.call);
         let claims = Claims::collection(self.namespace.0.as_str(), self.namespace.1.as_str());

@@ -46,8 +46,6 @@ pub struct Caller {
     grants: Vec<RoleGrant>,
     limit_ms: u64,
     id: String,
-    /// Earlier releases neither send nor read this field.
-    #[serde(default)]
     models: Models,
 }
 
@@ -107,7 +105,6 @@ pub(super) enum IdempotencyKey {
         session: String,
         sequence: u64,
         acked: u64,
-        /// Releases before 0.5 neither send nor read this field.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         hash: String,
     },
@@ -170,13 +167,11 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         collation: Option<String>,
     },
-    /// Requires [`EXPLAIN_RELAY`](crate::feature::EXPLAIN_RELAY).
     ExplainCount {
         db: String,
         col: String,
         spec: CountSpec,
     },
-    /// Requires [`EXPLAIN_RELAY`](crate::feature::EXPLAIN_RELAY).
     ExplainAggregate {
         db: String,
         col: String,
@@ -188,8 +183,7 @@ pub enum Operation {
         db: String,
         text: String,
         parameters: Vec<Box<RawValue>>,
-        /// Whether the response may have warnings. Releases before 0.5.0 neither send nor read this field.
-        #[serde(default)]
+        /// Always true. Without it, a member of 0.7.0 returns no warnings.
         accepts_warnings: bool,
     },
     Commit,

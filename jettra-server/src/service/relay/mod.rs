@@ -1,8 +1,7 @@
 //! Relays the operations of a transaction to the node that owns it.
 //!
 //! A transaction lives in the memory of the node that began it, but its client may send any request to any node. The
-//! messages describe operations of the service, so they work for every protocol. Before feature level 8, the HTTP layer
-//! forwards whole requests instead.
+//! messages describe operations of the service, so they work for every protocol.
 
 mod collect;
 mod messages;
@@ -14,5 +13,5 @@ pub use self::collect::Collector;
 pub use self::messages::{Caller, Request};
 pub(super) use self::messages::{Operation, RelayedDocument, bytes_of, output_of};
 pub(super) use self::owner::owner;
-pub use self::owner::{Owner, call_member, is_supported};
+pub use self::owner::{Owner, call_member};
 pub(super) use self::statement::RelayedStatement;

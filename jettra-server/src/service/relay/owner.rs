@@ -16,12 +16,7 @@ use crate::raft::{Envelope, refuses};
 use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::state::MemberDoc;
-use crate::{feature, transaction};
-
-/// Whether the service can relay operations itself.
-pub fn is_supported(service: &Service) -> bool {
-    service.cluster.state().is_ok_and(|state| state.feature_level() >= feature::TRANSACTION_RELAY)
-}
+use crate::transaction;
 
 /// The other node that owns the context's transaction, if there is one.
 pub fn owner(service: &Service, context: &Context) -> Option<Box<Owner>> {
@@ -69,8 +64,11 @@ impl Owner {
         context: &Context,
         operation: Operation,
     ) -> Result<T> {
+        // A commit or a rollback keeps half of its time to decide through the log.
         let is_end = matches!(operation, Operation::Commit | Operation::Rollback);
-        let (timeout, may_write) = (Self::timeout(context, is_end), operation.may_write());
+        let timeout = context.call.left() / if is_end { 2 } else { 1 };
+        let may_write = operation.may_write();
+
         let request = Request {
             transaction: self.transaction.clone(),
             caller: Caller::new(context, timeout),
@@ -80,11 +78,6 @@ impl Owner {
             operation,
         };
         call_member(service, &self.member, ("/raft/rpc/transaction", request), timeout, may_write).await
-    }
-
-    /// How long to wait for the owner. A commit or a rollback (`is_end`) keeps half of its time to decide through the log.
-    pub fn timeout(context: &Context, is_end: bool) -> Duration {
-        context.call.left() / if is_end { 2 } else { 1 }
     }
 
     /// Replaces the error of a relayed operation with `not_found` if the transaction was lost with its owner.

@@ -85,23 +85,20 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
                     .await?;
             encode(&collect(service, plan, collector).await?)
         }
-        Operation::Statement { db, text, parameters, accepts_warnings } => {
+        Operation::Statement { db, text, parameters, .. } => {
             let db = DatabaseName::parse(&db)?;
             let execution = statements::run(service, context, db, text, parameters, Default::default()).await?;
-            // Only a node of an earlier release relays a database command in this way.
+            // A database command is forwarded as a whole request instead.
             let Execution::Done { result, warnings, .. } = execution else {
                 return Err(Error::bad_request("send this statement to the node that began the transaction"));
             };
 
-            let mut response = RelayedStatement::default();
+            let mut response = RelayedStatement { warnings, ..RelayedStatement::default() };
             match result.value {
                 StatementResult::Rows(rows) => response.rows = Some(collect(service, rows, collector).await?),
                 StatementResult::Value(value) => response.value = Some(collect(service, value, collector).await?),
                 StatementResult::Count(count) => response.count = Some(count),
                 StatementResult::Write(summary) => response.write = Some(summary),
-            }
-            if accepts_warnings {
-                response.warnings = warnings;
             }
             encode(&response)
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::service::execute::WriteSummary;
 use crate::service::query::QueryResult;
 
-/// Exactly one result is present. Releases before 0.5.0 decode this as an enum, so they must get no other member.
+/// Exactly one result is present.
 #[derive(Default, Serialize, Deserialize)]
 pub struct RelayedStatement {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -17,7 +17,6 @@ pub struct RelayedStatement {
     pub count: Option<QueryResult<u64>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write: Option<WriteSummary>,
-    /// Empty unless the request accepts warnings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }

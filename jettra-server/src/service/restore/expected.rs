@@ -10,8 +10,6 @@ use crate::state::{Index, StagingContents, Stats};
 pub(super) struct Expected {
     /// The revision at which the restore created it.
     pub created_at: u64,
-    /// Whether TTL indexes delete documents before the restore is complete, as they do below feature level 8.
-    expires: bool,
     collections: BTreeMap<CollectionName, Collection>,
 }
 
@@ -24,8 +22,8 @@ struct Collection {
 }
 
 impl Expected {
-    pub fn new(created_at: u64, expires: bool) -> Expected {
-        Expected { created_at, expires, collections: BTreeMap::new() }
+    pub fn new(created_at: u64) -> Expected {
+        Expected { created_at, collections: BTreeMap::new() }
     }
 
     pub fn add_collection(&mut self, name: &CollectionName) {
@@ -79,7 +77,7 @@ impl Expected {
             let Some((stats, indexes)) = actual.collections.get(name) else {
                 return Some(format!("collection {name} is missing"));
             };
-            let difference = expected.index_difference(indexes).or_else(|| expected.difference(*stats, self.expires));
+            let difference = expected.index_difference(indexes).or_else(|| expected.difference(*stats));
             difference.map(|difference| format!("in collection {name}, {difference}"))
         })
     }
@@ -94,14 +92,12 @@ impl Collection {
         Some(format!("index {} was added", quote_truncated(&extra.definition.name)))
     }
 
-    fn difference(&self, actual: Stats, expires: bool) -> Option<String> {
-        let may_expire = expires && self.indexes.iter().any(|index| index.expire_after.is_some());
-        // The digest of the remaining documents is unknown once some were replaced or have expired.
-        let may_lack = if may_expire { u64::MAX } else { self.replaced };
+    fn difference(&self, actual: Stats) -> Option<String> {
+        // The digest of the remaining documents is unknown once some were replaced.
         let written = self.written.count;
-        if !(written.saturating_sub(may_lack)..=written).contains(&actual.count) {
+        if !(written.saturating_sub(self.replaced)..=written).contains(&actual.count) {
             return Some(format!("{written} documents were written and {} are there", actual.count));
         }
-        (may_lack == 0 && actual != self.written).then(|| "documents were modified".to_owned())
+        (self.replaced == 0 && actual != self.written).then(|| "documents were modified".to_owned())
     }
 }

@@ -20,7 +20,6 @@ use crate::document::sort::NaturalOrder;
 use crate::document::validation::rule::{Needed, Rules};
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::service::bulk::bulk_load::{Loader, Mode, Report};
 use crate::service::catalog::rules::create_needed_indexes;
 use crate::service::job::{JobWriter, step_call};
@@ -116,7 +115,6 @@ impl Target {
         // Documents may predate the validator of their collection.
         let call = Call { models: AssumedModels::with_default(model), bypasses_validation: true, ..call };
         let name = cleanup::new_staging_name(&service)?;
-        let expires = service.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
         let staging = match &options.collection {
             Some((_, to)) => {
                 to.check_creatable_in(model)?;
@@ -132,7 +130,7 @@ impl Target {
             }
             None => Op::CreateDatabase { name: db, engine, model },
         };
-        let mut expected = Expected::new(run(&service, &call, create, None)?.rev, expires);
+        let mut expected = Expected::new(run(&service, &call, create, None)?.rev);
         match staging.collection() {
             Some(name) => expected.add_collection(name),
             None => expected.add_standard_collections(),
@@ -228,7 +226,13 @@ impl Target {
     }
 
     /// Creates a collection with options.
+    #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     pub fn collection_with(&mut self, col: &CollectionName, options: &CollectionOptions) -> Result<()> {
+        // The backup may be ahead of a cluster that is being upgraded, and a validator keeps the semantics of its level.
+        if let Some(level) = options.validator_level() {
+            Handle::current().block_on(self.service.cluster.routing.writer.check_feature_level(&self.call, level))?;
+        }
+
         let (db, name) = (self.staging.db().clone(), self.place(col));
         let mut json = options.json().to_owned();
         if let Some((unlimited, limits)) = options.without_limits()? {
@@ -272,9 +276,9 @@ impl Target {
         self.run(Op::AlterDatabase { name: self.staging.db().clone(), insertion_order })
     }
 
-    /// Limits the history of a collection, unless the cluster's feature level has no such limits.
+    /// Limits the history of a collection.
     pub fn set_retention(&self, col: &CollectionName, retention: Retention) -> Result<()> {
-        if retention == Retention::default() || self.service.cluster.state()?.feature_level() < feature::HISTORY {
+        if retention == Retention::default() {
             return Ok(());
         }
         let (db, col) = (self.staging.db().to_string(), self.place(col).to_string());
@@ -482,13 +486,7 @@ impl Target {
             return Err(self.staging.changed(&difference));
         }
         let staging = self.staging.clone();
-        if self.service.cluster.state()?.feature_level() >= feature::VERIFIED_RESTORES {
-            return Ok(Op::FinishRestore { staging, fingerprint: contents.fingerprint(), only_new: self.only_new });
-        }
-        Ok(match staging {
-            Staging::Database { from, to } => Op::RenameDatabase { from, to, replaces: true },
-            Staging::Collection { db, from, to } => Op::RenameCollection { db, from, to },
-        })
+        Ok(Op::FinishRestore { staging, fingerprint: contents.fingerprint(), only_new: self.only_new })
     }
 
     /// Drops the staging area.

@@ -9,9 +9,8 @@ use super::{RestoreOptions, Restored};
 use crate::cluster::Call;
 use crate::document::IdentifiedDocument;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::service::shared::Service;
-use crate::state::{AsOf, Permission, Saved};
+use crate::state::{AsOf, Saved};
 
 /// Restores from the database that `catalog`, the catalog of `past`, calls `from`. Blocks.
 pub(in crate::service) fn from_window(
@@ -41,12 +40,6 @@ pub(in crate::service) fn from_window(
     if source.database_id().is_some_and(|id| past.current_database_name(id).is_none()) {
         let state = service.cluster.state()?;
         source.report_access(&state, options, &mut restored);
-        if state.feature_level() < feature::REVOKED_ACCESS
-            && state.users().values().any(|user| !user.roles.allows(Permission::Read, options.db.as_str()))
-        {
-            let warning = "dropping a database removes it from the allowed_dbs of its users: grant their access again";
-            restored.warnings.push(warning.to_owned());
-        }
     }
     Ok(restored)
 }

@@ -1,5 +1,4 @@
-//! Supplies the documents for the [diagnostics](crate::dialect::diagnostics) of SQL. None of this runs in `apply`, so it
-//! works at every feature level.
+//! Supplies the documents for the [diagnostics](crate::dialect::diagnostics) of SQL. None of this runs in `apply`.
 //!
 //! - `aliases`: decides the aliases in another case
 //! - `guard`: guards the writes by id, which otherwise read nothing on this node

@@ -30,8 +30,7 @@ use crate::dialect::diagnostics::Strictness;
 use crate::document::extended::id::{for_client, reads_as_json};
 use crate::document::names::quote_json_truncated;
 use crate::document::{self, DatabaseName, ValueModel};
-use crate::error::{Cause, Error, Result};
-use crate::feature;
+use crate::error::{Error, Result};
 use crate::state::{Op, Outcome, RequestKey};
 
 /// A statement as the client sends it with every step.
@@ -105,11 +104,6 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
     access::check_any(&context.principal, &source.db)?;
 
     service.wait_until_readable(context).await?;
-    if service.cluster.state()?.feature_level() < feature::MODIFY {
-        // A repeated step would not learn where its first attempt has ended.
-        let message = format!("steps require feature level {}: raise it with cluster upgrade", feature::MODIFY);
-        return Err(Error::conflict(message).because(Cause::FeatureLevel, feature::MODIFY));
-    }
 
     let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(source.cost, context.call.left()).await?;

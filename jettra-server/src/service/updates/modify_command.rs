@@ -8,16 +8,14 @@ use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
 use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
-use crate::document::extended::is_dbref_field;
-use crate::document::path::is_dollar_field;
 use crate::document::value::size::DocumentLimit;
 use crate::document::value::zero_names;
 use crate::document::{Collate, Collation, CollectionName, DatabaseName, DocumentId, Environment, Filter, json};
+use crate::query;
 use crate::query::logical::Scan;
 use crate::service::budgets::parsing::{ParseCost, off_runtime};
 use crate::service::shared::Service;
 use crate::state::{Access, Edit, Extension, Image, Modify, RULES, State};
-use crate::{feature, query};
 
 /// The inputs of the translation.
 pub(in crate::service) struct ModifyBuilder<'a> {
@@ -38,10 +36,9 @@ impl ModifyBuilder<'_> {
         let modification = &spec.modification;
         let condition = &modification.condition;
 
-        let level = if self.is_sql() { feature::SQL_MODIFY } else { feature::MODIFY };
         let needs_reads = condition.has_subqueries() || (condition.has_ambiguities() && found.is_none());
         // New rules need their indexes first.
-        if limit.feature_level < level || needs_reads || col.as_str() == RULES {
+        if needs_reads || col.as_str() == RULES {
             return None;
         }
 
@@ -49,7 +46,7 @@ impl ModifyBuilder<'_> {
         let collation = condition.collation.as_ref().unwrap_or(&default);
         let has_simple_collation = collation.is_simple() && default.is_simple();
         let is_basic = self.is_basic(has_simple_collation);
-        if !is_basic && (!self.may_extend() || condition.filter().has_search() || condition.filter().has_regex()) {
+        if !is_basic && (condition.filter().has_search() || condition.filter().has_regex()) {
             return None;
         }
 
@@ -86,13 +83,9 @@ impl ModifyBuilder<'_> {
                 .transpose()
                 .ok()?,
             returns: if spec.returning.is_some() { Some(row_image) } else { spec.image },
-            max_bson_bytes: limit.max_bson_bytes.filter(|_| limit.feature_level >= feature::BSON_SIZES),
+            max_bson_bytes: limit.max_bson_bytes,
             extension,
         })
-    }
-
-    fn may_extend(&self) -> bool {
-        self.limit.feature_level >= feature::EXTENDED_MODIFY
     }
 
     fn is_sql(&self) -> bool {
@@ -134,7 +127,7 @@ impl ModifyBuilder<'_> {
                 scan.sort.collate(collation);
             }
 
-            let mut search = query::Search::new(&source, scan, is_ordered, size, self.limit.feature_level);
+            let mut search = query::Search::new(&source, scan, is_ordered, size);
             search.expects_match = self.expects_match;
             if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
         };
@@ -144,12 +137,11 @@ impl ModifyBuilder<'_> {
         {
             return Some(access);
         }
-        plan(true, self.may_extend().then(|| state.stats(db, col)))
+        plan(true, Some(state.stats(db, col)))
     }
 
     /// The filter as JSON, and the extension that completes it.
     fn extend(&self, filter: &Filter, collation: &Collation) -> Option<(Vec<u8>, Extension)> {
-        debug_assert!(self.may_extend());
         let modification = &self.spec.modification;
         let encode = |expression: &Expression| expression.encode().map(|form| form.to_string());
 
@@ -199,7 +191,7 @@ impl UpdateSpec {
                 // `apply` does not check field names for zero bytes.
                 (!json.windows(6).any(|escape| escape == br"\u0000")).then(|| Edit::Computed(json.into()))
             }
-            Change::Pipeline(stages) if level >= feature::EXTENDED_MODIFY => {
+            Change::Pipeline(stages) => {
                 // The parser knows the operators and limits of the level.
                 let edit = Edit::Pipeline(Bytes::copy_from_slice(stages));
                 let parse = || edit.parse(&Environment::default(), level, self.model, &StepBudget::at_level(level));
@@ -216,16 +208,9 @@ impl UpdateSpec {
     }
 }
 
-/// Whether a part of an update has field names that `apply` does not check, or does not understand at this feature level.
+/// Whether a part of an update has field names that `apply` does not check.
 fn has_special_names(part: &[u8], limit: &DocumentLimit) -> bool {
-    (limit.needs_bson_names() && zero_names::may_add(limit.model.value(part)))
-        || (limit.feature_level < feature::DBREF_UPDATES && has_newer_syntax(part))
-}
-
-/// Whether a part of an update may have syntax that requires [`feature::DBREF_UPDATES`].
-fn has_newer_syntax(part: &[u8]) -> bool {
-    json::names(part).any(|name| name.split('.').any(is_dbref_field) || name.split('.').skip(1).any(is_dollar_field))
-        || ["$all", "$elemMatch"].into_iter().all(|operator| json::names(part).any(|name| name == operator))
+    limit.needs_bson_names() && zero_names::may_add(limit.model.value(part))
 }
 
 /// Selects the document that an update or delete of one document changes if several match.

@@ -31,7 +31,6 @@ use crate::cluster::may_depend_on_data;
 use crate::document::update::UpdateTime;
 use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::planted::inject;
 use crate::query::logical::FindProjection;
 use crate::service::budgets::work::{COMMAND_COPIES, MAX_INLINE_DOCUMENT_BYTES, SMALL_WORK_BYTES};
@@ -256,9 +255,7 @@ async fn attempt(
         let time = UpdateTime::at(now_ms, pin.rev(), state.feature_level());
         let execution = Execution { time, budget: &budget, limit, environment: cluster.environment() };
         let mut gathered = tracked.run(&budget, || task.gather(database, &rev_of, &place, execution))?;
-        if state.feature_level() >= feature::TRANSACTIONS {
-            gathered.add_checks();
-        }
+        gathered.add_checks();
         let search = task.search(&state, &place, &gathered, pin.rev())?;
         tracked.switch.check()?;
         Ok((gathered, search))
@@ -330,7 +327,7 @@ async fn attempt(
         return Ok(result);
     }
     rules::prepare_new(service, &context.call, &writes).await?;
-    let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
+    let is_stored = key.is_some();
     let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
     let command = Command { request: key, op };
 

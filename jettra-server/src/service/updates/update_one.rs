@@ -6,7 +6,6 @@ use super::modify_command::ModifyBuilder;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Result};
-use crate::feature;
 use crate::service::activity::tracker::Tracked;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::sql_names::guard;
@@ -45,7 +44,7 @@ pub(in crate::service) async fn run_found(
     let limit = service.document_limit(context, spec.model)?;
     // A concurrent write could move the document behind another one in the sort. A split update has no `search`.
     let is_checkable = spec.modification.sort.parts.is_empty() && spec.modification.is_many == search.is_some();
-    if limit.feature_level < feature::EXTENDED_MODIFY || spec.is_declined || !is_checkable {
+    if spec.is_declined || !is_checkable {
         return Ok(None);
     }
 
@@ -77,7 +76,7 @@ pub(in crate::service) async fn run_sorted(
 ) -> Result<Option<UpdateResult>> {
     let limit = service.document_limit(context, spec.model)?;
     let is_claim = !spec.modification.is_many && !spec.modification.sort.parts.is_empty();
-    if limit.feature_level < feature::INDEX_WALKS || spec.is_declined || !is_claim {
+    if spec.is_declined || !is_claim {
         return Ok(None);
     }
 

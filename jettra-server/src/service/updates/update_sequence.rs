@@ -5,7 +5,6 @@ use jettra_client::wire::ErrorCode;
 use super::update_one;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use crate::error::Result;
-use crate::feature;
 use crate::service::documents::unexpected_result;
 use crate::service::job::slice_size;
 use crate::service::{Context, Namespace, Service};
@@ -54,9 +53,6 @@ impl UpdateSequence {
     /// Adds a statement under the key of `context`, or returns false if it needs an entry of its own.
     pub fn add(&mut self, service: &Service, context: &Context, namespace: &Namespace, spec: &UpdateSpec) -> bool {
         let (db, col) = namespace;
-        if !service.cluster.state().is_ok_and(|state| state.feature_level() >= feature::SEQUENCES) {
-            return false;
-        }
         // A statement that runs by itself reports these errors in its turn.
         let (Ok(request), Ok(Some(modify))) = (context.key(), update_one::prepare(service, context, (db, col), spec))
         else {

@@ -12,7 +12,6 @@ use crate::document::update::UpdateTime;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::limits;
 use crate::query::Cursor;
 use crate::query::logical::Scan;
@@ -262,7 +261,6 @@ impl UpdateSpec {
             && self.modification.sort.parts.is_empty()
             && (is_split || !self.modification.condition.filter().has_near()))
             || gathered.writes.is_empty()
-            || state.feature_level() < feature::SEARCHES
         {
             return Ok(None);
         }

@@ -28,7 +28,6 @@ mod namespaces;
 mod options;
 mod passwords;
 mod placement;
-pub(super) mod preflight;
 mod requests;
 mod restore_limits;
 mod rule_changes;

@@ -10,7 +10,7 @@
 //! a command without `time`, and the leader inserts it with [`stamp`]. `by` identifies the user, unless the command is
 //! internal. Documents are embedded verbatim, and decoding neither copies nor validates them.
 //!
-//! A new command needs a variant of [`Op`], an arm in `encode`, `decode`, `level` and `properties`, and a function
+//! A new command needs a variant of [`Op`], an arm in `encode`, `decode` and `properties`, and a function
 //! under `apply`.
 
 mod collection;
@@ -20,7 +20,6 @@ mod definition;
 mod encode;
 mod erasure;
 mod history;
-mod level;
 mod memory;
 mod models;
 mod modify;

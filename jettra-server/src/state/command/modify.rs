@@ -54,11 +54,6 @@ impl Modify {
     pub fn bytes(&self) -> usize {
         self.filter.len() + self.update.as_ref().map_or(0, Edit::bytes) + self.access.bytes()
     }
-
-    /// Whether it uses a form that only SQL statements need.
-    pub(super) fn has_sql_form(&self) -> bool {
-        matches!(self.update, Some(Edit::Computed(_))) || matches!(self.access, Access::EitherId(..))
-    }
 }
 
 /// The change of a [`Modify`], as JSON.
@@ -148,10 +143,6 @@ impl Access {
     /// Whether a command can have it without an [`Extension`].
     pub fn is_basic(&self) -> bool {
         matches!(self, Access::Id(_) | Access::EitherId(..) | Access::Index { .. })
-    }
-
-    pub(super) fn has_walk(&self) -> bool {
-        self.parts().any(|part| matches!(part, Access::Walk(_)))
     }
 
     /// The streams that it combines, or else itself. A walk counts as its index stream.

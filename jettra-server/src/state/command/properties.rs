@@ -3,8 +3,7 @@
 use super::collection::CollectionAction;
 use super::op::Op;
 use super::write::{Action, Write};
-use crate::document::{CollectionName, DatabaseName};
-use crate::state::model::staging_name;
+use crate::document::DatabaseName;
 
 impl Op {
     /// The writes by id that it consists of, if any.
@@ -99,30 +98,6 @@ impl Op {
             | Op::RenameCollection { db, .. }
             | Op::Collection { db, action: CollectionAction::Replace { .. }, .. } => Some(db),
             _ => None,
-        }
-    }
-
-    /// Whether it modifies the staging area of a restore other than by dropping all of it.
-    pub fn modifies_staging(&self) -> bool {
-        let is_staging = |name: &str| staging_name(name).is_some();
-        let inside = |db: &DatabaseName, col: &CollectionName| is_staging(db.as_str()) || is_staging(col.as_str());
-        match self {
-            Op::Write(write) => inside(&write.db, &write.col),
-            Op::Modify(modify) => inside(&modify.db, &modify.col),
-            Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.modifies_staging()),
-            Op::Batch(writes)
-            | Op::UnorderedBatch(writes)
-            | Op::InsertSlice { writes, .. }
-            | Op::Amend { writes, .. }
-            | Op::Commit { writes, .. } => writes.iter().any(|write| inside(&write.db, &write.col)),
-            Op::Load { db, col, .. }
-            | Op::CreateCollection { db, name: col }
-            | Op::CreateIndex { db, col, .. }
-            | Op::DeleteIndex { db, col, .. } => inside(db, col),
-            Op::RenameCollection { db, from, to } => inside(db, from) || inside(db, to),
-            Op::CreateDatabase { name: db, .. } | Op::DeleteCollection { db, .. } => is_staging(db.as_str()),
-            Op::RenameDatabase { from, to, .. } => is_staging(from.as_str()) || is_staging(to.as_str()),
-            _ => false,
         }
     }
 }

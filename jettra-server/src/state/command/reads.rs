@@ -49,13 +49,6 @@ pub struct ReadSet {
     pub definitions: Vec<(Definition, String)>,
 }
 
-impl ReadSet {
-    /// Whether it requires [`crate::feature::OBSERVED_READS`]. A commit with deferred updates has such a read set.
-    pub(super) fn has_observations(&self) -> bool {
-        !self.values.is_empty() || self.model.is_some() || self.count.is_some()
-    }
-}
-
 /// A union of ranges that supports binary search.
 #[derive(Debug, Default)]
 pub struct Ranges<'a>(Vec<Range<&'a str>>);

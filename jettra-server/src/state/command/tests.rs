@@ -434,9 +434,6 @@ fn a_change_of_a_vector_index_keeps_its_encoding_and_needs_its_level() {
         r#"{"alter":{"changes":"{}","index":{"name":"v","expire_after":null,"hidden":null,"vector_fields":"[]"}}}"#;
     let action: super::CollectionAction = serde_json::from_str(json).unwrap();
     assert_eq!(serde_json::to_string(&action).unwrap(), json);
-
-    let op = Op::Collection { db: "shop".parse().unwrap(), name: "c".parse().unwrap(), action };
-    assert_eq!(op.feature_level(), crate::feature::VECTOR_INDEXES);
 }
 
 #[test]
@@ -455,7 +452,6 @@ fn collection_commands_keep_their_encoding() {
         ),
     ] {
         let command = Command::new(Op::Collection { db: "shop".parse().unwrap(), name: "c".parse().unwrap(), action });
-        assert_eq!(command.op.feature_level(), crate::feature::COLLECTION_OPTIONS);
         let written = command.encode_with(&Head { bypasses_validation: true, ..Head::default() });
         assert_eq!(
             written,
@@ -500,7 +496,6 @@ fn the_hash_of_a_session_and_the_definitions_of_a_commit_keep_their_encoding() {
     );
     let (command, head) = Command::decode(&Bytes::from(line)).unwrap();
     assert_eq!(command.encode_with(&head), line);
-    assert_eq!(command.op.feature_level(), crate::feature::DEFINITION_READS);
 }
 
 fn audit_entry() -> Audit {

@@ -52,8 +52,4 @@ fn date_literals_reach_apply_only_at_the_level() {
             .matches(br#"{"_id":"2"}"#)
             .unwrap()
     );
-
-    let definition = IndexDefinition::parse(&[br#"{"field":"a","filter":"#.as_slice(), json, b"}"].concat()).unwrap();
-    let create = Op::CreateIndex { db: database("db"), col: collection("c"), definition: Box::new(definition) };
-    assert_eq!(create.feature_level(), feature::DATES);
 }

@@ -184,7 +184,6 @@ fn a_replica_is_one_by_its_document_and_said_so() {
         description: None,
         replica: true,
     };
-    assert_eq!(op.feature_level(), crate::feature::REPLICAS);
     let Ok(CommandResult::Member { raft_id, .. }) = replica.run(op) else { panic!("not registered") };
     let doc = |replica: &Replica| replica.state.members().into_iter().find(|doc| doc.id == "two").unwrap();
     follow(&mut replica, vec![member(1, "one", true), member(raft_id, "two", false)]);
@@ -194,7 +193,6 @@ fn a_replica_is_one_by_its_document_and_said_so() {
     assert!(doc(&replica).replica);
     let change =
         |wish| Op::ClusterUpdateNode { nodes: vec![NodeChange { replica: Some(wish), ..NodeChange::of(name("two")) }] };
-    assert_eq!(change(true).feature_level(), crate::feature::REPLICAS);
     replica.run(change(false)).unwrap();
     follow(&mut replica, vec![member(1, "one", true), member(raft_id, "two", true)]);
     assert_eq!((doc(&replica).voter, doc(&replica).replica), (Some(true), false));

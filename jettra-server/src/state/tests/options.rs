@@ -126,7 +126,6 @@ fn validators_and_partial_indexes_test_regions() {
     let index = format!(r#"{{"field":"k","unique":true,"filter":{}}}"#, within(0.1));
     let definition = Box::new(IndexDefinition::parse(index.as_bytes()).unwrap());
     let create = Op::CreateIndex { db: database("db"), col: collection("c"), definition };
-    assert_eq!(create.feature_level(), feature::STORED_REGIONS);
     replica.run(create).unwrap();
 
     let mut replica = Replica::on(replica.state.store().clone());

@@ -36,7 +36,6 @@ fn a_placement_keeps_its_encoding_and_needs_its_level() {
     let command = Command::new(mark_spare());
     assert_eq!(command.encode_unstamped(None), line);
     assert_eq!(Command::decode(&line.into()).unwrap().0, command);
-    assert_eq!(command.op.feature_level(), 11);
 }
 
 #[test]

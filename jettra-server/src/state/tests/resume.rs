@@ -108,8 +108,6 @@ fn change_stream_ms_outlasts_every_other_setting_and_then_ends() {
 
 #[test]
 fn change_stream_ms_needs_its_level_and_returns_no_expired_version() {
-    assert_eq!(settings(json!({"changeStreamMs": 1})).feature_level(), 13);
-
     let mut replica = Replica::at_level(feature::STREAM_RETENTION);
     replica.run(settings(json!({"maxVersions": 2}))).unwrap();
     replica.rewrite(10);

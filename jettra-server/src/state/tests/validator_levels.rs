@@ -22,9 +22,6 @@ fn set_again() -> Op {
 
 #[test]
 fn the_level_is_neither_proposed_nor_stored_in_a_cluster_with_older_members() {
-    assert_eq!(create("c", None).feature_level(), feature::COLLECTION_OPTIONS);
-    assert_eq!(create("c", Some(feature::VALIDATOR_LEVELS)).feature_level(), feature::VALIDATOR_LEVELS);
-
     for (level, is_stored) in [(feature::COLLECTION_OPTIONS, false), (feature::VALIDATOR_LEVELS, true)] {
         let mut replica = Replica::at_level(level);
         replica.run(create("c", None)).unwrap();

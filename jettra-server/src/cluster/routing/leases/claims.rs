@@ -17,7 +17,7 @@ const MAX_COLLECTIONS: usize = 64;
 /// The size of the filters of one collection. Beyond it, every insert waits.
 const MAX_FILTER_BYTES: usize = 4 << 10;
 
-/// A set of documents and turns. A node of 0.4.0 ignores `exclusive` and `queries`, and so protects more than needed.
+/// A set of documents and turns.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claims {
     collections: Documents,

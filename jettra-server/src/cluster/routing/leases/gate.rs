@@ -14,11 +14,10 @@ use super::inserts;
 use super::table::{LeaseId, MAX_LEASES, Table, Ticket};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::{Attempt, wait_as_leader};
-use crate::cluster::routing::messages::{LeaseRequest, Namespace};
+use crate::cluster::routing::messages::LeaseRequest;
 use crate::document::budget::steps::StepBudget;
 use crate::document::filter::MeteredFilter;
 use crate::error::Error;
-use crate::feature;
 use crate::probes::probe;
 use crate::raft::Consensus;
 use crate::state::{Modify, Op, State};
@@ -122,17 +121,6 @@ impl Gate {
         Ok(Ok(state.index_of(state.applied().rev)))
     }
 
-    /// Serves `Work::Hold`, which names no holder: all requesters share one lease, and any `amend` ends it.
-    pub async fn hold(self: &Arc<Self>, consensus: &Consensus, (db, col): &Namespace, limit: Duration) -> Attempt<u64> {
-        let id = shared_id(db, col);
-        if self.queue.lock().table.find(id).is_some() {
-            return consensus.read_index(false).await;
-        }
-
-        let request = LeaseRequest { id, claims: Claims::collection(db, col), conflicts: 1, attempt_ms: 0 };
-        self.grant(consensus, request, limit).await
-    }
-
     /// Ends a lease, or withdraws the request for it.
     pub fn release(&self, id: LeaseId) {
         self.change(|queue| queue.table.release(id));
@@ -145,12 +133,6 @@ impl Gate {
             return WritePermit { gate: self, ticket: None, lease: None, ready: None, is_lease_expired };
         }
 
-        let lease = match op {
-            Op::Amend { writes, .. } if consensus.state().feature_level() < feature::LEASES => {
-                writes.first().map(|write| shared_id(write.db.as_str(), write.col.as_str()))
-            }
-            _ => lease,
-        };
         let claims = self.claims_of(consensus, op).boxed().await;
         let passable = || self.queue.lock().table.query_leases(&claims, lease).take(inserts::MAX_TESTED).collect();
         let blocking = &self.local.environment.blocking;
@@ -266,11 +248,6 @@ impl Drop for WritePermit<'_> {
             None => queue.table.finish_untracked(),
         });
     }
-}
-
-/// The id of the lease that `Work::Hold` takes on a collection.
-fn shared_id(db: &str, col: &str) -> LeaseId {
-    LeaseId(xxhash_rust::xxh3::xxh3_64(format!("{db}/{col}").as_bytes()))
 }
 
 fn not_granted() -> Error {

@@ -11,7 +11,7 @@ use super::table::LeaseId;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::forward::{Forwarder, Reached};
-use crate::cluster::routing::messages::{Forwarded, LeaseRequest, Namespace, Work};
+use crate::cluster::routing::messages::{Forwarded, LeaseRequest, Work};
 use crate::raft::Consensus;
 
 /// A node's access to the leases of the current leader.
@@ -36,7 +36,7 @@ impl Leases {
     /// Waits for a lease, and until this node has applied the writes that precede it. Returns `None` if there is none
     /// by the call's deadline. The caller has failed `conflicts` times, and its last `attempt` took the given time.
     ///
-    /// The caller checks the write permission and [`crate::feature::LEASES`].
+    /// The caller checks the write permission.
     pub async fn acquire(
         self: &Arc<Self>,
         call: &Call,
@@ -65,12 +65,6 @@ impl Leases {
             }
             Reached::There(_) => None,
         }
-    }
-
-    /// Below [`crate::feature::LEASES`]: delays writes to a collection until its next `amend`. Returns whether it does.
-    pub async fn hold(&self, call: &Call, namespace: &Namespace) -> bool {
-        let here = |consensus: Arc<Consensus>, limit| async move { self.gate.hold(&consensus, namespace, limit).await };
-        self.forwarder.at_leader(call, true, here, || Ok(Work::Hold(namespace.clone()))).await.is_ok()
     }
 
     async fn release_on_leader(self: Arc<Self>, id: LeaseId) {

@@ -15,7 +15,6 @@ use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
 use crate::cluster::routing::write::Writer;
 use crate::cluster::status::events::EVENT_TIMEOUT;
 use crate::error::Result;
-use crate::feature;
 use crate::state::{Audit, AuditEvent, Command, Op, RequestKey};
 
 const TICK: Duration = Duration::from_secs(1);
@@ -102,9 +101,7 @@ impl AccessLog {
     async fn replicate(&self) -> Result<()> {
         loop {
             let Some(command) = self.backlog.lock().front().cloned() else { return Ok(()) };
-            if self.local.state()?.feature_level() >= feature::ATOMIC_AUDIT {
-                self.writer.commit(&Call::internal(EVENT_TIMEOUT), &command).await?.outcome.into_result()?;
-            }
+            self.writer.commit(&Call::internal(EVENT_TIMEOUT), &command).await?.outcome.into_result()?;
 
             // During a shutdown, two tasks may have sent the command.
             self.backlog.lock().retain(|waiting| !Arc::ptr_eq(waiting, &command));

@@ -1,7 +1,7 @@
 //! The audit log: which user requested what, from where, and with what outcome.
 //!
 //! The entry of a change travels in the change's command. It is a separate, later command only if the request fails
-//! before `apply`, if the action has no single command, or below [`feature::ATOMIC_AUDIT`].
+//! before `apply`, or if the action has no single command.
 //!
 //! - `actions`: the audited commands
 //! - `access_event`: denials, logins and exports; `folding`: their rate limit; `access_log`: their replication
@@ -24,7 +24,6 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::write::Writer;
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::raft::Committed;
 use crate::state::{Audit, Command, CommandResult, Op};
 use crate::sys::task;
@@ -57,14 +56,14 @@ impl AuditLog {
 
     async fn write_audited(self: Arc<Self>, call: Call, command: Command, audited: AuditedAction) -> Result<Committed> {
         let entry = self.entry(&call, audited);
-        let call = Call { audit: self.carried(&entry), ..call };
+        let call = Call { audit: Some(Arc::new(entry.clone())), ..call };
         let done = self.writer.submit(&call, &command).await;
 
         match done.as_ref().map(|done| &done.outcome.result) {
             Ok(Ok(CommandResult::Done { changed: false })) => {}
             // The protocol reports this as a denial, or the client retries.
             Ok(Err(error)) if error.has_cause(Cause::UserChanged) => {}
-            Ok(result) => self.complete(entry, result.as_ref().err(), call.audit.is_some()),
+            Ok(result) => self.complete(entry, result.as_ref().err(), true),
             Err(error) => self.complete(entry, Some(error), false),
         }
         done
@@ -74,10 +73,10 @@ impl AuditLog {
     /// with [`Call::last_step`].
     pub fn job<T>(&self, call: &Call, audited: AuditedAction, job: impl FnOnce(&Call) -> Result<T>) -> Result<T> {
         let entry = self.entry(call, audited);
-        let steps = Call { is_step: true, audit: self.carried(&entry), ..call.clone() };
+        let steps = Call { is_step: true, audit: Some(Arc::new(entry.clone())), ..call.clone() };
 
         let result = job(&steps);
-        self.complete(entry, result.as_ref().err(), result.is_ok() && steps.audit.is_some());
+        self.complete(entry, result.as_ref().err(), result.is_ok());
         result
     }
 
@@ -98,21 +97,12 @@ impl AuditLog {
         }
     }
 
-    fn level(&self) -> u64 {
-        self.local.state().map_or(0, |state| state.feature_level())
-    }
-
-    /// The value of [`Call::audit`] for an entry.
-    fn carried(&self, entry: &Audit) -> Option<Arc<Audit>> {
-        (self.level() >= feature::ATOMIC_AUDIT).then(|| Arc::new(entry.clone()))
-    }
-
     /// Logs the outcome, and proposes the entry in the background unless `apply` has stored it.
     fn complete(&self, entry: Audit, error: Option<&Error>, is_stored: bool) {
         let outcome = error.map_or(Audit::OK, |error| error.code().as_str());
         let Audit { user, action, target, .. } = &entry;
         tracing::info!(user, action, target, outcome, "administrative request");
-        if is_stored || self.level() < feature::AUDIT {
+        if is_stored {
             return;
         }
 

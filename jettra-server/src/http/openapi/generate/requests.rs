@@ -117,7 +117,7 @@ pub struct UpdateUserRequest {
     revoke: Option<Vec<NewGrant>>,
     /// Keeps the user's tokens, logged-in connections and running requests valid. The change must remove no permission.
     keep_connections: Option<bool>,
-    /// Keeps the current password and its logins valid in addition to `password`. Needs feature level 13.
+    /// Keeps the current password and its logins valid in addition to `password`.
     retain_old_password: Option<bool>,
     /// Like `retain_old_password`, but the old password expires after this many milliseconds.
     retain_for_ms: Option<u64>,

@@ -48,7 +48,7 @@ pub struct ResultColumn {
 pub struct ClusterView {
     #[serde(flatten)]
     view: wire::ClusterView,
-    /// Only in `GET /api/cluster`, from feature level 9.
+    /// Only in `GET /api/cluster`.
     #[serde(skip_serializing_if = "Option::is_none")]
     recovery_window: Option<wire::RecoveryWindow>,
     /// The stalled or full disks and the broken links, most severe first. Omitted if there are none.

@@ -16,11 +16,10 @@ use crate::document::parsing::table::{self, Entry, entry};
 use crate::document::path::field_set::FieldSet;
 use crate::document::projection::reshape::placed;
 use crate::document::sort::Sort;
+use crate::document::value::Value;
 use crate::document::value::compose::MergedObject;
-use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
-use crate::feature;
 use crate::query::memory::Reservation;
 
 /// The form of an accumulator's operand, and the state of a new group.
@@ -156,10 +155,6 @@ enum Count {
 
 impl Count {
     fn parse(json: Value<'_>, at: &ParseContext) -> Result<Count> {
-        if json.kind() != Kind::Number && !at.semantics.has(feature::VIEW_SYNTAX) {
-            return Err(at.error(format!("n must be a number, not {}", quoted(json))));
-        }
-
         let expression = Expression::parse(json, at)?;
         let mut fields = FieldSet::EMPTY;
         expression.add_inputs(&mut fields);

@@ -22,7 +22,6 @@ use crate::document::budget::steps::StepBudget;
 use crate::document::names::quote_for_model;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::formats::documents::{Entry, SyntaxError};
 use crate::formats::encoding::NOT_TEXT;
 use crate::raft::Committed;
@@ -378,8 +377,8 @@ impl Loader {
     /// Builds the operation that writes `batch`.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     fn op_of(&self, batch: &[NumberedDocument]) -> Result<Op> {
-        let (level, are_rules) = (self.service.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
-        if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules && !self.is_unordered {
+        let are_rules = self.place.1.as_str() == RULES;
+        if self.mode == Mode::Upsert && !are_rules && !self.is_unordered {
             let (db, col) = self.place.clone();
             return Ok(Op::Load { db, col, documents: batch.iter().map(|(_, document)| document.clone()).collect() });
         }
@@ -396,8 +395,7 @@ impl Loader {
             return Ok(Op::UnorderedBatch(writes));
         }
         // A commit without reads acts like a batch, but stores only its success for retries, not a result per document.
-        let knows = level >= feature::TRANSACTIONS;
-        Ok(if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) })
+        Ok(Op::Commit { since: 0, reads: Vec::new(), writes })
     }
 
     /// Counts the documents that `op` will replace, unless its result will.
@@ -406,8 +404,8 @@ impl Loader {
         let ((db, col), state) = (&self.place, self.service.cluster.state()?);
         match op {
             _ if !self.counts_replaced || self.mode == Mode::Insert || self.is_unordered => return Ok(0),
-            Op::Load { .. } if state.feature_level() >= feature::LOAD_COUNTS => return Ok(0),
-            Op::Commit { writes, .. } | Op::Batch(writes) if self.mode == Mode::Merge => {
+            Op::Load { .. } => return Ok(0),
+            Op::Commit { writes, .. } if self.mode == Mode::Merge => {
                 return Ok(writes.iter().filter(|write| matches!(write.action, Action::Update { .. })).count() as u64);
             }
             _ => {}

@@ -8,7 +8,6 @@ use tokio::runtime::Handle;
 use super::{BATCH, Loader, Mode, NumberedDocument, excerpt};
 use crate::document::extended::id::for_client;
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::service::catalog::rules::may_link_documents;
 use crate::service::job::slice_size;
 use crate::state::{CommandResult, Outcome, is_operation_error};
@@ -114,8 +113,7 @@ impl Loader {
         let state = self.service.cluster.state()?;
         let is_restore = self.report.written.is_some();
         let has_rules = may_link_documents(&state, &self.place)?;
-        let is_supported = state.feature_level() >= feature::UNORDERED_BATCHES;
-        Ok(self.skips && is_supported && self.mode != Mode::Merge && !is_restore && !has_rules)
+        Ok(self.skips && self.mode != Mode::Merge && !is_restore && !has_rules)
     }
 
     /// Counts documents that were written at revision `rev`.

@@ -17,7 +17,6 @@ use crate::document::update::{Update, UpdateTime};
 use crate::document::value::size::DocumentLimit;
 use crate::document::{Collation, Environment};
 use crate::error::Result;
-use crate::feature;
 use crate::query::Budget;
 use crate::service::budgets::parsing::ParseCost;
 use crate::service::context::Namespace;
@@ -103,8 +102,7 @@ impl Statement<'_> {
         let Some(Change::Pipeline(stages)) = &spec.modification.change else { return spec.edit(&self.limit) };
 
         // It is parsed again only for a large document, by the trial that precedes every deferred update.
-        let is_replicable = self.limit.feature_level >= feature::UPDATE_WORK && update.is_replicable();
-        is_replicable.then(|| Edit::Pipeline(Bytes::copy_from_slice(stages)))
+        update.is_replicable().then(|| Edit::Pipeline(Bytes::copy_from_slice(stages)))
     }
 
     fn context(&self, spec: &UpdateSpec, update: &Update, collation: &Collation) -> StatementContext {

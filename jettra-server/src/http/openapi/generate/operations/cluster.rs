@@ -102,7 +102,7 @@ pub fn operations() -> Vec<Operation> {
             .describe("Afterwards, versions that do not support the new level can no longer run in the cluster.")
             .optional_body::<UpgradeRequest>(json!({}))
             .returns::<Either<UpgradeResult, UpgradePlan>>(json!({
-                "status": "upgraded", "featureLevel": 8, "nodes": [{"id": "node1", "version": "0.2.0", "featureLevel": 8}],
+                "status": "upgraded", "featureLevel": 14, "nodes": [{"id": "node1", "version": "0.8.0", "featureLevel": 14}],
             })),
     ]
 }

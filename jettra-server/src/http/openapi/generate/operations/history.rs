@@ -53,11 +53,7 @@ pub fn operations() -> Vec<Operation> {
             .parameter(name("db", "shop", "The database, which may have been dropped."))
             .parameter(name("col", "users", "The collection, which may have been dropped. The default is all."))
             .parameter(flag("all", false, "Purge all databases, instead of `db`."))
-            .parameter(flag(
-                "clean",
-                false,
-                "Also remove the bytes from the files of every member, from feature level 13.",
-            ))
+            .parameter(flag("clean", false, "Also remove the bytes from the files of every member."))
             .returns::<Purged>(json!({
                 "rev": 907,
                 "copies": [{

@@ -3,7 +3,6 @@
 //! Each limit is about a tenth above the measured count. `--nocapture` prints the counts.
 
 use super::*;
-use crate::feature;
 use crate::query::Database;
 use crate::state::{Access, Edit, Modify};
 
@@ -11,7 +10,7 @@ const RUNS: u64 = 16;
 
 /// 100 orders of 20 users.
 pub(super) fn orders() -> Replica {
-    let mut replica = Replica::new(feature::LEVEL, ValueModel::Bson);
+    let mut replica = Replica::new(ValueModel::Bson);
     for keys in ["{number: 1}", "{user: 1, at: 1}", "{status: 1}"] {
         replica.execute(&format!("db.c.createIndex({keys})"));
     }

@@ -4,12 +4,11 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
-use crate::feature::LEVEL;
 
 const INDEX: &str = "db.c.createIndex({g: 1})";
 
 fn replica(model: ValueModel) -> Replica {
-    let mut replica = Replica::new(LEVEL, model);
+    let mut replica = Replica::new(model);
     replica.keep_insertion_order();
     replica
 }

@@ -1,15 +1,14 @@
 //! A commit carries the updates of a large document instead of its body, even if it depends on the whole document.
 
 use super::*;
-use crate::feature;
 
 const TEXT_BYTES: usize = 100_000;
 const READ: &str = "GET a";
 const PUSH: &str = "db.c.updateOne({_id: 'a'}, {$push: {log: 1}})";
 const PIPELINE: &str = "db.c.updateOne({_id: 'a'}, [{$set: {n: {$add: ['$n', 1]}, at: '$$NOW'}}])";
 
-fn large(level: u64, model: ValueModel) -> Replica {
-    let mut replica = Replica::new(level, model);
+fn large(model: ValueModel) -> Replica {
+    let mut replica = Replica::new(model);
     replica.execute(&format!(r#"PUT {{"_id":"a","text":"{}","n":0}}"#, "x".repeat(TEXT_BYTES)));
     replica
 }
@@ -37,11 +36,10 @@ fn the_commit_is_short_unless_a_write_has_no_update() {
     for model in MODELS {
         for statements in [&[READ, PUSH][..], &[PIPELINE], &[PUSH, PIPELINE, "UPDATE c SET n = n * 2 WHERE _id = 'a'"]]
         {
-            assert!(commit_bytes(&mut large(feature::UPDATE_WORK, model), statements) < 1_024, "{statements:?}");
-            assert!(commit_bytes(&mut large(feature::UPDATE_WORK - 1, model), statements) > TEXT_BYTES);
+            assert!(commit_bytes(&mut large(model), statements) < 1_024, "{statements:?}");
         }
         for statements in [&[PUSH, random][..], &[&replace, PUSH], &[PUSH, &replace]] {
-            assert!(commit_bytes(&mut large(feature::UPDATE_WORK, model), statements) > TEXT_BYTES);
+            assert!(commit_bytes(&mut large(model), statements) > TEXT_BYTES);
         }
     }
 }
@@ -50,7 +48,7 @@ fn the_commit_is_short_unless_a_write_has_no_update() {
 fn it_still_conflicts_with_any_write_to_the_document() {
     for model in MODELS {
         for statements in [&[READ, PUSH][..], &[PUSH, READ], &[PIPELINE], &[PUSH, PIPELINE]] {
-            let mut replica = large(feature::UPDATE_WORK, model);
+            let mut replica = large(model);
             let transaction = replica.begin();
             for statement in statements {
                 replica.run(&transaction, statement).unwrap();

@@ -44,7 +44,7 @@ struct Replica {
 }
 
 impl Replica {
-    fn new(level: u64, model: ValueModel) -> Replica {
+    fn new(model: ValueModel) -> Replica {
         let mut replica = Replica {
             state: State::open(Arc::new(Store::in_memory())).unwrap(),
             index: 0,
@@ -52,13 +52,12 @@ impl Replica {
             transactions: Transactions::default(),
             runtime: tokio::runtime::Builder::new_current_thread().build().unwrap(),
         };
-        replica.apply(Op::RaiseFeatureLevel { level }, false).unwrap();
+        replica.apply(Op::RaiseFeatureLevel { level: crate::feature::LEVEL }, false).unwrap();
         replica.apply(Op::CreateDatabase { name: db(), engine: None, model }, false).unwrap();
         replica
     }
 
     fn apply(&mut self, op: Op, bypasses_validation: bool) -> Result<()> {
-        assert!(op.feature_level() <= self.state.feature_level().max(1), "{op:?}");
         let unstamped = Command::new(op).encode_with(&crate::state::Head { bypasses_validation, ..Default::default() });
         let bytes = crate::state::stamp(&unstamped, NOW_MS).unwrap();
 

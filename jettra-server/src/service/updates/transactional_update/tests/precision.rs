@@ -2,14 +2,13 @@
 
 use super::*;
 use crate::document::IdentifiedDocument;
-use crate::feature::OBSERVED_READS;
 
 const VIEW: &str = r#"db.c.updateMany({}, {$inc: {views: 1, "o.views": 1}})"#;
 const SELL: &str = r#"db.c.updateOne({_id: "a"}, {$inc: {stock: -1}})"#;
 const APPEND: &str = r#"db.c.insertOne({_id: "z", tenant: 1, user: 9, mail: "zoe"})"#;
 
-fn replica(level: u64, model: ValueModel) -> Replica {
-    let mut replica = Replica::new(level, model);
+fn replica(model: ValueModel) -> Replica {
+    let mut replica = Replica::new(model);
     replica.execute("db.c.createIndex({tenant: 1})");
     replica.execute(
         r#"db.c.insertMany([
@@ -56,11 +55,8 @@ fn a_write_that_changes_no_result_is_not_a_conflict() {
     ];
     for model in MODELS {
         for (own, other) in cases {
-            let result = race(&mut replica(OBSERVED_READS, model), own, other);
+            let result = race(&mut replica(model), own, other);
             assert!(result.is_ok(), "{own} in {model:?}: {result:?}");
-
-            let earlier = race(&mut replica(OBSERVED_READS - 1, model), own, other);
-            assert!(earlier.is_err_and(|error| is_conflict(&error)), "{own} in {model:?} at the previous level");
         }
     }
 }
@@ -78,7 +74,7 @@ fn an_assigned_field_and_a_whole_document_conflict_with_concurrent_changes() {
     ];
     for model in MODELS {
         for (own, other) in cases {
-            let error = race(&mut replica(OBSERVED_READS, model), own, other).unwrap_err();
+            let error = race(&mut replica(model), own, other).unwrap_err();
             let id = DocumentId::of_text("a", model).unwrap();
             assert_eq!(error.detail("lost_to").unwrap()["id"], id.as_str(), "{own} in {model:?}");
         }
@@ -93,14 +89,14 @@ fn the_sale_in_the_guide_commits_unless_it_read_a_changed_value() {
         (r#"db.c.find({_id: "a"})"#, VIEW, false),
     ];
     for (read, other, commits) in cases {
-        let result = race(&mut replica(OBSERVED_READS, ValueModel::Bson), &format!("{read} ; {SELL}"), other);
+        let result = race(&mut replica(ValueModel::Bson), &format!("{read} ; {SELL}"), other);
         assert_eq!(result.is_ok(), commits, "{read} against {other}");
     }
 }
 
 #[test]
 fn a_conflict_names_further_changed_documents() {
-    let error = race(&mut replica(OBSERVED_READS, ValueModel::Json), "db.c.find({}, {views: 1})", VIEW).unwrap_err();
+    let error = race(&mut replica(ValueModel::Json), "db.c.find({}, {views: 1})", VIEW).unwrap_err();
     assert_eq!(error.detail("lost_to").unwrap()["id"], "a");
     assert_eq!(error.detail("also_lost_to").unwrap()[0]["id"], "b");
 }
@@ -109,7 +105,7 @@ fn a_conflict_names_further_changed_documents() {
 fn a_query_conflicts_with_a_dropped_collection_and_with_a_new_collation() {
     let create = r#"db.createCollection("d", {collation: {locale: "en", strength: 2}}) ; db.d.insertOne({s: "A"})"#;
     for (own, other) in [(SELL, "db.c.drop()"), (r#"db.d.find({s: "a"})"#, create)] {
-        assert!(is_conflict(&race(&mut replica(OBSERVED_READS, ValueModel::Bson), own, other).unwrap_err()), "{own}");
+        assert!(is_conflict(&race(&mut replica(ValueModel::Bson), own, other).unwrap_err()), "{own}");
     }
 }
 
@@ -119,7 +115,7 @@ fn queries_beyond_the_limit_are_validated_by_their_ranges() {
         let lookup = |n: u32| format!("db.c.find({{user: {}}})", condition.replace('#', &n.to_string()));
         (100..200).map(lookup).collect::<Vec<_>>().join(" ; ")
     };
-    let run = |condition, other| race(&mut replica(OBSERVED_READS, ValueModel::Json), &lookups(condition), other);
+    let run = |condition, other| race(&mut replica(ValueModel::Json), &lookups(condition), other);
 
     assert!(run("#", APPEND).is_ok());
     for condition in ["#", "{$gte: #, $lte: #}"] {
@@ -139,7 +135,7 @@ fn load(replica: &mut Replica, collection: &str, count: u32) {
 
 #[test]
 fn a_scan_with_too_many_matches_depends_on_its_collection() {
-    let mut replica = replica(OBSERVED_READS, ValueModel::Json);
+    let mut replica = replica(ValueModel::Json);
     load(&mut replica, "c", 10_000);
 
     let own = format!("{SELL} ; db.c.find({{}}, {{user: 1}})");
@@ -150,7 +146,7 @@ fn a_scan_with_too_many_matches_depends_on_its_collection() {
 
 #[test]
 fn changes_to_other_collections_do_not_count_against_a_commit() {
-    let mut replica = replica(OBSERVED_READS, ValueModel::Json);
+    let mut replica = replica(ValueModel::Json);
     let transaction = replica.begin();
     replica.run(&transaction, "db.c.updateMany({user: 0}, {$set: {stock: 0}})").unwrap();
 

@@ -1,13 +1,11 @@
-//! Replays concurrent transactions one at a time, in commit order. The replay runs at the previous feature level, where
-//! a commit carries whole documents, so it shares neither the observations nor the merge with the code under test.
-//! Insertion order does not exist at that level, so it is replayed at the same one.
+//! Replays concurrent transactions one at a time, in commit order. Nothing intervenes in the replay, so its results
+//! depend neither on the validation of reads nor on the merge of updates.
 
 use jettra_client::wire::ErrorCode;
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
-use crate::feature::OBSERVED_READS;
 
 const SETUP: [&str; 7] = [
     r#"db.createCollection("c", {validator: {m: {$lt: 3}}})"#,
@@ -102,8 +100,8 @@ proptest! {
         is_ordered in prop::bool::weighted(0.3),
         schedule in schedule(),
     ) {
-        let mut concurrent = Replica::new(OBSERVED_READS, model);
-        let mut serial = Replica::new(OBSERVED_READS - u64::from(!is_ordered), model);
+        let mut concurrent = Replica::new( model);
+        let mut serial = Replica::new( model);
         if is_ordered {
             concurrent.keep_insertion_order();
             serial.keep_insertion_order();
