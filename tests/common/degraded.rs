@@ -187,7 +187,7 @@ fn request(node: &Node, method: &str, path: &str) -> reqwest::RequestBuilder {
     }
 }
 
-/// Repeats a call until it succeeds: a new cluster rejects some until it has raised its feature level.
+/// Repeats a call until it succeeds: a new cluster rejects some until it has been formed.
 async fn call(node: &Node, method: &str, path: &str, body: Value) {
     let attempt = async || send(request(node, method, path).body(body.to_string())).await?.success();
     eventually(LIMIT, &format!("{method} {path} succeeds"), attempt).await;

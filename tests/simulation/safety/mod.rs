@@ -102,8 +102,6 @@ async fn check_indexes(world: &World, desk: &ClientContext, url: &str) {
 
 /// Exactly the overdue documents have expired.
 async fn check_expiry(world: &World, desk: &ClientContext, url: &str, expiry: &Expiry) {
-    // Below level 11, nothing expires while cluster time is ahead of the clocks.
-    let may_be_late = world.settings().feature_level < 11 && !world.max_clock_lead().is_zero();
-    let has_expired = async || expiry.check(desk, url).await.filter(|overdue| *overdue == 0 || may_be_late);
+    let has_expired = async || expiry.check(desk, url).await.filter(|overdue| *overdue == 0);
     world.until("overdue documents expire", BACKGROUND_LIMIT, has_expired).await;
 }

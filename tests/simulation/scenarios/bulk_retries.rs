@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jettra_server::feature;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::harness::{Answer, Cluster, LIMIT, Node, SECOND, eventually, send, simulate};
+use super::harness::{Answer, Cluster, Node, SECOND, send, simulate};
 use crate::network::LinkFault;
-use crate::runner;
-use crate::world::{ADMIN_PASSWORD, Settings, World};
+use crate::world::{ADMIN_PASSWORD, World};
 
 /// The inserts take two steps, of which the first has this many documents.
 const FULL_STEP: u64 = 104;
@@ -146,33 +144,6 @@ fn concurrent_attempts_of_a_bulk_insert_with_different_slices_insert_each_docume
             for response in join_all(attempts).await {
                 assert!(bulk.check(&cluster.nodes[0], &response).await > 2, "no step was sliced");
             }
-        }
-    });
-}
-
-#[test]
-fn a_bulk_insert_from_before_an_upgrade_is_completed_once_after_it() {
-    let settings = Settings { feature_level: feature::INSERT_SLICES - 1, ..Settings::new(0) };
-    runner::scenario(settings, async |world| {
-        let cluster = start(&world).await;
-        for bulk in [KEYED, NUMBERED] {
-            write_small(&cluster).await;
-            assert_eq!(bulk.interrupt(&cluster).await, FULL_STEP, "older members know only whole steps");
-        }
-
-        for node in &cluster.nodes {
-            node.machine.set_feature_level(feature::LEVEL);
-            node.restart().await;
-            cluster.settled().await;
-        }
-        let node = &cluster.nodes[2];
-        let level = json!({ "level": feature::LEVEL });
-        eventually(LIMIT, "the level rises", async || node.try_post("/api/cluster/upgrade", &level).await?.success())
-            .await;
-
-        for bulk in [KEYED, NUMBERED] {
-            write_small(&cluster).await;
-            assert!(bulk.check(node, &bulk.insert(node).await.unwrap()).await > 2, "no step was sliced");
         }
     });
 }

@@ -11,9 +11,6 @@ use serde_json::{Map, Value};
 use super::rng::Rng;
 use super::sizes;
 
-/// The lowest feature level at which a random run starts.
-const OLDEST_LEVEL: u64 = 10;
-
 pub const ADMIN_PASSWORD: &str = "simulated password";
 pub const CLUSTER_SECRET: &str = "the secret of a simulated cluster";
 pub const DATA_DIR: &str = "/simulated/data";
@@ -96,12 +93,11 @@ impl Settings {
         let heartbeat_ms = *rng.pick(&heartbeats_ms);
         let max_latency = *rng.pick(&[1, 3, heartbeat_ms / 10, heartbeat_ms * 3 / 10]);
         let max_sync_latency = *rng.pick(&[2, 10, 30, heartbeat_ms / 2]);
-        let older_level = rng.fork("level").range(OLDEST_LEVEL..=feature::LEVEL - 1);
 
         let mut settings = Settings {
             founders: nodes > 1 && rng.percent(50),
             standalone: nodes == 1 && rng.percent(30),
-            feature_level: if rng.percent(25) { older_level } else { feature::LEVEL },
+            feature_level: if rng.percent(25) { feature::LEVEL - 1 } else { feature::LEVEL },
             latency: rng.range(1..=max_latency)..=max_latency,
             sync_latency: 1..=max_sync_latency,
             limits: sizes::draw_shared(&rng.fork("limits")),

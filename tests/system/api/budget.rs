@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::common::{Answer, Node};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 
 fn schema_rule(col: &str, schema: Value) -> Value {
     json!({ col: [{ ".": { "type": "jsonschema", "schema": schema } }] })
@@ -65,12 +65,13 @@ async fn writes_beyond_the_work_limit_are_rejected_and_others_continue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_work_limit_applies_from_feature_level_8() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_an_index_from_before_the_work_limit_can_be_dropped() {
     let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 7).await;
+    let mut node = old_node(root.path(), 7).await;
     node.post("/api/index", costly_index("c")).await.ok();
     node.post("/api/doc?db=d&col=c", long_array()).await.ok();
-    node.post("/api/cluster/upgrade", "").await.ok();
+    upgrade(&mut node).await;
     assert_over_limit(&node.patch("/api/doc?db=d&col=c&id=long", r#"{"n":1}"#).await);
     node.delete("/api/index?db=d&col=c&name=n").await.ok();
     node.patch("/api/doc?db=d&col=c&id=long", r#"{"n":1}"#).await.ok();
@@ -131,16 +132,18 @@ async fn a_schema_that_would_check_nothing_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stored_schema_with_unknown_keywords_keeps_working() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_stored_schema_with_unknown_keywords_keeps_working() {
     let root = tempfile::tempdir().unwrap();
-    let mut node = node_at_level(root.path(), 1).await;
+    let mut node = old_node(root.path(), 1).await;
     node.post("/api/doc?db=d&col=drafts", schema_rule("c", json!({ "bsonType": "object", "required": ["a"] })))
         .await
         .ok();
     node.delete("/api/cols?database=d&collection=_rules").await.ok();
     node.post("/api/cols/rename", json!({ "database": "d", "oldName": "drafts", "newName": "_rules" })).await.ok();
-    node.post("/api/cluster/upgrade", "").await.ok();
+    upgrade(&mut node).await;
     node.restart().await;
+    node.wait_for_readiness(200).await;
     let file = node.post("/api/backup?db=d", "").await.ok()["file"].take();
     node.post("/api/restore", json!({ "file": file, "db": "copy" })).await.ok();
     for db in ["d", "copy"] {

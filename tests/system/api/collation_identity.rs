@@ -3,7 +3,6 @@
 use serde_json::json;
 
 use crate::common::{Cluster, Node};
-use crate::compatibility::levels::node_at_level;
 
 const LISTED: &str = "{locale: 'vi', strength: 2, normalization: true}";
 const WRITTEN: &str = "{locale: 'vi', strength: 2}";
@@ -51,12 +50,4 @@ async fn normalization_does_not_distinguish_collations() {
     check(&cluster.nodes[1], "bson", LISTED, WRITTEN).await;
     check(&cluster.nodes[2], "json", WRITTEN, LISTED).await;
     cluster.digests_agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn normalization_is_ignored_below_level_11_too() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 10).await;
-    check(&node, "bson", WRITTEN, LISTED).await;
-    check(&node, "json", LISTED, WRITTEN).await;
 }

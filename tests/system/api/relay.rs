@@ -2,8 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::common::{Cluster, Node, member_config};
-use crate::compatibility::levels::node_at_level;
+use crate::common::{Cluster, Node};
 use crate::requests::begin;
 
 /// Method, path and body. Every request also gets `db` and `tx`.
@@ -78,22 +77,4 @@ async fn assert_relayed_like_local(owner: &Node, other: &Node) {
 async fn operations_are_relayed_to_the_owner_of_the_transaction() {
     let cluster = Cluster::start(2).await;
     assert_relayed_like_local(&cluster.nodes[1], &cluster.nodes[0]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn http_requests_are_relayed_to_the_owner_below_feature_level_8() {
-    const SECRET: &str = "the secret of a cluster at level 7";
-    let root = tempfile::tempdir().unwrap();
-    let mut first = node_at_level(root.path(), 7).await;
-    first.configure("ClusterSecret", SECRET);
-    first.restart().await;
-    first.catch_up().await;
-    let mut second = Node::new(root.path(), "second", member_config("second", false));
-    second.configure("ClusterSecret", SECRET);
-    second.authorize(first.authorization().unwrap());
-    second.start().await;
-    first.post("/api/cluster/register", json!({ "url": second.peer_url() })).await.ok();
-    second.catch_up().await;
-    assert_eq!(second.get("/api/cluster").await.ok()["featureLevel"], 7);
-    assert_relayed_like_local(&first, &second).await;
 }

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::common::{Cluster, Node};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::node_at_last_level;
 
 const DRAFT_7: &str = "http://json-schema.org/draft-07/schema#";
 
@@ -74,7 +74,8 @@ async fn a_new_rule_is_enforced_as_written_or_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_rules_are_checked_before_the_level_is_raised() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_new_rules_are_checked_before_the_level_is_raised() {
     let root = tempfile::tempdir().unwrap();
-    assert_new_rules_are_checked(&node_at_level(root.path(), 13).await).await;
+    assert_new_rules_are_checked(&node_at_last_level(root.path()).await).await;
 }

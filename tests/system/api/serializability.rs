@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use crate::common::{Answer, LIMIT, Node, eventually};
-use crate::compatibility::levels::node_at_level;
 use crate::requests::begin;
 
 async fn end(node: &Node, how: &str, tx: &str) -> Answer {
@@ -65,14 +64,6 @@ async fn a_transaction_conflicts_with_the_first_array_in_an_index_that_it_read()
     for (col, hour) in [("below", 8), ("above", 13)] {
         let range = r#"filter={"h":{"$gte":9,"$lte":12}}"#;
         commit_after(&node, col, json!({ "field": "h" }), range, json!({ "h": hour })).await.1.ok();
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_first_array_in_an_index_conflicts_at_earlier_feature_levels_too() {
-    for level in [7, 9] {
-        let root = tempfile::tempdir().unwrap();
-        assert_no_write_skew(&node_at_level(root.path(), level).await).await;
     }
 }
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::common::{Answer, Cluster, Node};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 
 /// Sends `METHOD path body` as the first request of a session.
 async fn send(node: &Node, session: &str, request: &str) -> Answer {
@@ -74,16 +74,15 @@ async fn a_session_number_serves_only_retries_of_its_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_numbered_request_can_be_retried_across_the_raise_to_feature_level_11() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_numbered_request_without_a_stored_hash_can_be_retried() {
     let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 10).await;
+    let mut node = old_node(root.path(), 10).await;
     let insert = "POST /api/doc?db=d&col=c {}";
     let bulk = command("d", BULK);
     let first = [send(&node, "one", insert).await.ok(), send(&node, "bulk", &bulk).await.ok()];
-    // An older member replays the first outcome, so this one must too.
-    assert_eq!(send(&node, "one", r#"POST /api/doc?db=d&col=c {"n":1}"#).await.ok(), first[0]);
 
-    node.post("/api/cluster/upgrade", "").await.ok();
+    upgrade(&mut node).await;
     assert_eq!([send(&node, "one", insert).await.ok(), send(&node, "bulk", &bulk).await.ok()], first);
     assert_eq!(node.get("/api/count?db=d&col=c").await.ok()["count"], 2);
 }

@@ -4,7 +4,6 @@ use jettra_client::{ErrorCode, JettraClient};
 use serde_json::{Value, json};
 
 use crate::common::{Answer, Node};
-use crate::compatibility::levels::node_at_level;
 use crate::requests::{begin, client_of, run, run_ok};
 
 const DOCUMENTS: u64 = 600;
@@ -361,17 +360,6 @@ async fn a_token_that_cannot_continue_safely_changes_nothing() {
     fill(&node, "bson", "c").await;
     assert_final(step(&node, "bson", INCREMENT, &token).await, "conflict", "replaced");
     assert_eq!(count_where(&node, "bson", "c WHERE n = 0").await, DOCUMENTS);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn steps_need_the_level_that_stores_their_position() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 7).await;
-    fill(&node, "d", "c").await;
-    assert_error(&run(&node, "d&steps=start", INCREMENT).await, "conflict", "feature level 8");
-
-    node.post("/api/cluster/upgrade", json!({"featureLevel": 8})).await.ok();
-    assert_eq!(run_in_steps(&node, "d", INCREMENT).await["modified"], DOCUMENTS);
 }
 
 #[tokio::test(flavor = "multi_thread")]

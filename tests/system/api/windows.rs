@@ -1,7 +1,6 @@
 //! `$setWindowFields` with indexes, views and transactions, in both value models.
 
 use super::collections::{DATABASES, begin, insert, query, run_all, start};
-use crate::compatibility::levels::node_at_level;
 use crate::requests::run;
 
 const RUNNING_SUM: &str = "output: {n: {$sum: '$n', window: {documents: ['unbounded', 1]}}}";
@@ -55,15 +54,4 @@ async fn a_transaction_conflicts_with_a_change_to_the_argument_of_a_window() {
         run_all(&node, db, &["db.c.updateOne({n: 2}, {$inc: {g: 1}})"]).await;
         assert_eq!(node.post(&commit, "").await.status, 409);
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_view_with_a_window_waits_for_level_10() {
-    let stages = "[{$setWindowFields: {output: {n: {$count: {}}}}}]";
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 9).await;
-    insert(&node, "plain", 0..2).await;
-
-    assert_eq!(query(&node, "plain", &format!("db.c.aggregate({stages})")).await, [2, 2]);
-    assert_eq!(run(&node, "plain", &format!("db.createView('v', 'c', {stages})")).await.status, 409);
 }

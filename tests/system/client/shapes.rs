@@ -1,11 +1,11 @@
-//! Stored polygons through the typed client: feature levels, unique indexes, backups and transactions.
+//! Stored polygons through the typed client: unique indexes, backups and transactions.
 
 use jettra_client::{Collection, ErrorCode, IndexSpec, JettraClient, Restore};
 use serde_json::{Value, json};
 
 use crate::common::Node;
 use crate::compatibility::formats::PASSWORD;
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 
 fn zone(id: &str, west: f64, east: f64) -> Value {
     let ring = json!([[west, -1], [east, -1], [east, 1], [west, 1], [west, -1]]);
@@ -32,14 +32,23 @@ async fn ids(zones: &Collection<Value>, filter: &Value) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_existing_index_accepts_shapes_from_level_10_and_is_restored_with_them() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 9).await;
+async fn an_index_accepts_shapes_and_is_restored_with_them() {
+    let node = Node::standalone(json!({})).await;
     let (client, zones) = indexed_zones(&node).await;
-    let error = zones.save(&zone("fiji", 177.0, -178.0)).await.unwrap_err().to_string();
-    assert!(error.contains("a stored Polygon is not supported: geospatial indexes and queries work on points only"));
+    assert_shapes_are_indexed(&client, zones).await;
+}
 
-    node.post("/api/cluster/upgrade", json!({"featureLevel": 10})).await.ok();
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_an_index_of_points_accepts_shapes_after_the_upgrade() {
+    let root = tempfile::tempdir().unwrap();
+    let mut node = old_node(root.path(), 9).await;
+    let (client, zones) = indexed_zones(&node).await;
+    upgrade(&mut node).await;
+    assert_shapes_are_indexed(&client, zones).await;
+}
+
+async fn assert_shapes_are_indexed(client: &JettraClient, zones: Collection<Value>) {
     zones.save_many(&[zone("fiji", 177.0, -178.0), zone("east", -178.0, -170.0), zone("far", 0.0, 1.0)]).await.unwrap();
 
     // Equal bounds are not a duplicate.

@@ -1,9 +1,9 @@
-//! Releases and this version share the archive of a continuous backup.
+//! This version continues the archive of a release's continuous backup, and shares it with the last release.
 
 use serde_json::json;
 
-use super::released::{Release, V0_3, V0_4, V0_5, V0_6, V0_7};
-use crate::common::{LIMIT, Node, eventually, process};
+use super::released::{Release, V0_3, V0_7};
+use crate::common::{Node, process};
 use crate::storage::archive_forks::{copy_of, reported_timeline};
 use crate::storage::archive_recovery::{Site, insert};
 use crate::storage::continuous::{URL, archived};
@@ -19,8 +19,10 @@ async fn released_node(site: &Site, release: &'static Release) -> Node {
     node
 }
 
-/// Returns the report of a verification of the archive.
-async fn roll_back_and_upgrade(release: &'static Release) -> String {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_archive_continues_through_a_rollback_and_an_upgrade() {
+    let release = &V0_7;
     let site = Site::new().await;
     let mut node = released_node(&site, release).await;
     for program in [None, Some(release.server().await), None] {
@@ -38,42 +40,29 @@ async fn roll_back_and_upgrade(release: &'static Release) -> String {
     archived(&node, insert(&node, 2).await).await;
     assert_eq!(site.bucket.names(".zip").len(), 1);
     assert_eq!(site.restore(&[URL]).await, Ok(10));
-    site.run(&["backup", "verify", URL, "--replay"]).await.unwrap()
+    let report = site.run(&["backup", "verify", URL, "--replay"]).await.unwrap();
+    assert!(!report.contains("before feature level 10"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_archive_continues_through_a_rollback_and_an_upgrade() {
-    assert!(roll_back_and_upgrade(&V0_3).await.contains("before feature level 10"));
-}
+async fn soak_released_an_unchained_archive_continues_after_the_upgrade() {
+    let site = Site::new().await;
+    let mut node = released_node(&site, &V0_3).await;
+    node.run_program(None);
+    node.restart().await;
+    node.wait_for_readiness(200).await;
+    archived(&node, insert(&node, 2).await).await;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
-async fn soak_released_ae1c8a1e_archive_continues_through_a_rollback_and_an_upgrade() {
-    assert!(!roll_back_and_upgrade(&V0_4).await.contains("before feature level 10"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
-async fn soak_released_b257d43f_archive_continues_through_a_rollback_and_an_upgrade() {
-    assert!(!roll_back_and_upgrade(&V0_5).await.contains("before feature level 10"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
-async fn soak_released_c5d2bbce_archive_continues_through_a_rollback_and_an_upgrade() {
-    assert!(!roll_back_and_upgrade(&V0_6).await.contains("before feature level 10"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
-async fn soak_released_8e58ecf0_archive_continues_through_a_rollback_and_an_upgrade() {
-    assert!(!roll_back_and_upgrade(&V0_7).await.contains("before feature level 10"));
+    assert_eq!(site.bucket.names(".zip").len(), 1);
+    assert_eq!(site.restore(&[URL]).await, Ok(4));
+    let report = site.run(&["backup", "verify", URL, "--replay"]).await.unwrap();
+    assert!(report.contains("before feature level 10"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_fork_below_level_10_is_reported_and_the_upgrade_starts_a_timeline() {
+async fn soak_released_a_fork_of_an_unchained_archive_starts_a_timeline() {
     let site = Site::new().await;
     let mut original = released_node(&site, &V0_3).await;
     original.kill();
@@ -83,15 +72,8 @@ async fn soak_released_fork_below_level_10_is_reported_and_the_upgrade_starts_a_
     original.kill();
 
     copy.start().await;
-    eventually(LIMIT, "the doctor reports the fork", async || {
-        let findings = copy.try_get("/api/cluster/doctor").await?.body;
-        if findings.contains("has forked") { Ok(()) } else { Err(findings) }
-    })
-    .await;
-    let rev = insert(&copy, 20).await;
-    copy.post("/api/cluster/upgrade", "").await.ok();
     let timeline = reported_timeline(&copy).await;
-    archived(&copy, rev).await;
+    archived(&copy, insert(&copy, 20).await).await;
 
     assert_eq!(site.restore(&[URL, "--timeline", "initial"]).await, Ok(12));
     assert_eq!(site.restore(&[URL, "--timeline", &timeline]).await, Ok(22));

@@ -4,7 +4,6 @@
 use bson::doc;
 use serde_json::{Value, json};
 
-use super::levels::node_at_level;
 use crate::common::{Answer, Node};
 use crate::mongodb::wire::{Connection, integer};
 use crate::requests::run;
@@ -110,22 +109,5 @@ async fn an_id_of_another_type_is_not_shown_as_a_string() {
     for id in [json!(5), json!(true), json!([1])] {
         let response = node.post("/api/doc?db=d&col=c", json!({ "_id": id })).await;
         assert!(response.body.contains(&format!("_id is {id}, but")), "{}", response.body);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn replicated_updates_are_corrected_from_level_11() {
-    const UPSERT: &str = "db.c.updateOne({k: 1}, {$setOnInsert: {_id: 5}}, {upsert: true})";
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 10).await;
-    create(&node).await;
-    run(&node, "shop", "db.c.createIndex({k: 1})").await.ok();
-
-    for (level, power, id) in [(10, "1", r#"\"5\""#), (11, "NaN", "5")] {
-        node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
-
-        assert_eq!(update(&node, &json!({ "$pow": [-1, decimal("1E-400")] })).await.ok()["v"], decimal(power));
-        let error = run(&node, "shop", UPSERT).await.body;
-        assert!(error.contains(&format!("_id is {id}, but")), "level {level}: {error}");
     }
 }

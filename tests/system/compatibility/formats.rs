@@ -39,6 +39,15 @@ pub(super) fn node(root: &Path) -> Node {
     node
 }
 
+/// A cluster of one node with a password, which has upgraded the directory of the first level.
+pub async fn upgraded_node(root: &Path) -> Node {
+    let mut node = node(root);
+    unpack(&fixtures().join("data-0.1.0-level-1.ndjson"), &node);
+    node.start().await;
+    node.wait_for_readiness(200).await;
+    node
+}
+
 /// Returns the body and `ETag` of the response to each request.
 async fn answers(node: &Node, questions: &[&str]) -> Vec<Value> {
     let mut all = Vec::new();
@@ -67,25 +76,6 @@ pub(super) fn unpack(fixture: &Path, node: &Node) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_the_first_level_has_no_read_replicas_before_it_is_raised() {
-    let root = tempfile::tempdir().unwrap();
-    let mut first = node(root.path());
-    unpack(&fixtures().join("data-0.1.0-level-1.ndjson"), &first);
-    first.start().await;
-    let mut other = Node::new(root.path(), "node2", crate::common::member_config("node2", false));
-    other.start().await;
-    let level = async || first.get("/api/cluster").await.ok()["featureLevel"].clone();
-    assert_eq!(level().await, 1);
-    // Older versions cannot read a replica's registration, so it is rejected and leaves no trace.
-    let body = json!({ "url": other.url(), "voter": false });
-    let error = first.post("/api/cluster/register", &body).await.error("conflict");
-    assert!(error["message"].as_str().unwrap().contains("/api/cluster/upgrade"), "{error}");
-    assert_eq!(first.get("/api/cluster").await.ok()["nodes"].as_array().unwrap().len(), 1);
-    first.post("/api/cluster/upgrade", "{}").await.ok();
-    assert_eq!(first.post("/api/cluster/register", &body).await.ok()["node"]["role"], "REPLICA");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn every_kept_data_directory_opens_as_it_was_left() {
     for level in [1, 3] {
         let fixture = fixtures().join(format!("data-0.1.0-level-{level}.ndjson"));
@@ -93,6 +83,7 @@ async fn every_kept_data_directory_opens_as_it_was_left() {
         let mut node = node(root.path());
         let noted = unpack(&fixture, &node);
         node.start().await;
+        node.wait_for_readiness(200).await;
         for (now, then) in answers(&node, &RECORDED_REQUESTS[..noted.len()]).await.iter().zip(&noted) {
             if then["ask"] == "/api/cluster/settings" {
                 // Later versions may add settings.
@@ -112,17 +103,16 @@ async fn every_kept_data_directory_opens_as_it_was_left() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_standalone_node_of_the_first_level_can_be_raised() {
+async fn a_standalone_node_of_the_first_level_raises_itself() {
     let root = tempfile::tempdir().unwrap();
     let mut node = node(root.path());
     node.configure("distributed", false);
     unpack(&fixtures().join("data-0.1.0-level-1.ndjson"), &node);
     node.start().await;
-    let index = json!({ "database": "shop", "collection": "many", "field": "n", "unique": true });
-    let error = node.post("/api/index", &index).await.error("conflict");
-    assert!(error["message"].as_str().unwrap().contains("/api/cluster/upgrade"), "{error}");
+    node.wait_for_readiness(200).await;
+    assert_eq!(node.get("/api/cluster").await.ok()["featureLevel"], crate::common::supported_level());
 
-    assert_eq!(node.post("/api/cluster/upgrade", "").await.ok()["featureLevel"], crate::common::supported_level());
+    let index = json!({ "database": "shop", "collection": "many", "field": "n", "unique": true });
     assert_eq!(node.post("/api/index", &index).await.ok()["status"], "created");
     node.post("/api/users", json!({ "username": "rita", "password": PASSWORD })).await.ok();
     let rules = json!({ "many": [{ "n": { "type": "non_negative" } }] });

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::levels::node_at_level;
+use super::levels::{old_node, upgrade};
 use crate::common::Node;
 use crate::requests::run;
 
@@ -19,15 +19,16 @@ async fn copy(node: &Node, to: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_index_keeps_its_keys_and_uniqueness_until_it_is_rebuilt() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_an_index_keeps_its_keys_and_uniqueness_until_it_is_rebuilt() {
     let root = tempfile::tempdir().unwrap();
-    let mut node = node_at_level(root.path(), 9).await;
+    let mut node = old_node(root.path(), 9).await;
     run(&node, "d", CREATE).await.ok();
     // With a key for each element, both documents would have (2, null). A rebuilt index must still accept them.
     run(&node, "d", "db.c.insertMany([{_id: 'x', l: [{a: 1, b: 1}, {a: 2}]}, {_id: 'y', l: [{a: 2}]}])").await.ok();
     assert!(rejection(&node, "d").await.contains("both arrays"));
 
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    upgrade(&mut node).await;
     run(&node, "d", CREATE).await.ok();
     run(&node, "d", "db.c.aggregate([{$out: 'c'}])").await.ok();
     copy(&node, "old").await;

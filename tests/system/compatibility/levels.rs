@@ -1,16 +1,20 @@
-//! Clusters below the newest feature level, and rules that were stored before they were enforced.
+//! Data that was written below the newest feature level, and rules that were stored before they were enforced.
+//!
+//! Release 0.7.0 serves at every level up to its own, so it writes that data for the tests.
 
 use std::path::Path;
 
 use serde_json::{Value, json};
 
 use super::formats::{fixtures, node, unpack};
-use crate::common::{LIMIT, Node, eventually};
+use super::released::V0_7;
+use crate::common::{LIMIT, Node, eventually, supported_level};
 
-/// A running cluster of one node at feature level `level`. It has a database `shop`.
-pub async fn node_at_level(root: &Path, level: u64) -> Node {
+/// A cluster of one node that runs 0.7.0 at feature level `level`. It has a database `shop`.
+pub async fn old_node(root: &Path, level: u64) -> Node {
     let mut node = node(root);
     unpack(&fixtures().join("data-0.1.0-level-1.ndjson"), &node);
+    node.run_program(Some(V0_7.server().await));
     node.start().await;
     node.catch_up().await;
     if level > 1 {
@@ -19,74 +23,26 @@ pub async fn node_at_level(root: &Path, level: u64) -> Node {
     node
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn index_types_and_collection_options_are_refused_below_feature_level_9() {
-    const STATEMENTS: [&str; 16] = [
-        "db.c.createIndex({t: 'text'})",
-        "db.c.createIndex({g: '2dsphere'})",
-        "db.c.createIndex({p: '2d'})",
-        "db.c.createIndex({h: 'hashed'})",
-        "db.c.createIndex({'$**': 1})",
-        "db.c.createIndex({i: 1}, {hidden: true})",
-        "db.c.createIndex({s: 1}, {collation: {locale: 'sv'}})",
-        "db.c.hideIndex('plain')",
-        "db.createCollection('capped', {capped: true, size: 1000})",
-        "db.createCollection('validated', {validator: {n: 1}})",
-        "db.createCollection('collated', {collation: {locale: 'sv'}})",
-        "db.createCollection('images', {changeStreamPreAndPostImages: {enabled: true}})",
-        "db.createView('view', 'c', [])",
-        "db.runCommand({collMod: 'c', validator: {n: 1}})",
-        "db.c.aggregate([{$out: 'copy'}])",
-        "db.c.renameCollection('merged', true)",
-    ];
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 8).await;
-    let run =
-        async |db: &str, text: &str| node.post(&format!("/api/command?db={db}"), json!({ "command": text })).await;
-    for db in ["json", "bson"] {
-        node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
-        run(db, "db.c.insertOne({n: 1, s: 'A'})").await.ok();
-        run(db, "db.c.createIndex({n: 1}, {name: 'plain'})").await.ok();
-        // These need no new command.
-        run(db, "db.c.aggregate([{$merge: 'merged'}])").await.ok();
-        let deleted = run(db, "db.merged.deleteOne({s: 'a'}, {collation: {locale: 'en', strength: 1}})").await.ok();
-        assert_eq!(deleted["count"], 1);
-        let schema = async || [run(db, "db.getCollectionInfos()").await.ok(), run(db, "db.c.getIndexes()").await.ok()];
-        let before = schema().await;
-        for statement in STATEMENTS {
-            let error = run(db, statement).await.success().expect_err(statement);
-            assert!(error.contains("feature level 9"), "{statement}: {error}");
-        }
-        assert_eq!(schema().await, before);
-    }
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
-    for statement in STATEMENTS {
-        run("json", statement).await.ok();
-        run("bson", statement).await.ok();
-    }
+/// Restarts an [`old_node`] with this version, and returns the level at which it then serves.
+async fn replace_binary(node: &mut Node) -> Value {
+    node.stop_gracefully().await;
+    node.run_program(None);
+    node.start().await;
+    node.wait_for_readiness(200).await;
+    node.catch_up().await;
+    node.get("/api/cluster").await.ok()["featureLevel"].take()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn insertion_order_is_rejected_below_feature_level_10() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 9).await;
-    node.post("/api/cols/options?db=new&col=by_id", json!({ "insertionOrder": false })).await.ok();
+/// Restarts an [`old_node`] below level 13 with this version, which raises the level by itself.
+pub async fn upgrade(node: &mut Node) {
+    assert_eq!(replace_binary(node).await, supported_level());
+}
 
-    let requests = async || {
-        [
-            node.post("/api/cols/options?db=new&col=c", json!({ "insertionOrder": true })).await,
-            node.put("/api/dbs/options?db=new", json!({ "insertionOrder": true })).await,
-            node.put("/api/cluster/settings", json!({ "insertionOrder": 1 })).await,
-        ]
-    };
-    for response in requests().await {
-        assert!(response.body.contains("feature level 10"), "{}", response.body);
-    }
-
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
-    for response in requests().await {
-        response.ok();
-    }
+/// A node of this version that is still at the level of the last release.
+pub async fn node_at_last_level(root: &Path) -> Node {
+    let mut node = old_node(root, V0_7.level).await;
+    assert_eq!(replace_binary(&mut node).await, V0_7.level);
+    node
 }
 
 /// Stores rules, and a note among them, as a release did that enforced none.
@@ -126,13 +82,14 @@ async fn doctor_reports_twins(node: &Node, wanted: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rules_stored_before_they_were_enforced_get_their_indexes_in_an_upgrade_and_in_a_restore() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_unenforced_rules_get_their_indexes_in_an_upgrade_and_in_a_restore() {
     let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 1).await;
+    let mut node = old_node(root.path(), 1).await;
     store_unenforced_rules(&node).await;
     let file = node.post("/api/backup?db=old", "").await.ok()["file"].take();
 
-    node.post("/api/cluster/upgrade", "").await.ok();
+    upgrade(&mut node).await;
     assert_enforced(&node, "old").await;
 
     // A unique rule over duplicates cannot be enforced until they are corrected.

@@ -1,7 +1,6 @@
 //! Programs and data of earlier releases and of JettraDBVM.
 
 mod archive;
-mod changed_definitions;
 mod corrected_operators;
 mod credentials;
 mod embedding;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::levels::node_at_level;
+use super::levels::{node_at_last_level, old_node, upgrade};
 use crate::common::Node;
 use crate::requests::run;
 
@@ -46,10 +46,11 @@ async fn assert_level_survives(node: &Node, db: &str, col: &str, expected: u64) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_validator_keeps_its_meaning_until_it_is_set_again() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_validator_keeps_its_meaning_until_it_is_set_again() {
     const MODELS: [&str; 2] = ["json", "bson"];
     let root = tempfile::tempdir().unwrap();
-    let mut node = node_at_level(root.path(), 9).await;
+    let mut node = old_node(root.path(), 9).await;
 
     for db in MODELS {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
@@ -57,7 +58,7 @@ async fn a_validator_keeps_its_meaning_until_it_is_set_again() {
         assert_eq!(level(&node, db, "early").await, 9);
     }
 
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    upgrade(&mut node).await;
     for db in MODELS {
         run(&node, db, &format!("db.createCollection('late', {{{VALIDATOR}}})")).await.ok();
         assert_level_survives(&node, db, "early", 9).await;
@@ -75,33 +76,26 @@ async fn a_validator_keeps_its_meaning_until_it_is_set_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unicode_escapes_work_in_statements_at_once_and_in_validators_from_level_10() {
+async fn unicode_escapes_work_in_statements_and_validators() {
     const CREATE: &str = r"db.createCollection('checked', {validator: {name: /[\u00c0-\u017f]/}})";
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 9).await;
+    let node = Node::standalone(json!({})).await;
     node.post("/api/dbs", json!({ "name": "b", "model": "bson" })).await.ok();
 
     run(&node, "b", "db.c.insertOne({_id: 1, names: ['José', 'Ann']})").await.ok();
     run(&node, "b", r"db.c.updateOne({_id: 1}, {$pull: {names: /\u00e9/}})").await.ok();
     let found = run(&node, "b", r"db.c.find({names: /(?u)^\u{41}/})").await.ok();
     assert_eq!(found, json!([{ "_id": 1, "names": ["Ann"] }]));
-    run(&node, "b", CREATE).await.error("bad_request");
 
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
     run(&node, "b", CREATE).await.ok();
     run(&node, "b", "db.checked.insertOne({name: 'José'})").await.ok();
     run(&node, "b", "db.checked.insertOne({name: 'Ann'})").await.error("validation_failed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_validator_may_repeat_large_classes_from_level_10() {
+async fn a_validator_may_repeat_large_classes() {
     const CREATE: &str = r"db.createCollection('c', {validator: {first: /^\p{L}{2,30}$/, last: /^[\p{L} .-]{1,100}$/,
         $jsonSchema: {properties: {bio: {pattern: '^.{1,2000}$'}}}}})";
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 9).await;
-    run(&node, "shop", CREATE).await.error("bad_request");
-
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    let node = Node::standalone(json!({})).await;
     for db in ["json", "bson"] {
         node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
         run(&node, db, CREATE).await.ok();
@@ -112,4 +106,23 @@ async fn a_validator_may_repeat_large_classes_from_level_10() {
         node.post(&path, person("Zo€", 1)).await.error("validation_failed");
         node.post(&path, person("Zoë", 50_000)).await.error("validation_failed");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_validator_of_a_higher_level_is_restored_only_after_the_raise() {
+    let source = Node::standalone(json!({})).await;
+    run(&source, "d", &format!("db.createCollection('c', {{{VALIDATOR}}})")).await.ok();
+    let file = source.post("/api/backup?db=d", "").await.ok()["file"].take();
+    let backup = std::fs::read(source.dir().join("data/backups").join(file.as_str().unwrap())).unwrap();
+
+    let root = tempfile::tempdir().unwrap();
+    let node = node_at_last_level(root.path()).await;
+    let restore = async || node.send(node.request("POST", "/api/restore/upload?db=d").body(backup.clone())).await;
+    let rejected = restore().await;
+    assert!(rejected.error("conflict").to_string().contains("needs feature level"), "{}", rejected.body);
+
+    node.post("/api/cluster/upgrade", "").await.ok();
+    restore().await.ok();
+    assert_eq!(level(&node, "d", "c").await, 10);
 }

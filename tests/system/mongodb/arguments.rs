@@ -4,9 +4,8 @@ use bson::{Timestamp, doc};
 use serde_json::json;
 
 use super::wire::{code, in_transaction, session_id};
-use super::{connect, contents, insert, node_at_level_8, update};
+use super::{connect, contents, insert, update};
 use crate::common::Node;
-use crate::compatibility::levels::node_at_level;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_read_concerns_and_expiry_on_the_id_index_are_rejected() {
@@ -33,30 +32,26 @@ async fn unknown_read_concerns_and_expiry_on_the_id_index_are_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn updates_treat_a_dbref_as_data_at_every_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 8).await;
+async fn updates_treat_a_dbref_as_data() {
+    let node = Node::standalone(json!({})).await;
     node.post("/api/dbs", json!({ "name": "b", "model": "bson" })).await.ok();
     let link = |id: i32| format!(r#"{{"$ref":"c","$id":{id}}}"#);
-    for level in [8, 9] {
-        node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
-        node.post("/api/doc?db=b&col=c", json!({ "_id": 1 })).await.ok();
-        for (filter, update) in [
-            ("_id: 1", format!("$push: {{a: {}}}", link(1))),
-            ("_id: 1", format!("$addToSet: {{a: {}}}", link(2))),
-            ("_id: 1", format!("$addToSet: {{a: {}}}", link(2))),
-            ("a: {$elemMatch: {$id: 1}}", format!("$push: {{a: {}}}", link(3))),
-            ("_id: 1", format!("$pull: {{a: {}}}", link(1))),
-            ("_id: 1", "$set: {'a.0.$id': 4}".to_owned()),
-        ] {
-            let command = format!("db.c.updateOne({{{filter}}}, {{{update}}})");
-            node.post("/api/command?db=b", json!({ "command": command })).await.ok();
-        }
-        assert_eq!(
-            node.get("/api/doc?db=b&col=c&id=1").await.body,
-            format!(r#"{{"_id":1,"a":[{},{}]}}"#, link(4), link(3))
-        );
+    node.post("/api/doc?db=b&col=c", json!({ "_id": 1 })).await.ok();
+    for (filter, update) in [
+        ("_id: 1", format!("$push: {{a: {}}}", link(1))),
+        ("_id: 1", format!("$addToSet: {{a: {}}}", link(2))),
+        ("_id: 1", format!("$addToSet: {{a: {}}}", link(2))),
+        ("a: {$elemMatch: {$id: 1}}", format!("$push: {{a: {}}}", link(3))),
+        ("_id: 1", format!("$pull: {{a: {}}}", link(1))),
+        ("_id: 1", "$set: {'a.0.$id': 4}".to_owned()),
+    ] {
+        let command = format!("db.c.updateOne({{{filter}}}, {{{update}}})");
+        node.post("/api/command?db=b", json!({ "command": command })).await.ok();
     }
+    assert_eq!(
+        node.get("/api/doc?db=b&col=c&id=1").await.body,
+        format!(r#"{{"_id":1,"a":[{},{}]}}"#, link(4), link(3))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,20 +76,17 @@ async fn harmless_options_empty_timestamps_and_unknown_stages_are_handled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nested_dollar_names_and_element_tests_in_all_work_at_every_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
-    for level in [8, 9] {
-        node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
-        connection.run("link", insert(doc! { "_id": level, "e": [{ "x": 1 }, { "x": 2 }] })).await.ok();
-        connection.run("link", update(level, doc! { "$set": { "a.$b": 1 } })).await.ok();
-        connection.run("link", update(level, doc! { "$set": { "z.$oid": 1 } })).await.error(code::BAD_VALUE);
-        for (x, deleted) in [(3, 0), (2, 1)] {
-            let all = [doc! { "$elemMatch": { "x": 1 } }, doc! { "$elemMatch": { "x": x } }];
-            let statement = doc! { "q": { "_id": level, "a.$b": 1, "e": { "$all": all } }, "limit": 1 };
-            let reply = connection.run("link", doc! { "delete": "items", "deletes": [statement] }).await.ok();
-            assert_eq!(reply.get_i32("n").unwrap(), deleted);
-        }
+async fn updates_accept_nested_dollar_names_and_element_tests_in_all() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("link", insert(doc! { "_id": 1, "e": [{ "x": 1 }, { "x": 2 }] })).await.ok();
+    connection.run("link", update(1, doc! { "$set": { "a.$b": 1 } })).await.ok();
+    connection.run("link", update(1, doc! { "$set": { "z.$oid": 1 } })).await.error(code::BAD_VALUE);
+    for (x, deleted) in [(3, 0), (2, 1)] {
+        let all = [doc! { "$elemMatch": { "x": 1 } }, doc! { "$elemMatch": { "x": x } }];
+        let statement = doc! { "q": { "_id": 1, "a.$b": 1, "e": { "$all": all } }, "limit": 1 };
+        let reply = connection.run("link", doc! { "delete": "items", "deletes": [statement] }).await.ok();
+        assert_eq!(reply.get_i32("n").unwrap(), deleted);
     }
 }
 

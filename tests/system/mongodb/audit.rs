@@ -4,7 +4,7 @@ use bson::doc;
 use jettra_client::{AuditQuery, JettraClient};
 use serde_json::{Value, json};
 
-use super::{PASSWORD, add_user, connect, connect_as, insert, node_at_level_8, node_with_password};
+use super::{PASSWORD, add_user, connect, connect_as, insert, node_with_password};
 use crate::common::{Cluster, LIMIT, Node, eventually};
 
 async fn entries(node: &Node, conditions: &str) -> Vec<Value> {
@@ -186,18 +186,4 @@ async fn the_audit_log_is_filtered_and_paged_across_kinds() {
     for invalid in ["kind=x", "after=1", "limit=0", "limit=1001", "since=yesterday", "order=up"] {
         node.get(&format!("/api/audit?{invalid}")).await.error("bad_request");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn below_level_10_the_audit_log_stores_only_what_older_members_store() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
-    connection.run("audited", doc! { "create": "items" }).await.ok();
-
-    eventually(LIMIT, "the change has an entry, and the login a log line", async || {
-        let created = entries(&node, "target=audited/items").await;
-        if created.len() == 1 && node.log().contains("access event") { Ok(()) } else { Err(format!("{created:?}")) }
-    })
-    .await;
-    assert!(entries(&node, "").await.iter().all(|entry| entry["kind"] == "change" && entry["changes"].is_null()));
 }

@@ -4,7 +4,7 @@ use bson::{Document, doc};
 use serde_json::json;
 
 use super::wire::{Connection, code, in_transaction, session_id};
-use super::{add_user, connect, connect_as, contents, insert, node_at_level_8, node_with_password, update};
+use super::{add_user, connect, connect_as, contents, insert, node_with_password, update};
 use crate::common::Node;
 
 const NAMESPACE_EXISTS: i64 = 48;
@@ -104,19 +104,4 @@ async fn a_prepared_index_rejects_new_duplicates_and_becomes_unique_without_the_
     connection.run("shop", set("unique", false)).await.ok();
     assert_eq!(indexes(&mut connection, "shop", "items").await, listed("unique"));
     connection.run("shop", insert(doc! { "n": 2 })).await.error(code::DUPLICATE_KEY);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn copies_and_prepared_indexes_wait_for_their_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
-    fill(&mut connection, "link").await;
-
-    for level in [9, 10] {
-        node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
-        let clone = doc! { "cloneCollectionAsCapped": "items", "toCollection": "copy", "size": 99 };
-        for command in [clone, set("prepareUnique", false)] {
-            assert_eq!(connection.run("link", command).await.is_ok(), level == 10);
-        }
-    }
 }

@@ -4,7 +4,7 @@ use bson::doc;
 use serde_json::json;
 
 use super::wire::code;
-use super::{add_user, connect, connect_as, contents, node_at_level_8, node_with_password};
+use super::{add_user, connect, connect_as, contents, node_with_password};
 use crate::common::Node;
 
 const NAMES: [&str; 5] = ["_private", "_scheduled_0a1b2c3d", "a+b&c=%2F#?", "<b>'\n", "e\u{301}😀"];
@@ -36,18 +36,6 @@ async fn a_bson_database_has_any_name_of_mongodb() {
     assert_eq!(listed.get_array("databases").unwrap().len(), NAMES.len() + 1);
     for name in NAMES {
         assert_eq!(contents(&mut driver, name, "c").await, [doc! { "_id": 1 }]);
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn database_names_wait_for_their_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut driver) = node_at_level_8(root.path()).await;
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
-    for name in NAMES {
-        for command in [doc! { "create": "c" }, doc! { "drop": "c" }, doc! { "dropDatabase": 1 }] {
-            assert!(driver.run(name, command).await.error(115).contains("feature level 10"));
-        }
     }
 }
 

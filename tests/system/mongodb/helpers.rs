@@ -33,9 +33,9 @@ pub async fn node_with_password() -> Node {
     node
 }
 
-/// A node at the feature level of release 0.2.0, and an administrator's connection to it.
-pub async fn node_at_level_8(root: &std::path::Path) -> (Node, Connection) {
-    let mut node = crate::compatibility::levels::node_at_level(root, 8).await;
+/// A node of the last release at feature level 8, and an administrator's connection to it.
+pub async fn old_node_with_driver(root: &std::path::Path) -> (Node, Connection) {
+    let mut node = crate::compatibility::levels::old_node(root, 8).await;
     node.configure("MongoPort", crate::common::free_ports(1));
     node.restart().await;
     node.catch_up().await;

@@ -8,7 +8,6 @@ use super::single_updates::{contend, create_databases, write};
 use super::wire::{Connection, integer};
 use crate::common::Node;
 use crate::common::contention::{leases, run};
-use crate::compatibility::levels::node_at_level;
 
 const NOW: i32 = 10_000;
 const LOCK_DEADLINE: i32 = 5_000;
@@ -134,15 +133,12 @@ async fn claims_do_not_queue_when_jobs_appear_in_a_queue_that_looked_empty() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_claim_takes_the_same_job_below_feature_level_11() {
-    for level in [10, 11] {
-        let root = tempfile::tempdir().unwrap();
-        let node = node_at_level(root.path(), level).await;
-        let jobs = Vec::from_iter((100..1_200).map(|n| format!("{{_id: 'job{n}', at: {}, other: {}}}", n / 4, -n)));
-        run(&node, None, "db.jobs.createIndex({at: 1, other: 1})").await.ok();
-        run(&node, None, &format!("db.jobs.insertMany([{}])", jobs.join(","))).await.ok();
+async fn a_claim_takes_the_lowest_id_among_equal_sort_keys() {
+    let node = Node::standalone(serde_json::json!({})).await;
+    let jobs = Vec::from_iter((100..1_200).map(|n| format!("{{_id: 'job{n}', at: {}, other: {}}}", n / 4, -n)));
+    run(&node, None, "db.jobs.createIndex({at: 1, other: 1})").await.ok();
+    run(&node, None, &format!("db.jobs.insertMany([{}])", jobs.join(","))).await.ok();
 
-        let claimed = run(&node, None, "db.jobs.findOneAndDelete({at: {$gt: 30}}, {sort: {at: 1}})").await.ok();
-        assert!(claimed.to_string().contains("job124"), "level {level}: {claimed}");
-    }
+    let claimed = run(&node, None, "db.jobs.findOneAndDelete({at: {$gt: 30}}, {sort: {at: 1}})").await.ok();
+    assert!(claimed.to_string().contains("job124"), "{claimed}");
 }

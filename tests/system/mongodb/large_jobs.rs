@@ -5,8 +5,9 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::wire::{Connection, integer, retryable, session_id};
-use super::{connect, contents, node_at_level_8};
+use super::{connect, connect_as, contents, old_node_with_driver};
 use crate::common::Node;
+use crate::compatibility::levels::upgrade;
 
 const DATABASES: [&str; 2] = ["plain", "typed"];
 
@@ -168,15 +169,17 @@ async fn rejected_documents_of_an_unordered_insert_share_log_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unordered_insert_has_the_same_errors_after_an_upgrade_and_its_retry_repeats_nothing() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_an_unordered_insert_has_the_same_errors_after_the_upgrade_and_is_not_repeated() {
     let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
+    let (mut node, mut connection) = old_node_with_driver(root.path()).await;
     let insert = doc! { "insert": "c", "documents": mixed_documents(5), "ordered": false };
     let retried = retryable(insert.clone(), &session_id(), 1);
     create_unique_index(&mut connection, "typed", "c", "k").await;
     let old = connection.run("typed", retried.clone()).await.body;
 
-    node.post("/api/cluster/upgrade", "").await.ok();
+    upgrade(&mut node).await;
+    let mut connection = connect_as(&node, "driver").await;
     let retry = connection.run("typed", retried).await.body;
     connection.run("typed", doc! { "delete": "c", "deletes": [{ "q": {}, "limit": 0 }] }).await.ok();
     let new = connection.run("typed", insert).await.body;

@@ -4,8 +4,9 @@ use bson::{Document, doc};
 use serde_json::json;
 
 use super::wire::{Connection, code, in_transaction, retryable, session_id};
-use super::{connect, contents, node_at_level_8};
+use super::{connect, connect_as, contents, old_node_with_driver};
 use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::compatibility::levels::upgrade;
 
 fn upsert(id: i32) -> Document {
     doc! { "q": { "_id": id }, "u": { "$inc": { "n": 1 } }, "upsert": true }
@@ -55,14 +56,15 @@ async fn no_step_of_a_late_copy_is_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_step_of_a_late_copy_is_applied_at_level_8() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_write_in_steps_is_not_repeated_after_the_upgrade() {
     let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
-    assert_late_copies_are_rejected(&mut connection, "typed").await;
+    let (mut node, mut connection) = old_node_with_driver(root.path()).await;
 
     let write = retryable(doc! { "update": "jobs", "updates": [upsert(1), upsert(1)] }, &session_id(), 1);
     connection.run("typed", write.clone()).await.ok();
-    node.post("/api/cluster/upgrade", "").await.ok();
+    upgrade(&mut node).await;
+    let mut connection = connect_as(&node, "driver").await;
     connection.run("typed", write).await.ok();
     assert_eq!(contents(&mut connection, "typed", "jobs").await, [doc! { "_id": 1, "n": 2 }]);
 }

@@ -1,23 +1,17 @@
 //! Values of `_id` whose keys exceed 512 bytes.
 
 use bson::doc;
-use serde_json::json;
 
 use super::wire::{code, in_transaction, session_id};
-use super::{contents, insert, node_at_level_8, update};
+use super::{connect, contents, insert, update};
+use crate::common::Node;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_id_works_from_feature_level_9() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
+async fn a_long_id_works_in_writes_indexes_and_queries() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
     let [a, b, c] = ["a", "b", "c"].map(|last| "x".repeat(2_047) + last);
     let upsert = doc! { "update": "items", "updates": [{ "q": { "_id": &b }, "u": { "$set": { "t": "fox" } }, "upsert": true }] };
-    for command in [insert(doc! { "_id": &a }), upsert.clone()] {
-        assert!(connection.run("links", command).await.error(code::BAD_VALUE).contains("511 bytes"));
-    }
-    assert!(node.post("/api/doc?db=links&col=items", json!({ "_id": a })).await.body.contains("feature level 9"));
-
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
     let indexes = [doc! { "key": { "t": 1 }, "name": "plain" }, doc! { "key": { "t": "text" }, "name": "text" }];
     let session = session_id();
     for command in [

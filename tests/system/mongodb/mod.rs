@@ -88,6 +88,5 @@ mod validation;
 mod vector_cache;
 mod vector_filters;
 mod vector_search;
-mod view_levels;
 
 use self::helpers::*;

@@ -4,7 +4,7 @@ use bson::doc;
 use serde_json::json;
 
 use super::wire::{code, in_transaction, session_id};
-use super::{add_user, connect_as, contents, node_at_level_8, node_with_password, watch};
+use super::{add_user, connect_as, contents, node_with_password, watch};
 
 const NAMES: [&str; 5] = ["_User", "_Join:users:_Role", "a/../b?c=%", " <b>\"'\n", "😀."];
 const INVALID_NAMESPACE: i64 = 73;
@@ -43,15 +43,4 @@ async fn such_a_collection_is_an_ordinary_one() {
         let export = node.get(&format!("/api/export?db=shop&col={encoded}&format=json")).await.ok();
         assert_eq!(export, json!([{ "_id": "a" }]));
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_names_wait_for_their_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
-    for name in NAMES {
-        assert!(connection.run("apps", doc! { "create": name }).await.error(115).contains("feature level 9"));
-    }
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
-    connection.run("apps", doc! { "create": "_User" }).await.ok();
 }

@@ -2,10 +2,9 @@
 
 use bson::oid::ObjectId;
 use bson::{Bson, DateTime, Decimal128, Document, Timestamp, bson, doc};
-use serde_json::json;
 
 use super::wire::{Connection, code};
-use super::{connect, contents, insert, node_at_level_8, update};
+use super::{connect, contents, insert, update};
 use crate::common::{Cluster, Node};
 
 fn decimal(text: &str) -> Decimal128 {
@@ -110,15 +109,12 @@ async fn the_cluster_time_follows_the_writes_of_other_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_position_from_a_parallel_array_waits_for_its_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
+async fn a_position_may_come_from_a_parallel_array() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
     connection.run("link", insert(doc! { "_id": 1, "k": ["a", "b"], "n": [0, 0] })).await.ok();
     let change =
         doc! { "update": "items", "updates": [{ "q": { "_id": 1, "k": "b" }, "u": { "$inc": { "n.$": 1 } } }] };
-    connection.run("link", change.clone()).await.error(code::BAD_VALUE);
-
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
     connection.run("link", change).await.ok();
     assert_eq!(contents(&mut connection, "link", "items").await[0].get("n"), Some(&bson!([0, 1])));
 }
@@ -147,21 +143,18 @@ async fn replicas_agree_on_writes_that_sample_or_read_the_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_decimal_nan_keeps_its_bits_except_in_updates_of_earlier_levels() {
-    let root = tempfile::tempdir().unwrap();
-    let (node, mut connection) = node_at_level_8(root.path()).await;
+async fn a_decimal_nan_keeps_its_bits() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
     let nans = ["NaN", "-NaN", "sNaN", "-sNaN"].map(decimal).to_vec();
     connection.run("link", insert(doc! { "_id": 1, "inserted": &nans })).await.ok();
-    connection.run("link", update(1, doc! { "$set": { "early": decimal("-NaN") } })).await.ok();
-
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
-    connection.run("link", update(1, doc! { "$set": { "late": &nans } })).await.ok();
+    connection.run("link", update(1, doc! { "$set": { "updated": &nans } })).await.ok();
     connection
-        .run("link", update(1, vec![doc! { "$set": { "distinct": { "$size": { "$setUnion": "$late" } } } }]))
+        .run("link", update(1, vec![doc! { "$set": { "distinct": { "$size": { "$setUnion": "$updated" } } } }]))
         .await
         .ok();
 
-    let expected = doc! { "_id": 1, "inserted": &nans, "early": decimal("NaN"), "late": &nans, "distinct": 1 };
+    let expected = doc! { "_id": 1, "inserted": &nans,  "updated": &nans, "distinct": 1 };
     assert_eq!(contents(&mut connection, "link", "items").await, [expected]);
 }
 

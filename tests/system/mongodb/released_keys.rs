@@ -4,7 +4,7 @@ use bson::{Document, doc};
 use serde_json::json;
 
 use super::wire::{Connection, code, in_transaction, session_id};
-use super::{connect, insert, node_at_level_8, update};
+use super::{connect, insert, update};
 use crate::common::Cluster;
 
 fn unique(field: &str) -> Document {
@@ -75,11 +75,4 @@ async fn a_statement_that_would_now_meet_a_duplicate_is_a_conflict() {
     }
     assert!(wrong.is_empty(), "{wrong:?}");
     cluster.digests_agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_released_key_is_validated_at_older_feature_levels_too() {
-    let root = tempfile::tempdir().unwrap();
-    let (_node, mut connection) = node_at_level_8(root.path()).await;
-    assert!(conflicts(&mut connection, "typed", &[take("lock", 7), delete("lock")], &take("other", 7)).await);
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::wire::{Connection, code, in_transaction, session_id};
 use super::{PASSWORD, add_user, connect, connect_as, insert, node_with_password, watch};
 use crate::common::{Answer, Cluster, LIMIT, Node, SECOND, eventually, free_ports};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 use crate::requests::{basic, until};
 
 const NEW: &str = "the second password";
@@ -220,17 +220,17 @@ async fn contradictory_options_change_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn retaining_needs_level_13_and_keeps_the_verifier_of_an_earlier_level() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_retaining_keeps_the_verifier_of_an_earlier_level() {
     let root = tempfile::tempdir().unwrap();
-    let mut node = node_at_level(root.path(), 12).await;
+    let mut node = old_node(root.path(), 12).await;
     node.configure("MongoPort", free_ports(1));
     node.restart().await;
     until(&node, "/api/cluster/settings", "verifiers are on", |settings| settings["scramVerifiers"] == 1).await;
     add_user(&node, "eva", "reader", "*").await;
 
     let change = json!({ "password": NEW, "retain_old_password": true });
-    node.put(EVA, &change).await.error("conflict");
-    node.post("/api/cluster/upgrade", "{}").await.ok();
+    upgrade(&mut node).await;
     node.put(EVA, &change).await.ok();
     for password in [PASSWORD, NEW] {
         logged_in(&node, password).await;

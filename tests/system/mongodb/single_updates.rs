@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use super::wire::{Connection, integer};
-use super::{connect, contents, node_at_level_8};
+use super::{connect, contents};
 use crate::common::Node;
 
 const CLIENTS: i32 = 32;
@@ -311,15 +311,14 @@ fn varied_commands() -> Vec<Document> {
     commands
 }
 
-/// At feature level 8, the node that receives these statements evaluates them.
+/// A regular expression in the filter makes the node that receives a statement evaluate it, instead of `apply`.
 #[tokio::test(flavor = "multi_thread")]
-async fn replies_and_documents_equal_those_of_an_earlier_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let (old_node, mut old) = node_at_level_8(root.path()).await;
-    let new_node = Node::with_mongo_port().await;
-    let mut new = connect(&new_node).await;
-    create_databases(&old_node).await;
-    create_databases(&new_node).await;
+async fn apply_and_the_proposing_node_give_the_same_replies_and_documents() {
+    let (reference_node, node) = tokio::join!(Node::with_mongo_port(), Node::with_mongo_port());
+    let mut reference = connect(&reference_node).await;
+    let mut connection = connect(&node).await;
+    create_databases(&reference_node).await;
+    create_databases(&node).await;
 
     let document = |n: i32| {
         let name = ["ann", "Bob", "Ann", "bob", "Zoe"][n as usize % 5];
@@ -333,16 +332,21 @@ async fn replies_and_documents_equal_those_of_an_earlier_feature_level() {
 
     for db in DATABASES {
         for command in setup.iter().cloned().chain(varied_commands()) {
-            let expected = old.run(db, command.clone()).await;
-            let found = new.run(db, command.clone()).await;
+            let mut with_pattern = command.clone();
+            if let Ok(filter) = with_pattern.get_document_mut("query") {
+                filter.insert("absent", doc! { "$not": { "$regex": "x" } });
+            }
+
+            let expected = reference.run(db, with_pattern).await;
+            let found = connection.run(db, command.clone()).await;
             for field in ["ok", "value", "lastErrorObject", "code", "errmsg"] {
                 let [found, expected] = [&found, &expected].map(|reply| reply.body.get(field).map(ToString::to_string));
                 assert_eq!(found, expected, "{db} {command}");
             }
         }
 
-        let remaining = contents(&mut new, db, "items").await;
+        let remaining = contents(&mut connection, db, "items").await;
         assert!((40..60).contains(&remaining.len()));
-        assert_eq!(remaining, contents(&mut old, db, "items").await);
+        assert_eq!(remaining, contents(&mut reference, db, "items").await);
     }
 }

@@ -7,7 +7,6 @@ use serde_json::json;
 use super::wire::{Connection, code, in_transaction, retryable, session_id};
 use super::{connect, contents, insert, update, watch};
 use crate::common::{Cluster, LIMIT, Node, eventually, free_ports, member_config, run_to_end};
-use crate::compatibility::levels::node_at_level;
 
 const SMALL_LIMIT: usize = 256 << 10;
 
@@ -172,14 +171,11 @@ async fn no_write_stores_a_field_name_with_a_zero_byte_in_a_bson_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn longer_text_is_stored_only_from_feature_level_9() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 8).await;
+async fn only_a_bson_database_stores_text_beyond_the_limit_if_its_bson_fits() {
+    let node = Node::standalone(json!({})).await;
     node.put("/api/cluster/settings", json!({ "maxDocumentBytes": 1_024 })).await.ok();
     node.post("/api/dbs", json!({ "name": "b", "model": "bson" })).await.ok();
     let quotes = json!({ "text": "\"".repeat(900) });
-    node.post("/api/doc?db=b&col=c", &quotes).await.error("too_large");
-    node.post("/api/cluster/upgrade", "").await.ok();
     node.post("/api/doc?db=b&col=c", &quotes).await.ok();
     node.post("/api/doc?db=shop&col=c", &quotes).await.error("too_large");
 }

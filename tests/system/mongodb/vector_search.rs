@@ -140,14 +140,3 @@ async fn every_node_finds_an_acknowledged_write_also_after_a_leader_kill() {
     write_and_search(&Vec::from_iter(&cluster.nodes), 12..15).await;
     cluster.digests_agree().await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_vector_index_waits_for_its_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let node = crate::compatibility::levels::node_at_level(root.path(), 9).await;
-    let index =
-        json!({ "db": "db", "col": "c", "keys": [["v", "vector"]], "numDimensions": 2, "similarity": "cosine" });
-
-    let error = node.post("/api/index", index).await.success().unwrap_err();
-    assert!(error.contains("level 10"), "{error}");
-}

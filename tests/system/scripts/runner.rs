@@ -70,7 +70,7 @@ impl Runner {
         for model in ["json", "bson"] {
             for entry_point in ENTRY_POINTS {
                 let request = json!({ "name": database(model, entry_point), "model": model });
-                // A new node needs a moment to reach the feature level of `bson` databases.
+                // A new node needs a moment to form its cluster.
                 eventually(LIMIT, "a database is created", async || node.post("/api/dbs", &request).await.success())
                     .await;
             }

@@ -89,7 +89,7 @@ async fn a_listing_that_ends_before_the_named_segments_causes_no_advice_to_disca
     archived(&node, insert(&node, 1).await).await;
     node.kill();
 
-    // As below feature level 13, the head names no segments.
+    // A head that a release before 0.7.0 wrote names no segments.
     let (path, head) = site.bucket.files().into_iter().find(|(path, _)| path.ends_with("head.json")).unwrap();
     let mut head: serde_json::Value = serde_json::from_slice(&head).unwrap();
     head.as_object_mut().unwrap().remove("recent").unwrap();

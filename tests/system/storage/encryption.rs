@@ -167,13 +167,3 @@ async fn any_node_restores_with_a_private_key_and_none_stores_it() {
     encrypt_for(node, "").await;
     assert!(node.get("/api/backup/schedule").await.ok()["warnings"].to_string().contains("encryption"));
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn encryption_waits_for_its_feature_level() {
-    let root = tempfile::tempdir().unwrap();
-    let node = crate::compatibility::levels::node_at_level(root.path(), 9).await;
-    let settings = json!({ "backupContinuous": 1, "backupRecipients": Key::new(root.path(), "key").public });
-    assert!(
-        node.put("/api/cluster/settings", settings).await.error("conflict").to_string().contains("feature level 10")
-    );
-}

@@ -6,7 +6,6 @@ use super::archive_recovery::Site;
 use super::continuous::{URL, archived};
 use super::undo::{documents, revision};
 use crate::common::{Cluster, LIMIT, Node};
-use crate::compatibility::levels::node_at_level;
 use crate::requests::{client_of, run_ok};
 
 const ID: &str = "persona";
@@ -139,17 +138,12 @@ async fn a_reused_key_erases_nothing_and_a_retry_returns_no_erased_rows() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_request_erases_nothing() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 12).await;
+    let node = Node::standalone(json!({})).await;
     node.post("/api/dbs", json!({"name": "people", "model": "bson"})).await.ok();
     run_ok(&node, "people", "db.c.insertOne({_id: 'a'})").await;
     run_ok(&node, "people", "db.createView('v', 'c', [])").await;
     let erase =
         async |names: &str, ids: Value| node.post(&format!("/api/history/erase?{names}"), json!({"ids": ids})).await;
-    assert_eq!(erase("db=people&col=c", json!(["a"])).await.error("conflict")["featureLevel"], 13);
-    assert_eq!(node.post("/api/history/purge?db=people&clean=true", "").await.error("conflict")["featureLevel"], 13);
-
-    node.post("/api/cluster/upgrade", json!({"featureLevel": 13})).await.ok();
     for ids in [
         json!([]),
         json!("a"),

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::undo::{documents, revision};
 use crate::common::{LIMIT, Node, eventually};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 use crate::requests::run_ok;
 
 async fn define(node: &Node, model: &str) {
@@ -76,13 +76,14 @@ async fn a_point_before_the_window_is_restored_with_its_own_definitions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_without_the_earlier_definitions_warns_and_applies_no_later_ttl() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_restore_without_the_earlier_definitions_warns_and_applies_no_later_ttl() {
     let dir = tempfile::tempdir().unwrap();
-    let node = node_at_level(dir.path(), 9).await;
+    let mut node = old_node(dir.path(), 9).await;
     define(&node, "bson").await;
     let at = revision(&node).await;
     let of_level_9 = redefine(&node, "bson").await;
-    node.post("/api/cluster/upgrade", "{}").await.ok();
+    upgrade(&mut node).await;
     let later = node.post("/api/backup", "").await.ok()["file"].take();
 
     for file in [of_level_9.as_str(), later.as_str().unwrap()] {

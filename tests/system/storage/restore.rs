@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::{Value, json};
 
 use crate::common::{Answer, LIMIT, Node, eventually};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 use crate::requests::count;
 
 /// Enough documents that a restore is still loading them when another request arrives.
@@ -96,20 +96,6 @@ async fn a_restore_fails_and_leaves_the_live_database_if_its_staging_database_is
     }
     assert_eq!(node.post("/api/restore", json!({ "file": file, "db": "live" })).await.ok()["documents"], BULK + 2);
     assert_eq!(count(&node, "live", "later").await, 0);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restore_is_protected_below_feature_level_8() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 7).await;
-    let file = backed_up(&node).await;
-    assert_detected(&node, &file, DROP).await;
-    // `apply` cannot verify the restore here, so other changes are rejected.
-    for change in MODIFICATIONS {
-        let error = send(&node, change, "restoring.1.0123456789abcdef").await.error("conflict");
-        assert!(error["message"].as_str().unwrap().contains("staging area"), "{change:?}: {error}");
-    }
-    assert_eq!(node.post("/api/restore", json!({ "file": file, "db": "live" })).await.ok()["documents"], BULK + 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -244,13 +230,14 @@ async fn a_restore_to_a_point_before_a_drop_beyond_the_window_fails_and_names_wh
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_to_a_point_before_drops_were_recorded_warns() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_restore_to_a_point_before_drops_were_recorded_warns() {
     let dir = tempfile::tempdir().unwrap();
-    let node = node_at_level(dir.path(), 8).await;
+    let mut node = old_node(dir.path(), 8).await;
     node.post("/api/doc?db=live&col=orders", "{}").await.ok();
     let rev = node.post("/api/doc?db=live&col=users", "{}").await.ok()["rev"].take();
     node.delete("/api/cols?database=live&collection=orders").await.ok();
-    node.post("/api/cluster/upgrade", json!({ "featureLevel": 9 })).await.ok();
+    upgrade(&mut node).await;
     let file = node.post("/api/backup", "").await.ok()["file"].take();
     let restored = node.post("/api/restore", json!({ "file": file, "db": "live", "at": rev })).await.ok();
     assert!(restored["warning"].as_str().unwrap().contains("dropped"), "{restored}");

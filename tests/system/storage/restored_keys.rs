@@ -9,7 +9,7 @@ use super::archive_recovery::{Site, insert};
 use super::continuous::{URL, archived};
 use super::encryption::Key;
 use crate::common::Node;
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::levels::{old_node, upgrade};
 use crate::requests::until;
 
 const SETTINGS: &str = "/api/cluster/settings";
@@ -30,6 +30,7 @@ async fn restore(site: &Site, name: &str, arguments: &[&str]) -> (Node, Value) {
     std::fs::remove_dir_all(&data).ok();
     let output = site.run(&[&["restore", "--data-dir", data.to_str().unwrap()], arguments].concat()).await.unwrap();
     node.start().await;
+    node.wait_for_readiness(200).await;
     node.catch_up().await;
 
     let settings = node.get(SETTINGS).await.ok();
@@ -112,17 +113,19 @@ async fn a_restore_to_before_a_rotation_has_the_newest_keys_or_no_schedule() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_to_a_level_without_encryption_has_no_schedule() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_a_restore_to_a_level_without_encryption_has_the_newest_keys() {
     let root = tempfile::tempdir().unwrap();
-    let mut original = node_at_level(root.path(), 9).await;
+    let mut original = old_node(root.path(), 9).await;
     original.put(SCHEDULE, json!({ "every": "1h", "continuous": true })).await.ok();
     let first =
         original.dir().join("data/backups").join(archived(&original, 1).await["last"]["file"].as_str().unwrap());
-    original.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
-    rotate(&original, json!({ "backupRecipients": Key::new(root.path(), "key").public })).await;
+    upgrade(&mut original).await;
+    let key = Key::new(root.path(), "key");
+    rotate(&original, json!({ "backupRecipients": key.public })).await;
     original.kill();
 
     let site = Site::new().await;
     let (_node, settings) = restore(&site, "restored", &[first.to_str().unwrap()]).await;
-    assert!(settings["backupEveryMs"].is_null(), "{settings}");
+    assert!(settings["backupRecipients"] == key.public && !settings["backupEveryMs"].is_null(), "{settings}");
 }

@@ -4,7 +4,6 @@ use serde_json::json;
 
 use super::archive_recovery::Site;
 use super::encryption::Key;
-use crate::compatibility::levels::node_at_level;
 use crate::requests::until;
 
 const SETTINGS: &str = "/api/cluster/settings";
@@ -45,11 +44,4 @@ async fn a_rotation_that_omits_the_users_key_is_reported_until_it_is_completed()
     let output = site.run(&["backup", "verify", &folder, "--identity", &new.file]).await.unwrap();
     assert!(output.contains("checked: that a given key decrypts the users"), "{output}");
     site.restore(&[&folder, "--identity", &new.file, "--users-key", &new.file]).await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_classic_users_key_waits_until_every_member_can_use_it() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 9).await;
-    node.put(SETTINGS, json!({ "backupUsers": Key::new(root.path(), "key").public })).await.error("conflict");
 }

@@ -25,6 +25,7 @@ mod large_documents;
 mod model;
 mod modify;
 mod modify_extended;
+mod old_definitions;
 mod options;
 mod placement;
 mod positions;

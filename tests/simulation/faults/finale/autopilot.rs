@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jettra_server::feature::REBALANCING;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -21,7 +20,7 @@ const OUTAGE: Duration = Duration::from_secs(18);
 /// A zone fails and returns. The cluster must then survive the loss of each zone that it would have survived before.
 pub async fn lost_zone(cx: &Injection) -> Option<()> {
     let world = &cx.world;
-    let tolerated = operator::tolerated_zones(world).await.filter(|_| world.settings().feature_level >= REBALANCING)?;
+    let tolerated = operator::tolerated_zones(world).await?;
     let lost = tolerated.iter().find(|zone| cx.victim.zone().as_ref() == Some(*zone)).or(tolerated.first())?;
     let machines = members_in(cx, lost);
 

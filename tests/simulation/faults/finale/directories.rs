@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jettra_server::feature::LEADERSHIP_IDS;
 use jettra_server::probes::Probe;
 use tokio::time::{sleep, timeout};
 
@@ -31,7 +30,7 @@ pub(super) async fn split_members(cx: &Injection) -> Option<(Vec<Machine>, Vec<M
 
 /// A majority returns to snapshots of its disks. It loses writes, but no node may combine the two histories.
 pub async fn reverted_majority(cx: &Injection) -> Option<()> {
-    let (majority, others) = split_members(cx).await.filter(|_| cx.world.settings().feature_level >= LEADERSHIP_IDS)?;
+    let (majority, others) = split_members(cx).await?;
     let members = cx.world.members();
     operator::disable_autopilot(&cx.world).await;
 
@@ -76,7 +75,7 @@ pub async fn reverted_majority(cx: &Injection) -> Option<()> {
 /// term again. The first leader has committed nothing, so it must replace its entries and serve.
 pub async fn rival_leaders(cx: &Injection) -> Option<()> {
     let world = &cx.world;
-    split_members(cx).await.filter(|_| world.settings().feature_level >= LEADERSHIP_IDS)?;
+    split_members(cx).await?;
     operator::disable_autopilot(world).await;
     let members = world.members();
 

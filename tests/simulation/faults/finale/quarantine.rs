@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jettra_server::feature::QUARANTINE;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -22,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// the nearest source. Its value must reach no client and no other member, and a repair must cure it.
 pub async fn differing_data(cx: &Injection) -> Option<()> {
     let world = &cx.world;
-    operator::voters(world).await.filter(|voters| voters.len() >= 3 && world.settings().feature_level >= QUARANTINE)?;
+    operator::voters(world).await.filter(|voters| voters.len() >= 3)?;
     operator::disable_autopilot(world).await;
 
     let leader = operator::leader(world).await?;

@@ -1,4 +1,4 @@
-//! Zones, validation, the audit log and the feature level.
+//! Zones, validation and the audit log.
 
 use serde_json::json;
 use tokio::time::sleep;
@@ -62,29 +62,5 @@ fn invalid_changes_are_rejected_and_valid_ones_are_audited() {
             let mut entries = audit.as_array().unwrap().iter();
             assert!(entries.any(|entry| entry["action"] == action && entry["target"] == target), "{audit}");
         }
-    });
-}
-
-#[test]
-fn nothing_is_stored_below_level_11() {
-    simulate(async |world| {
-        let cluster = Cluster::unstarted(&world, 2, json!({ "Zone": "a" }));
-        let [old, new] = &cluster.nodes[..] else { unreachable!() };
-        old.configure("Bootstrap", true);
-        old.machine.set_feature_level(10);
-        cluster.start_all().await;
-        old.change_membership("register", new).await;
-        sleep(2 * SECOND).await;
-
-        new.post(AUTOPILOT, json!({ "voters": 3 })).await.error("conflict");
-        new.post(PLACEMENT, json!({ "node": "node2", "priority": 1 })).await.error("conflict");
-        assert_eq!(new.get(AUTOPILOT).await.ok()["zones"], json!([]));
-
-        old.machine.set_feature_level(11);
-        old.restart().await;
-        cluster.settled().await;
-        new.post("/api/cluster/upgrade", "{}").await.ok();
-        sleep(2 * SECOND).await;
-        assert_eq!(new.get(AUTOPILOT).await.ok()["zones"][0]["voters"], 2);
     });
 }

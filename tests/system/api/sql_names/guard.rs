@@ -5,7 +5,6 @@ use serde_json::json;
 
 use super::{DATABASES, load, load_large, staff, start, warning};
 use crate::common::{Cluster, Node};
-use crate::compatibility::levels::node_at_level;
 use crate::requests::{begin, run};
 
 /// Statements, each with the stored spelling.
@@ -54,32 +53,13 @@ async fn every_node_rejects_a_write_that_misreads_a_field() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_guard_and_its_setting_work_at_every_feature_level() {
-    let roots = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-    let guarded = node_at_level(roots[0].path(), 1).await;
-    let mut unguarded = node_at_level(roots[1].path(), 1).await;
-    unguarded.configure("SqlCaseGuard", false);
-    unguarded.restart().await;
-    unguarded.catch_up().await;
+async fn without_the_guard_the_write_has_a_warning() {
+    let node = Node::standalone(json!({ "SqlCaseGuard": false })).await;
+    node.post("/api/docs?db=json&col=staff", staff()).await.ok();
 
-    for level in 1..=crate::common::supported_level() {
-        for node in [&guarded, &unguarded] {
-            if level > 1 {
-                node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
-            }
-            node.post("/api/docs?db=json&col=staff", staff()).await.ok();
-        }
-
-        assert_guarded(&guarded, "json").await;
-        let deleted = run(&unguarded, "json", REJECTED[0].0).await;
-        if level < 3 {
-            // The statement passes the guard, but these levels have no command for a delete by filter.
-            assert_eq!(deleted.error("conflict")["featureLevel"], level);
-            continue;
-        }
-        assert_eq!(deleted.ok()["count"], 3, "level {level}");
-        assert!(warning(&deleted).contains("\"Email\""));
-    }
+    let deleted = run(&node, "json", REJECTED[0].0).await;
+    assert_eq!(deleted.ok()["count"], 3);
+    assert!(warning(&deleted).contains("\"Email\""));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,23 +104,20 @@ async fn a_retry_gets_its_first_result_although_the_guard_would_now_reject_it() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_checks_see_a_transactions_writes_and_add_no_conflicts() {
-    for level in [9, crate::common::supported_level()] {
-        let root = tempfile::tempdir().unwrap();
-        let node = node_at_level(root.path(), level).await;
-        node.post("/api/docs?db=json&col=staff", staff()).await.ok();
-        let tx = begin(&node).await;
-        let within = format!("json&tx={tx}");
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/docs?db=json&col=staff", staff()).await.ok();
+    let tx = begin(&node).await;
+    let within = format!("json&tx={tx}");
 
-        let update = "UPDATE staff SET pay = 0 WHERE _id = 'b' AND email IS NULL";
-        assert_rejected(&node, &within, update, "Email").await;
-        let select = "SELECT email, pay AS Total FROM staff WHERE _id = 'b' ORDER BY total";
-        assert!(warning(&run(&node, &within, select).await).contains("\"Email\""));
-        run(&node, &within, "INSERT INTO staff (_id, email) VALUES ('z', 'z')").await.ok();
-        assert_eq!(warning(&run(&node, &within, update).await), "");
+    let update = "UPDATE staff SET pay = 0 WHERE _id = 'b' AND email IS NULL";
+    assert_rejected(&node, &within, update, "Email").await;
+    let select = "SELECT email, pay AS Total FROM staff WHERE _id = 'b' ORDER BY total";
+    assert!(warning(&run(&node, &within, select).await).contains("\"Email\""));
+    run(&node, &within, "INSERT INTO staff (_id, email) VALUES ('z', 'z')").await.ok();
+    assert_eq!(warning(&run(&node, &within, update).await), "");
 
-        run(&node, "json", "UPDATE staff SET email = 'x', total = 1 WHERE _id IN ('a', 'c')").await.ok();
-        node.post(&format!("/api/tx/commit?txID={tx}"), "").await.ok();
-    }
+    run(&node, "json", "UPDATE staff SET email = 'x', total = 1 WHERE _id IN ('a', 'c')").await.ok();
+    node.post(&format!("/api/tx/commit?txID={tx}"), "").await.ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]

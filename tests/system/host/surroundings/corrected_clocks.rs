@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use crate::common::{Answer, Cluster, LIMIT, Node, ShiftedClock, eventually};
-use crate::compatibility::levels::node_at_level;
+use crate::compatibility::formats::upgraded_node;
 use crate::requests::run_ok;
 use crate::storage::continuous::archived;
 
@@ -133,37 +133,6 @@ async fn updates_validators_and_retries_follow_the_corrected_clock() {
     assert_eq!([pay(headers[0]).await, pay(headers[1]).await], first);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn below_feature_level_11_expiry_waits_and_a_logout_holds() {
-    let root = tempfile::tempdir().unwrap();
-    let mut nodes = [node_at_level(root.path(), 10).await];
-    let clock = ShiftedClock::install(&mut nodes).await;
-    let node = &nodes[0];
-    run_ok(node, "d", "db.ttl.createIndex({at: 1}, {expireAfterSeconds: 3600})").await;
-    leap_and_return(&clock, &nodes).await;
-    run_ok(node, "d", "db.ttl.insertOne({at: new Date()})").await;
-    insert_overdue(node, "d").await;
-
-    add_user(node).await;
-    let token = login(node).await;
-    with_token(node, "POST", "/api/logout", &token).await.ok();
-    with_token(node, "GET", "/api/whoami", &token).await.error("unauthorized");
-    assert_clock_error(&node.post("/api/undo", json!({ "db": "d", "at": "0s", "as": "copy" })).await);
-
-    // The expiry task runs more often than the archiver, so it has had a turn after two uploads.
-    node.put("/api/backup/schedule", json!({ "every": "1h", "continuous": true })).await.ok();
-    for _ in 0..2 {
-        archived(node, insert(node).await).await;
-    }
-    assert_eq!(count(node, "d").await, 2);
-    let report = node.get("/api/cluster/doctor").await.ok();
-    assert!(report["notices"].to_string().contains("TTL indexes delete nothing"), "{report}");
-
-    node.post("/api/cluster/upgrade", "").await.ok();
-    wait_for_expiry(node, "d").await;
-    assert_eq!(count(node, "d").await, 1);
-}
-
 async fn add_user(node: &Node) {
     let user = json!({ "username": "ida", "password": PASSWORD, "role": "admin", "allowed_dbs": ["*"] });
     node.post("/api/users", user).await.ok();
@@ -181,8 +150,7 @@ async fn with_token(node: &Node, method: &str, path: &str, token: &str) -> Answe
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correction_of_the_clock_revives_no_token_and_shortens_no_new_one() {
     let root = tempfile::tempdir().unwrap();
-    let mut nodes = [node_at_level(root.path(), 10).await];
-    nodes[0].post("/api/cluster/upgrade", "").await.ok();
+    let mut nodes = [upgraded_node(root.path()).await];
     let clock = ShiftedClock::install(&mut nodes).await;
     let node = &nodes[0];
     let whoami = async |token: &str| with_token(node, "GET", "/api/whoami", token).await;

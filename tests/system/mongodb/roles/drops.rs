@@ -5,7 +5,6 @@ use serde_json::json;
 
 use super::{as_eva, create_user, roles};
 use crate::common::{Cluster, Node};
-use crate::compatibility::levels::node_at_level;
 use crate::mongodb::{connect_as, node_with_password};
 
 const READ: &str = "GET /api/count?db=tenant&col=c";
@@ -71,16 +70,4 @@ async fn a_setting_makes_a_drop_revoke_every_role_on_its_database() {
         as_eva(node, "GET /api/count?db=other&col=c", "").await.ok();
     }
     cluster.digests_agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn level_10_has_the_warnings_but_not_the_setting() {
-    let root = tempfile::tempdir().unwrap();
-    let node = node_at_level(root.path(), 10).await;
-    node.put("/api/cluster/settings", json!({ "dropRevokesRoles": 1 })).await.error("conflict");
-    create_tenant(&node).await;
-    create_user(&node, "eva", "readWrite@tenant").await;
-
-    assert!(node.delete("/api/dbs?name=tenant").await.ok()["warning"].to_string().contains("eva"));
-    assert!(notices(&node).await.contains("eva"));
 }

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 
 use super::{as_eva, create_user, roles};
 use crate::common::Node;
+use crate::compatibility::levels::upgrade;
 use crate::mongodb::wire::code;
-use crate::mongodb::{PASSWORD, add_user, connect_as, contents, insert, node_at_level_8, node_with_password};
+use crate::mongodb::{PASSWORD, add_user, connect_as, contents, insert, node_with_password, old_node_with_driver};
 
 async fn listed(node: &Node, name: &str) -> Value {
     let users = node.get("/api/users").await.ok();
@@ -66,25 +67,17 @@ async fn the_roles_of_mongodb_outlast_a_drop_and_follow_a_rename() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_leaves_users_exactly_their_permissions() {
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_an_upgrade_leaves_users_exactly_their_permissions() {
     let root = tempfile::tempdir().unwrap();
-    let (node, mut admin) = node_at_level_8(root.path()).await;
+    let (mut node, mut admin) = old_node_with_driver(root.path()).await;
     admin.run("blog", doc! { "createUser": "eva", "pwd": PASSWORD, "roles": ["dbOwner", "dbAdmin"] }).await.ok();
-    let grant = doc! { "grantRolesToUser": "eva", "roles": ["read"] };
-    for command in [grant.clone(), doc! { "updateUser": "eva", "pwd": PASSWORD, "keepConnections": true }] {
-        let reply = admin.run("reports", command).await;
-        assert!(reply.to_string().contains("feature level 10"), "{reply}");
-    }
-    let as_admin = async |method: &str, path: &str, body: &'static str| {
-        node.send(node.anonymous(method, path).basic_auth("driver", Some(PASSWORD)).body(body)).await
-    };
-    as_admin("PUT", "/api/cluster/settings", r#"{"recoveryWindowLocked":1}"#).await.error("conflict");
-
-    as_admin("POST", "/api/cluster/upgrade", "{}").await.ok();
+    upgrade(&mut node).await;
+    let mut admin = connect_as(&node, "driver").await;
     let before = json!({ "username": "eva", "role": "owner", "allowed_dbs": ["blog"], "mode": "password" });
     assert_eq!(as_eva(&node, "GET /api/whoami", "").await.ok(), before);
 
-    admin.run("reports", grant).await.ok();
+    admin.run("reports", doc! { "grantRolesToUser": "eva", "roles": ["read"] }).await.ok();
     let mut eva = connect_as(&node, "eva").await;
     eva.run("blog", doc! { "dropDatabase": 1 }).await.error(code::UNAUTHORIZED);
     eva.run("blog", insert(doc! {})).await.ok();
