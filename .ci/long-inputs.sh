@@ -3,7 +3,7 @@
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
     guest deployment platforms:{aarch64,macos,portable,windows} mongodb-applications application shell-soak
-    shipped)
+    shipped replay-gates)
 random_steps=(properties tree apply-fuzz simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} degraded:{system,shell,drivers}
     bit-flips differential released openapi mongodb migrate)
@@ -38,7 +38,7 @@ inputs_of() {
 
     local inputs=("${product[@]}")
     case $1 in
-        properties | tree | apply-fuzz | platforms:aarch64 | platforms:macos | platforms:portable) ;;
+        properties | tree | apply-fuzz | replay-gates | platforms:aarch64 | platforms:macos | platforms:portable) ;;
         *) inputs+=("${without_unit_tests[@]}") ;;
     esac
 
@@ -47,7 +47,7 @@ inputs_of() {
         rustdoc) ;;
         fuzz) inputs+=(fuzz) ;;
         bench) inputs+=(bench/{Cargo.toml,Cargo.lock,src}) ;;
-        tree | apply-fuzz) inputs+=("${unit_tests[@]}") ;;
+        tree | apply-fuzz | replay-gates) inputs+=("${unit_tests[@]}") ;;
         properties) inputs+=("${unit_tests[@]}" "${faults[@]}" "${shell[@]}") ;;
         simulation | determinism | injected-bugs:simulation) inputs+=("${simulation[@]}") ;;
         power-soak | injected-bugs:power) inputs+=("${rust[@]}" tests/{power,workload/seed.rs}) ;;

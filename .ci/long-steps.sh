@@ -116,6 +116,8 @@ step_injected_bugs() {
     soak "$1" planted::
 }
 
+step_replay_gates() { cargo test --workspace --locked --lib -- --ignored soak_removing_any_gate; }
+
 step_fuzz() { fuzz/run "${FUZZ_SECONDS:-60}"; }
 
 # Only builds: benchmarks need a quiet machine.

@@ -13,6 +13,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The highest level that this version supports.
 pub const LEVEL: u64 = 14;
+/// The lowest level at which a node serves clients: that of the last release.
+pub const OLDEST_SERVED: u64 = 13;
 
 // Level 2
 

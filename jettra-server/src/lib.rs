@@ -7,7 +7,8 @@
 //!
 //! From the lowest layer to the highest. A module imports only modules listed before it.
 //!
-//! - `limits`, `error`, [`feature`], [`planted`], `probes`: limits, the public error type, feature levels, injected bugs, code probes
+//! - `limits`, `error`, [`planted`], `probes`: limits, the public error type, injected bugs, code probes
+//! - [`feature`], `replay`: the feature levels that serve clients; the gates for the log entries of lower levels
 //! - `sys`: the environment (clock, network, disk, randomness), signals, the job scheduler and task supervision
 //! - `storage`: ordered keys and values, atomic batches, checkpoints
 //! - [`config`]: settings from the file, the environment and flags
@@ -64,6 +65,7 @@ mod query;
 mod raft;
 #[cfg(test)]
 mod reference;
+mod replay;
 #[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod service;
 #[cfg_attr(not(test), warn(clippy::disallowed_methods))]

@@ -111,9 +111,9 @@ impl Document {
         Ok(self.stored_as(id))
     }
 
-    /// Applies the lower limit on `_id` that a `bson` database has below [`crate::feature::LONG_IDS`].
+    /// Applies the lower limit on `_id` that a `bson` database has below [`crate::replay::LONG_IDS`].
     pub(crate) fn check_id_at(&self, level: u64) -> Result<()> {
-        let id = self.id_value.clone().filter(|_| self.model.is_bson() && level < crate::feature::LONG_IDS);
+        let id = self.id_value.clone().filter(|_| self.model.is_bson() && !crate::replay::LONG_IDS.is_on(level));
         id.map_or(Ok(()), |id| DocumentId::of_value_at(&self.json[id], level).map(drop))
     }
 
@@ -182,7 +182,7 @@ impl Document {
             None if value == b"null" => Ok(None),
             None => Err(Error::bad_request(format!(
                 "the document's _id is {}, but an id must be a string: quote it, or omit it to have one generated{}",
-                if self.semantics.has(crate::feature::ID_TYPE_ERRORS) {
+                if self.semantics.has(crate::replay::ID_TYPE_ERRORS) {
                     quoted(value)
                 } else {
                     quote_truncated(&String::from_utf8_lossy(value))

@@ -17,7 +17,7 @@ use crate::sys::environment::Environment;
 pub const MAX_NAME: usize = 120;
 /// The maximum length of a database or collection name, in bytes.
 pub const MAX_NAME_BYTES: usize = 360;
-/// Bytes in the longest document id of a `json` database, and of any database below [`crate::feature::LONG_IDS`].
+/// Bytes in the longest document id of a `json` database, and of any database below [`crate::replay::LONG_IDS`].
 pub const MAX_DOCUMENT_ID: usize = 512;
 /// Bytes in the longest string `_id` of a `bson` database. Its key has one more, and stored lengths have 16 bits.
 pub const MAX_BSON_ID: usize = 2_048;
@@ -239,7 +239,7 @@ impl DocumentId {
     pub(crate) fn of_value_at(json: &[u8], level: u64) -> Result<Self> {
         id::check(json)?;
         let key = id::key(json);
-        let limit = if level < crate::feature::LONG_IDS { MAX_DOCUMENT_ID - 1 } else { MAX_BSON_ID };
+        let limit = if crate::replay::LONG_IDS.is_on(level) { MAX_BSON_ID } else { MAX_DOCUMENT_ID - 1 };
         if key.len() > limit + 1 {
             let found = super::parsing::context::quoted(json);
             return Err(Error::bad_request(format!(

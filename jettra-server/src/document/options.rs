@@ -13,6 +13,7 @@ use super::value::{Kind, Value};
 use crate::document::budget::combining_marks::charge_combining_marks;
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 use crate::feature;
+use crate::replay;
 
 /// The size of the options of one collection as JSON.
 pub const MAX_OPTION_BYTES: usize = 256 << 10;
@@ -182,13 +183,13 @@ impl CollectionOptions {
 
     /// Parses the [`Self::json`] and the [`Self::validator_level`] of a command or of the catalog.
     pub fn parse_stored(json: Value<'_>, validator_level: Option<u64>) -> Result<CollectionOptions> {
-        Self::parse(json, validator_level.unwrap_or(feature::COLLECTION_OPTIONS))
+        Self::parse(json, validator_level.unwrap_or(replay::FIRST_EXPRESSIONS))
     }
 
     /// The feature level of the validator, which every copy of the options must carry. `None` without a validator, and
-    /// below [`feature::VALIDATOR_LEVELS`], where the formats have no such field.
+    /// below [`replay::VALIDATOR_LEVELS`], where the formats have no such field.
     pub fn validator_level(&self) -> Option<u64> {
-        self.validator.as_ref().map(|validator| validator.level).filter(|level| *level >= feature::VALIDATOR_LEVELS)
+        self.validator.as_ref().map(|validator| validator.level).filter(|level| replay::VALIDATOR_LEVELS.is_on(*level))
     }
 
     /// Applies one option, in the order of [`NAMES`]. Returns its stored form, unless it has no effect.

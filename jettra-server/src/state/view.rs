@@ -14,6 +14,7 @@ use super::model::{
 };
 use crate::document::validation::rule::{RuleCache, Rules};
 use crate::feature;
+use crate::replay;
 use crate::storage::Store;
 use crate::storage::keys::{self, CollectionId};
 
@@ -87,6 +88,11 @@ impl View {
 }
 
 impl Core {
+    /// Whether a change of `apply` is in effect at the current feature level.
+    pub fn has(&self, gate: replay::Gate) -> bool {
+        gate.is_on(self.feature_level)
+    }
+
     /// All collections whose documents are stored: those in the catalog, and the dropped ones that are retained.
     pub fn stored_collections(&self) -> BTreeSet<CollectionId> {
         let mut ids = self.catalog.collection_ids();
@@ -168,7 +174,7 @@ impl Core {
         for doc in live_docs(store, system::CLEANUPS) {
             core.cleanups = Arc::new(system::parse(&doc?.2, "the record of cleanups")?);
         }
-        if core.feature_level >= feature::RULES {
+        if core.has(replay::RULES) {
             core.rules = Arc::new(core.load_rules(store)?);
         }
         Ok(core)

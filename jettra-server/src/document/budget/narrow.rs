@@ -1,4 +1,4 @@
-//! Reduces a large document to the fields that a filter or an expression reads, from [`feature::UPDATE_WORK`] on.
+//! Reduces a large document to the fields that a filter or an expression reads, from [`replay::UPDATE_WORK`] on.
 //!
 //! Their costs grow with the document, so each read of a counter would otherwise pay for an array beside it. The steps
 //! therefore depend on the [`FieldSet`] of each operator, which makes those sets replicated logic.
@@ -11,7 +11,7 @@ use crate::document::json::Fields;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::path::field_set::FieldSet;
 use crate::error::Result;
-use crate::feature;
+use crate::replay;
 
 /// A shorter document is read in less time than it takes to reduce it.
 const MIN_BYTES: usize = 8 << 10;
@@ -26,7 +26,7 @@ pub(crate) fn narrowed<'a>(
     semantics: Semantics,
     budget: &StepBudget,
 ) -> Result<Cow<'a, [u8]>> {
-    if document.len() < MIN_BYTES || !semantics.has(feature::UPDATE_WORK) {
+    if document.len() < MIN_BYTES || !semantics.has(replay::UPDATE_WORK) {
         return Ok(Cow::Borrowed(document));
     }
     let inputs = inputs();
@@ -87,7 +87,7 @@ mod tests {
     fn only_the_inputs_remain_and_the_longest_is_last() {
         let long = "x".repeat(MIN_BYTES);
         let document = format!(r#"{{"s":"{long}","o":{{"n":0}},"\u006e":1,"$id":2}}"#);
-        let level = feature::UPDATE_WORK;
+        let level = replay::UPDATE_WORK.level;
 
         assert_eq!(narrow(&document, &[], level), "{}");
         assert_eq!(narrow(&document, &["n", "absent"], level), r#"{"\u006e":1}"#);

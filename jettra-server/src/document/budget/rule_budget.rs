@@ -4,6 +4,7 @@
 use super::steps::StepBudget;
 use crate::error::{Error, Result};
 use crate::feature;
+use crate::replay;
 
 /// The budget of one command, in bytes processed times their cost. It amounts to a few seconds at worst.
 const MAX_RULE_WORK: u64 = 1 << 40;
@@ -37,14 +38,14 @@ impl RuleBudget {
         RuleBudget::at_level(feature::LEVEL)
     }
 
-    /// Whether the behavior introduced with the feature `level` applies.
-    pub fn has(&self, level: u64) -> bool {
-        self.level >= level
+    /// Whether the change with this constant of [`feature`] or [`replay`] applies.
+    pub fn has(&self, gate: impl Into<replay::Gate>) -> bool {
+        gate.into().is_on(self.level)
     }
 
     /// Charges `cost` for each of `bytes`, and fails with `too_large` if the budget is exceeded.
     pub fn take(&mut self, bytes: usize, cost: u64) -> Result<()> {
-        if self.has(feature::RULES_HOLD) {
+        if self.has(replay::RULES_HOLD) {
             self.left = self.left.checked_sub((bytes as u64).saturating_mul(cost)).ok_or_else(|| {
                 Error::too_large(
                     "the rules would go through too much for what is written at once: write fewer documents together, or make the rules simpler",
@@ -54,9 +55,9 @@ impl RuleBudget {
         Ok(())
     }
 
-    /// Like [`RuleBudget::take`] for work that is counted only from [`feature::FAN_OUT`] on.
+    /// Like [`RuleBudget::take`] for work that is counted only from [`replay::FAN_OUT`] on.
     pub fn charge_fan_out(&mut self, bytes: usize, cost: u64) -> Result<()> {
-        if self.has(feature::FAN_OUT) { self.take(bytes, cost) } else { Ok(()) }
+        if self.has(replay::FAN_OUT) { self.take(bytes, cost) } else { Ok(()) }
     }
 
     /// Charges for `bytes` of memory that are retained until the command ends.
@@ -64,9 +65,9 @@ impl RuleBudget {
         self.charge_fan_out(bytes, MAX_RULE_WORK / MAX_RETAINED_BYTES)
     }
 
-    /// Truncates document text for an error message, from [`feature::FAN_OUT`] on.
+    /// Truncates document text for an error message, from [`replay::FAN_OUT`] on.
     pub fn truncate_for_error<'a>(&self, text: &'a str) -> &'a str {
-        let end = text.char_indices().nth(MAX_QUOTED_CHARS).filter(|_| self.has(feature::FAN_OUT));
+        let end = text.char_indices().nth(MAX_QUOTED_CHARS).filter(|_| self.has(replay::FAN_OUT));
         end.map_or(text, |(end, _)| &text[..end])
     }
 }

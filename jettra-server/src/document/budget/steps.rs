@@ -12,7 +12,7 @@ use crate::document::json::Structure;
 use crate::document::path::Path;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 
 /// The steps that one command may take.
 pub const MAX_STEPS: u64 = 1 << 32;
@@ -45,7 +45,7 @@ impl StepBudget {
         StepBudget { level, ..self }
     }
 
-    /// Whether the prices that this constant of [`feature`] introduced apply.
+    /// Whether the prices that this constant of [`crate::feature`] introduced apply.
     pub fn has(&self, feature: u64) -> bool {
         self.level >= feature
     }
@@ -66,13 +66,13 @@ impl StepBudget {
         self.limit.set(self.limit().max(limit));
     }
 
-    /// The budget of a command at a feature level. Below [`feature::APPLY_BUDGET`] steps are counted but not limited.
+    /// The budget of a command at a feature level. Below [`replay::APPLY_BUDGET`] steps are counted but not limited.
     pub fn at_level(level: u64) -> StepBudget {
         StepBudget::new(StepBudget::limit_at(level)).with_level(level)
     }
 
     fn limit_at(level: u64) -> u64 {
-        if level >= feature::APPLY_BUDGET { MAX_STEPS } else { u64::MAX }
+        if replay::APPLY_BUDGET.is_on(level) { MAX_STEPS } else { u64::MAX }
     }
 
     /// Starts the budget of the next command, which also stops after `allowance` steps; see [`StepBudget::is_deferred`].

@@ -22,6 +22,7 @@ use crate::document::value::{Kind, Value};
 use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
+use crate::replay;
 
 /// The bytes that all expressions of a request may process for one document. This limits the time of nested loops.
 pub(super) const MAX_WORK: usize = 256 << 20;
@@ -201,19 +202,19 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.scope.document.model()
     }
 
-    /// Whether the change with this constant of [`crate::feature`] applies to the operator.
-    pub fn has(&self, feature: u64) -> bool {
-        self.call.semantics.has(feature)
+    /// Whether the change with this constant of [`crate::feature`] or [`replay`] applies to the operator.
+    pub fn has(&self, gate: impl Into<replay::Gate>) -> bool {
+        self.call.semantics.has(gate)
     }
 
     /// Whether a conversion accepts notations such as `6/7/2024` and `+007`. Old log entries and validators do not.
     pub fn has_common_notations(&self) -> bool {
-        self.has(feature::TEXT_CONVERSIONS)
+        self.has(replay::TEXT_CONVERSIONS)
     }
 
     /// Whether MongoDB's results for unusual operands replace those of `json` databases and of earlier levels.
     pub fn follows_mongodb(&self) -> bool {
-        self.model().is_bson() && self.has(feature::UNUSUAL_OPERANDS)
+        self.model().is_bson() && self.has(replay::UNUSUAL_OPERANDS)
     }
 
     pub fn count(&self) -> usize {

@@ -11,7 +11,7 @@ use crate::document::number::decimal::Rounding;
 use crate::document::number::numeric::Numeric;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
-use crate::feature;
+use crate::replay;
 
 /// The valid numbers of decimal places for `$round` and `$trunc`.
 const PLACES: std::ops::RangeInclusive<i64> = -100..=100;
@@ -56,7 +56,7 @@ fn whole_ms(ms: Numeric) -> Numeric {
 
 /// Whether dates move in integer arithmetic. A [`Numeric`] turns into a double, which rounds beyond 2^53.
 fn has_exact_dates(args: Arguments<'_, '_>) -> bool {
-    args.model().is_bson() && args.has(feature::EXACT_DATE_SUMS)
+    args.model().is_bson() && args.has(replay::EXACT_DATE_SUMS)
 }
 
 /// The whole milliseconds of a number, if they fit an int64.
@@ -152,7 +152,7 @@ fn both<'a>(
         ("$mod", ..) => ValueFault::ModuloZero,
         _ => ValueFault::BadValue,
     };
-    if matches!(cause, ValueFault::DecimalModuloZero) && args.has(feature::EXTENDED_MODIFY) {
+    if matches!(cause, ValueFault::DecimalModuloZero) && args.has(replay::EXTENDED_MODIFY) {
         args.scope.note(remainder_work(a, b))?;
     }
     number(work_out(a, b)?.ok_or_else(|| caused_by(args.error("cannot divide by 0"), cause, args.model()))?)

@@ -9,7 +9,7 @@ use crate::document::number::numeric::Numeric;
 use crate::document::unicode;
 use crate::document::value::Kind;
 use crate::error::Result;
-use crate::feature;
+use crate::replay;
 
 const SHIFT: &[&str] = &["startDate", "unit", "amount", "timezone"];
 /// The start of 2000, a Saturday. As in MongoDB, bins are counted from it.
@@ -82,7 +82,7 @@ fn unit(args: Arguments<'_, '_>) -> Result<Option<Unit>> {
 /// The local time from which units of so many days are counted. Weeks begin on `startOfWeek`, the fourth argument.
 /// `None` if that is null.
 fn first_day(args: Arguments<'_, '_>, days: i64) -> Result<Option<i64>> {
-    let is_lenient = args.has(feature::UNUSUAL_OPERANDS);
+    let is_lenient = args.has(replay::UNUSUAL_OPERANDS);
     if is_lenient && days == 1 {
         return Ok(Some(EPOCH_MS));
     }

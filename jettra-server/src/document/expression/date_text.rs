@@ -12,14 +12,14 @@ use crate::document::date::zone::Zone;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::value::compose;
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 
 /// Trying the notations of a date takes about as long as reading this many bytes.
 const NOTATION_COST: usize = 256;
 
 const WRITTEN: &str = "%Y %m %d %H %M %S %L %j %b %B %w %u %U %V %G %z %Z %%";
 const PARSED: &str = "%Y %m %d %H %M %S %L %j %b %B %u %V %G %z %Z %%";
-/// The specifiers that are parsed below [`feature::UNUSUAL_OPERANDS`].
+/// The specifiers that are parsed below [`replay::UNUSUAL_OPERANDS`].
 const FIRST_PARSED: &str = "%Y %m %d %H %M %S %L %b %B %z %%";
 
 pub(super) static OPERATORS: &[Operator] = &[
@@ -104,7 +104,7 @@ fn write_part(out: &mut String, time: Moment, offset: i64, specifier: char) -> s
 
 fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (zone, format) = (zone(args, 3)?, args.text(1)?);
-    let known = if args.has(feature::UNUSUAL_OPERANDS) { PARSED } else { FIRST_PARSED };
+    let known = if args.has(replay::UNUSUAL_OPERANDS) { PARSED } else { FIRST_PARSED };
     let is_unknown = |(c, is_specifier): &(char, bool)| *is_specifier && (*c == ' ' || !known.contains(*c));
     if let Some((specifier, _)) = format.as_deref().and_then(|format| items(format).find(is_unknown)) {
         return Err(unsupported(args, specifier, known));

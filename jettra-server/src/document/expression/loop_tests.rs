@@ -32,8 +32,8 @@ fn the_work_of_a_loop_is_linear_in_its_input() {
     ] {
         let json = format!(r#"{{"$let":{{"vars":{{"v":"$a"}},"in":{{"$map":{{"input":"$a","in":{body}}}}}}}}}"#);
         for model in [ValueModel::Json, ValueModel::Bson] {
-            let (expected, quadratic) = evaluate(&json, &document, model, feature::LOOP_INVARIANTS - 1);
-            let (value, work) = evaluate(&json, &document, model, feature::LOOP_INVARIANTS);
+            let (expected, quadratic) = evaluate(&json, &document, model, replay::LOOP_INVARIANTS.before());
+            let (value, work) = evaluate(&json, &document, model, replay::LOOP_INVARIANTS.level);
             assert_eq!(value.unwrap(), expected.unwrap(), "{body}");
             assert!(work < 50 * document.len() && quadratic > 400 * document.len(), "{body}: {work} and {quadratic}");
         }
@@ -43,7 +43,7 @@ fn the_work_of_a_loop_is_linear_in_its_input() {
 #[test]
 fn each_element_draws_its_own_random_number() {
     let json = r#"{"$size":{"$setUnion":{"$map":{"input":[1,2,3],"in":{"$add":[1,{"$rand":{}}]}}}}}"#;
-    assert_eq!(evaluate(json, "{}", ValueModel::Bson, feature::LOOP_INVARIANTS).0, Ok(Some(b"3".to_vec())));
+    assert_eq!(evaluate(json, "{}", ValueModel::Bson, replay::LOOP_INVARIANTS.level).0, Ok(Some(b"3".to_vec())));
 }
 
 fn nested_loops() -> impl Strategy<Value = String> {
@@ -67,6 +67,6 @@ proptest! {
     fn invariants_change_no_result_and_no_error(body in nested_loops()) {
         let json = format!(r#"{{"$let":{{"vars":{{"this":7,"value":8,"x":9}},"in":{body}}}}}"#);
         let at = |level| evaluate(&json, r#"{"a":[2,3],"n":5}"#, ValueModel::Bson, level).0;
-        prop_assert_eq!(at(feature::LOOP_INVARIANTS), at(feature::LOOP_INVARIANTS - 1));
+        prop_assert_eq!(at(replay::LOOP_INVARIANTS.level), at(replay::LOOP_INVARIANTS.before()));
     }
 }

@@ -13,7 +13,7 @@ use crate::document::number::numeric::Numeric;
 use crate::document::parsing::context::quoted;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
-use crate::feature;
+use crate::replay;
 
 pub(super) static OPERATORS: &[Operator] = &[
     list("$sqrt", 1, 1, "The square root", |args| unary(args, NOT_NEGATIVE, libm::sqrt, |cx, x| cx.sqrt(x))),
@@ -113,7 +113,7 @@ fn representative(args: Arguments<'_, '_>, value: Numeric, nearest: f64) -> f64 
 
 /// Whether an operand is a decimal128 that must not be replaced with the nearest double.
 fn keeps_decimals(args: Arguments<'_, '_>, operands: &[Numeric]) -> bool {
-    has_decimal(operands) && args.has(feature::DECIMAL_OPERANDS)
+    has_decimal(operands) && args.has(replay::DECIMAL_OPERANDS)
 }
 
 fn has_decimal(operands: &[Numeric]) -> bool {
@@ -174,7 +174,7 @@ fn periodic<'a>(
     of_decimal: precise::Function,
 ) -> Result<Evaluated<'a>> {
     trigonometric(args, FINITE, of_double, |angle| {
-        of_decimal(if args.has(feature::DECIMAL_OPERANDS) { precise::without_turns(angle)? } else { angle })
+        of_decimal(if args.has(replay::DECIMAL_OPERANDS) { precise::without_turns(angle)? } else { angle })
     })
 }
 
@@ -285,7 +285,7 @@ fn power<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     }
     match decimal(args, base, |context, base| context.pow(base, &Wide::from(exponent.to_decimal())))? {
         // decNumber leaves cases such as 0⁰ undefined that IEEE 754 defines.
-        Numeric::Decimal(result) if result.is_nan() && args.has(feature::DECIMAL_OPERANDS) => {
+        Numeric::Decimal(result) if result.is_nan() && args.has(replay::DECIMAL_OPERANDS) => {
             number(special_power(args, base.to_decimal(), exponent.to_decimal())?)
         }
         Numeric::Decimal(result) if result.is_nan() => float(args, nearest, &[base, exponent]),

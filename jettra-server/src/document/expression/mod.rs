@@ -76,6 +76,7 @@ use super::value::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::{Collate, Collation, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
+use crate::replay;
 
 /// Steps to build a value up to its maximum length.
 const ABANDONED_VALUE_STEPS: u64 = 8 * compose::MAX_VALUE_BYTES as u64;
@@ -191,7 +192,7 @@ impl Expression {
     fn parse_with(json: Value<'_>, variables: &[&str], at: &ParseContext) -> Result<Expression> {
         let loops = at.together.loops.load(Ordering::Relaxed);
         let mut node = parse::node(json, variables, at)?;
-        if at.semantics.has(feature::LOOP_INVARIANTS) {
+        if at.semantics.has(replay::LOOP_INVARIANTS) {
             hoist::rewrite(&mut node, variables.len());
         }
 

@@ -1,4 +1,4 @@
-//! Numbers in strings, as `$convert` reads them from [`crate::feature::TEXT_CONVERSIONS`] on.
+//! Numbers in strings, as `$convert` reads them from [`crate::replay::TEXT_CONVERSIONS`] on.
 
 use dec::{Context, Decimal128, Rounding};
 

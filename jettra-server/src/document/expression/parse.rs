@@ -20,7 +20,7 @@ use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
-use crate::feature;
+use crate::replay;
 
 /// Operators inside each other.
 const MAX_DEPTH: usize = 32;
@@ -120,7 +120,7 @@ impl Parser {
                     .map_err(|message| at.error(message))?;
                 return Ok(Node::Date(now.to_json(at.model).into()));
             }
-            "REMOVE" | "NOW" | "CLUSTER_TIME" if at.semantics.has(feature::UNUSUAL_OPERANDS) => {
+            "REMOVE" | "NOW" | "CLUSTER_TIME" if at.semantics.has(replay::UNUSUAL_OPERANDS) => {
                 let Some(path) = path else { return Ok(cluster_time(at)) };
                 // These values have no fields.
                 FieldPath::parse(Start::Document, path, at.model, at.semantics).map_err(placed)?;
@@ -165,12 +165,13 @@ impl Parser {
                 quote_for_model(&name, at.model)
             )));
         }
-        if name == LITERAL || (name == "$const" && at.semantics.has(feature::UNUSUAL_OPERANDS)) {
+        if name == LITERAL || (name == "$const" && at.semantics.has(replay::UNUSUAL_OPERANDS)) {
             return Ok(Node::Literal(operand.into()));
         }
         if name == "$meta" && at.limits.has_searches {
             let meta = Meta::parse(operand).map_err(|error| here.error(error.message()))?;
-            return here.require(meta).map(|()| Node::Meta(meta));
+            here.require(meta);
+            return Ok(Node::Meta(meta));
         }
         if name == "$date" {
             let moment = literal::parse(operand).map_err(|message| here.error(message))?;
@@ -404,13 +405,13 @@ fn cluster_time(at: &ParseContext) -> Node {
 
 /// Whether a name is a lowercase letter followed by letters, digits and `_`. Beyond ASCII, any character counts as one.
 pub(crate) fn is_variable(name: &str, semantics: Semantics) -> bool {
-    let is_first = |c: char| c.is_ascii_lowercase() || (!c.is_ascii() && semantics.has(feature::UNUSUAL_OPERANDS));
+    let is_first = |c: char| c.is_ascii_lowercase() || (!c.is_ascii() && semantics.has(replay::UNUSUAL_OPERANDS));
     name.starts_with(is_first) && name.chars().all(|c| is_first(c) || c.is_ascii_alphanumeric() || c == '_')
 }
 
 /// Whether an operator may define a variable of this name.
 fn can_bind(name: &str, semantics: Semantics) -> bool {
-    is_variable(name, semantics) || (name == CURRENT && semantics.has(feature::UNUSUAL_OPERANDS))
+    is_variable(name, semantics) || (name == CURRENT && semantics.has(replay::UNUSUAL_OPERANDS))
 }
 
 fn invalid_variable(name: &str, at: &ParseContext) -> Error {

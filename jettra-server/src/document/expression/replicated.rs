@@ -4,11 +4,7 @@
 //! correction asks [`Semantics::has`] for a new level. `tests/golden/operators.txt` pins every level.
 
 use crate::document::parsing::semantics::Semantics;
-use crate::feature;
-
-/// Each feature level with the operators that it added.
-static LEVELS: &[(u64, &[&str])] =
-    &[(feature::COLLECTION_OPTIONS, LEVEL_9), (feature::WINDOWS, &["$median", "$percentile"])];
+use crate::replay;
 
 /// A validator rejects `$rand`. Any other user in `apply` must give it a seed through an `Environment`.
 #[rustfmt::skip]
@@ -30,8 +26,10 @@ const LEVEL_9: &[&str] = &[
     "$second", "$millisecond", "$dateToParts", "$dateFromParts", "$dateAdd", "$dateSubtract", "$dateDiff", "$dateTrunc",
     "$dateToString", "$dateFromString",
 ];
+const LEVEL_10: &[&str] = &["$median", "$percentile"];
 
 pub(super) fn exists(operator: &str, semantics: Semantics) -> bool {
     semantics == Semantics::Latest
-        || LEVELS.iter().any(|(level, operators)| semantics.has(*level) && operators.contains(&operator))
+        || (semantics.has(replay::FIRST_EXPRESSIONS) && LEVEL_9.contains(&operator))
+        || (semantics.has(replay::WINDOWS) && LEVEL_10.contains(&operator))
 }

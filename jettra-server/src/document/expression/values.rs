@@ -14,7 +14,7 @@ use crate::document::number::{self as numbers, Number};
 use crate::document::parsing::context::quoted;
 use crate::document::value::{Kind, Value};
 use crate::error::{Result, ValueFault};
-use crate::feature;
+use crate::replay;
 
 pub(super) static OPERATORS: &[Operator] = &[
     list(
@@ -91,7 +91,7 @@ fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) ->
 
 /// `None` if the conversion is impossible.
 fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<Option<Vec<u8>>> {
-    if nan::is_special(&value) && args.has(feature::SIGNED_NAN) {
+    if nan::is_special(&value) && args.has(replay::SIGNED_NAN) {
         match target {
             "decimal" => return Ok(Some(value.to_vec())),
             "string" => return Ok(Some(br#""NaN""#.to_vec())),

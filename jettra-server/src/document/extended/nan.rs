@@ -1,6 +1,6 @@
 //! The decimal NaNs that have a sign or that signal, for which Extended JSON has no text.
 //!
-//! Every release reads the forms below as NaN. Below [`crate::feature::SIGNED_NAN`], `apply` rewrites them as `NaN`
+//! Every release reads the forms below as NaN. Below [`crate::replay::SIGNED_NAN`], `apply` rewrites them as `NaN`
 //! wherever it normalizes text.
 
 /// The most significant byte of each value, without its payload, and the stored form.

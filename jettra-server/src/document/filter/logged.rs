@@ -1,4 +1,4 @@
-//! The form in which a command carries a filter from [`feature::EXTENDED_MODIFY`] on, with its collation and `$expr`.
+//! The form in which a command carries a filter, with its collation and `$expr`.
 
 use std::cell::OnceCell;
 
@@ -61,8 +61,6 @@ impl Filter {
     /// The conjuncts that `apply` can evaluate at a feature level, and whether those are all of them. The result
     /// matches every document that this filter matches.
     pub fn logged(&self, level: u64) -> (LoggedFilter, bool) {
-        debug_assert!(level >= feature::EXTENDED_MODIFY);
-
         let collation = self.test.collation();
         let now_ms = self.test.expressions().into_iter().find_map(Expression::now_ms);
         let environment = Environment { now_ms, ..Environment::of(&collation) };
@@ -202,7 +200,7 @@ mod tests {
             let test = Test::All(conditions.iter().map(equality).collect());
             let json = test.to_json();
 
-            for level in feature::EXTENDED_MODIFY..=feature::LEVEL {
+            for level in feature::OLDEST_SERVED..=feature::LEVEL {
                 prop_assert!(!is_lookup(&test, &json, model) || is_restored(&json, &Environment::default(), level, model));
             }
         }

@@ -231,7 +231,7 @@ impl Filter {
     pub fn replicable(&self, level: u64) -> Filter {
         let parts = self.conjuncts().into_iter().map(|test| Filter::new(test.clone(), self.model));
         let parts = parts.filter(|part| !part.has_local_condition() && !part.has_expression());
-        let parts = parts.filter(|part| level >= crate::feature::DATES || !part.has_date());
+        let parts = parts.filter(|part| crate::replay::DATES.is_on(level) || !part.has_date());
         Filter::new(Test::All(parts.map(|part| part.test).collect()), self.model)
     }
 }

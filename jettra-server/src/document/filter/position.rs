@@ -8,7 +8,7 @@ use crate::document::parsing::semantics::Semantics;
 use crate::document::path::{Path, place};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 
 /// A condition that one element can satisfy, with the path to its operand inside the element.
 type ElementCondition<'a> = (Option<Path>, &'a Condition);
@@ -41,7 +41,7 @@ impl<'a> Positions<'a> {
     /// `bad_request` if the filter selects no single element.
     pub fn find(&self, path: &str, array: Value<'_>) -> Result<usize> {
         let mut position = self.in_array(path, array)?;
-        if position.is_none() && self.semantics.has(feature::INDIRECT_POSITIONS) {
+        if position.is_none() && self.semantics.has(replay::INDIRECT_POSITIONS) {
             position = self.parallel.get_or_init(|| self.in_tested_arrays()).clone()?;
         }
 
@@ -84,7 +84,7 @@ impl<'a> Positions<'a> {
         }
 
         let mut choices = Vec::new();
-        for test in conjuncts.into_iter().filter(|_| self.semantics.has(feature::INDIRECT_POSITIONS)) {
+        for test in conjuncts.into_iter().filter(|_| self.semantics.has(replay::INDIRECT_POSITIONS)) {
             let Test::Any(branches) = test else { continue };
             let branches = branches.iter().map(|branch| {
                 let (conditions, is_complete) = self.conditions(&branch.conjuncts(), path)?;

@@ -13,7 +13,7 @@ use super::region::Region;
 use super::sphere::{AXIS, Vector};
 use super::sweep::find_crossing;
 use crate::document::{IndexDefinition, ValueModel};
-use crate::feature::STORED_SHAPES;
+use crate::replay::STORED_SHAPES;
 use crate::sys::random::to_hex;
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/shapes.txt");
@@ -43,7 +43,7 @@ fn the_keys_and_errors_of_shapes_do_not_change() {
     for line in recorded.lines().filter(|line| !line.starts_with(' ')) {
         found += &format!("{line}\n");
         if line.starts_with('{') {
-            match index.keys_at(format!(r#"{{"a":{line}}}"#).as_bytes(), STORED_SHAPES) {
+            match index.keys_at(format!(r#"{{"a":{line}}}"#).as_bytes(), STORED_SHAPES.level) {
                 Ok(keys) => found.extend(keys.iter().map(|key| format!("  {}\n", to_hex(key)))),
                 Err(error) => found += &format!("  {}\n", error.message()),
             }

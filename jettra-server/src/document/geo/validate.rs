@@ -27,7 +27,7 @@ impl Geometry {
         self.polygons.iter().try_for_each(|polygon| with_limit(&polygon.outline.links, |effort| polygon.check(effort)))
     }
 
-    /// Checks only that no ring clearly crosses itself. Earlier releases accept everything else in a query.
+    /// Checks only that no ring clearly crosses itself. A query accepts everything else.
     pub(super) fn validate_rings(&self) -> Result<()> {
         self.polygons.iter().flat_map(|polygon| polygon.outline.chains()).try_for_each(|ring| {
             with_limit(ring, |effort| check_crossings(ring, effort, |a, b| ring[a].edge.crosses_clearly(ring[b].edge)))

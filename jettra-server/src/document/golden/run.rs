@@ -11,7 +11,7 @@ use crate::document::update::{Update, UpdatePipeline, UpdateTime};
 use crate::document::validation::rule::Rules;
 use crate::document::{Environment, Filter, Value, ValueModel, json};
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 
 const PLACEHOLDER: &str = r#""?""#;
 
@@ -123,7 +123,7 @@ fn modification(update: Update, filter: Filter, level: u64) -> Program {
 
 /// The source is `[filter, pipeline or operators, collation?]`. It upserts if the document does not match.
 fn statement(source: Value<'_>, level: u64) -> Result<Program> {
-    if level < feature::EXTENDED_MODIFY {
+    if level < replay::EXTENDED_MODIFY.level {
         return Ok(Box::new(|_, _| Ok("not applicable".to_owned())));
     }
     let model = source.model();

@@ -20,7 +20,7 @@ use crate::document::model::caused_by;
 use crate::document::path::{Path, place};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
-use crate::feature;
+use crate::replay;
 
 /// For each path of the index, a position in [`Column::values`]. It is 0 for the paths that a partial row does not cover.
 type Row = Vec<usize>;
@@ -31,7 +31,7 @@ impl IndexDefinition {
     pub(crate) fn newest_key_version(&self, level: u64) -> KeyVersion {
         let mut first_names = BTreeSet::new();
         let may_share_array = self.ordinary_parts().iter().any(|part| !first_names.insert(part.path.prefix(1)));
-        if may_share_array && level >= feature::ELEMENT_KEYS { KeyVersion::PerElement } else { KeyVersion::PerPath }
+        if may_share_array && replay::ELEMENT_KEYS.is_on(level) { KeyVersion::PerElement } else { KeyVersion::PerPath }
     }
 
     /// Whether its keys for missing fields may differ from the values that filters and sorts see.
@@ -65,7 +65,7 @@ impl IndexDefinition {
             "the index {} was created before feature level {} and cannot hold several fields of one array: to rebuild \
              it, drop it and create it again",
             crate::document::names::quote_truncated(&self.name),
-            feature::ELEMENT_KEYS
+            replay::ELEMENT_KEYS.level
         );
         caused_by(Error::bad_request(message), ValueFault::ParallelArrays, self.model)
     }

@@ -4,7 +4,7 @@ use crate::document::date::Moment;
 use crate::document::extended::Typed;
 use crate::document::number::decimal::{Decimal, Rounding};
 use crate::document::value::{Kind, Value};
-use crate::feature;
+use crate::replay;
 
 /// The start of 1980. A smaller number is more likely Unix seconds, a sentinel such as `0` or `-1`, or digits such as
 /// `202405011200` than a time in milliseconds.
@@ -20,7 +20,7 @@ pub(in crate::document) fn date_ms(value: Value<'_>, level: u64) -> Option<i64> 
             let ms = Decimal::of(&value).ok()?.rounded(0, Rounding::Down).to_i64()?;
             // Microseconds and nanoseconds lie beyond the year 9999.
             let is_plausible = ms >= MIN_PLAUSIBLE_MS && Moment::of_ms(ms).is_some();
-            (is_plausible || level < feature::DATES).then_some(ms)
+            (is_plausible || !replay::DATES.is_on(level)).then_some(ms)
         }
         Kind::String => Moment::parse(&value.text()).map(Moment::ms),
         _ => None,

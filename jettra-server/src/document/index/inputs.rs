@@ -1,6 +1,6 @@
 //! Recognizes an update that leaves the keys of an index unchanged or only adds some, without computing them.
 //!
-//! From [`crate::feature::UNCHANGED_INDEXES`] on, the result decides what an update is charged, so this is replicated logic.
+//! From [`crate::replay::UNCHANGED_INDEXES`] on, the result decides what an update is charged, so this is replicated logic.
 
 use super::IndexDefinition;
 use super::contents::Contents;

@@ -19,7 +19,7 @@ pub(crate) const TRUNCATED_KEY_BYTES: usize = 1_024;
 pub(crate) const KEY_PREFIX_BYTES: usize = TRUNCATED_KEY_BYTES - 16;
 /// The maximum number of keys of one document in one index.
 pub(crate) const MAX_KEYS: usize = 200_000;
-/// The limit for an ordinary index of a `json` database, and for any index below [`crate::feature::INDEX_TYPES`].
+/// The limit for an ordinary index of a `json` database, and for any index below [`crate::replay::INDEX_TYPES`].
 pub(crate) const MAX_JSON_KEYS: usize = 10_000;
 /// Before truncation, the keys of a document may total this multiple of its size, or [`MIN_KEY_BYTES_LIMIT`] if that is
 /// more. The limit is needed because a compound index repeats a long value in the key of every array element.

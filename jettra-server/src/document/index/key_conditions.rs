@@ -1,6 +1,6 @@
 //! Conditions on the values in an index key, which reject an entry without its document and show how far to skip.
 //!
-//! `apply` evaluates them from [`crate::feature::INDEX_WALKS`] on, so their results must not change.
+//! `apply` evaluates them, so their results must not change.
 
 use super::IndexDefinition;
 use super::key::KEY_PREFIX_BYTES;

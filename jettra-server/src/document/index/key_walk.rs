@@ -1,7 +1,7 @@
 //! Finds the first run of equal sort values that has a match, in an index that does not give the order within a run.
 //!
 //! The proposer of a `modify` walks to estimate the work, and `apply` to find the document. Each call of the
-//! [`KeyReader`] is charged there, so their sequence is fixed from [`crate::feature::INDEX_WALKS`] on.
+//! [`KeyReader`] is charged there, so their sequence must not change.
 
 use super::IndexDefinition;
 use super::key_conditions::{KeyConditions, RejectedRun, bound_past};

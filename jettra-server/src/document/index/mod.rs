@@ -364,7 +364,7 @@ impl IndexDefinition {
         options
     }
 
-    /// Whether it needs [`crate::feature::INDEX_TYPES`].
+    /// Whether it is of a special type, or has an option beyond `unique`, `sparse`, a filter and a TTL.
     pub fn is_extended(&self) -> bool {
         self.special.is_some() || self.lists_sparse || !self.extended_options().is_empty()
     }
@@ -422,7 +422,7 @@ impl IndexDefinition {
     }
 
     pub(super) fn max_keys(&self, level: u64) -> usize {
-        let is_large = self.model.is_bson() && level >= crate::feature::INDEX_TYPES;
+        let is_large = self.model.is_bson() && crate::replay::INDEX_TYPES.is_on(level);
         if is_large { key::MAX_KEYS } else { key::MAX_JSON_KEYS }
     }
 

@@ -9,7 +9,7 @@ use super::IndexDefinition;
 use super::special::Layout;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
-use crate::feature;
+use crate::replay;
 
 /// The number and total length of the paths that one index records.
 pub(crate) const MAX_ARRAY_PATHS: usize = 256;
@@ -23,7 +23,7 @@ pub enum Multikey {
     No,
     /// At these arrays and below them.
     At(Arc<ArrayPaths>),
-    /// The arrays are too many, or predate [`feature::MULTIKEY_PATHS`], or the index is a text or geospatial one.
+    /// The arrays are too many, or predate [`replay::MULTIKEY_PATHS`], or the index is a text or geospatial one.
     Anywhere,
 }
 
@@ -39,7 +39,7 @@ impl Multikey {
     /// The state of an index without entries.
     pub(crate) fn initial(index: &IndexDefinition, level: u64) -> Multikey {
         match index.layout() {
-            Some(Layout::Wildcard(_)) if level >= feature::MULTIKEY_PATHS => Multikey::At(Arc::default()),
+            Some(Layout::Wildcard(_)) if replay::MULTIKEY_PATHS.is_on(level) => Multikey::At(Arc::default()),
             _ => Multikey::No,
         }
     }
@@ -92,7 +92,7 @@ impl Multikey {
                 layout.visit_arrays(document, &mut |path| self.add(path, rev));
             }
             _ if keys <= 1 && !index.omits_nulls() => {}
-            None if level >= feature::MULTIKEY_PATHS => {
+            None if replay::MULTIKEY_PATHS.is_on(level) => {
                 index.keys.iter().for_each(|part| self.add_arrays_on(&part.path, document, rev));
             }
             _ => *self = Multikey::Anywhere,

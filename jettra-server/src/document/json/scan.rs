@@ -13,7 +13,7 @@ use crate::document::extended::normalize;
 use crate::document::names::quote_for_model;
 use crate::document::parsing::semantics::Semantics;
 use crate::document::unicode;
-use crate::feature;
+use crate::replay;
 
 /// The maximum nesting depth of objects and arrays.
 pub(crate) const MAX_DEPTH: usize = 100;
@@ -46,7 +46,7 @@ pub(crate) struct Scanned<'a> {
 
 /// Like [`compact_data`], and also returns what the scan has noticed.
 pub(crate) fn scan_data(input: &[u8], model: ValueModel, semantics: Semantics) -> Result<Scanned<'_>, JsonError> {
-    normalized(input, model, semantics.has(feature::SIGNED_NAN))
+    normalized(input, model, semantics.has(replay::SIGNED_NAN))
 }
 
 fn normalized(input: &[u8], model: ValueModel, keeps_nans: bool) -> Result<Scanned<'_>, JsonError> {

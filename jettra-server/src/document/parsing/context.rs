@@ -12,6 +12,7 @@ use crate::document::projection::meta_kind::{Meta, MetaSet};
 use crate::document::unicode::nearest;
 use crate::error::Error;
 use crate::feature;
+use crate::replay;
 
 /// Totals and other state that all parts of one request share while they are parsed.
 #[derive(Debug, Default)]
@@ -106,17 +107,17 @@ impl ParseContext {
 
     /// The top level of a rule. Rules are stored without a level, so their patterns keep their first meaning.
     pub fn of_rules() -> ParseContext {
-        ParseContext::at_level(ValueModel::Json, feature::RULES)
+        ParseContext::at_level(ValueModel::Json, replay::RULES.level)
     }
 
     /// Whether only the syntax of feature level 7 is accepted: no date literals, `$exists: 1` or nested patterns.
     pub fn is_legacy(&self) -> bool {
-        !self.semantics.has(feature::DATES)
+        !self.semantics.has(replay::DATES)
     }
 
     /// Whether MongoDB's meaning of unusual operands replaces that of `json` databases and of earlier levels.
     pub fn follows_mongodb(&self) -> bool {
-        self.model.is_bson() && self.semantics.has(feature::UNUSUAL_OPERANDS)
+        self.model.is_bson() && self.semantics.has(replay::UNUSUAL_OPERANDS)
     }
 
     pub fn of(text: &str, model: ValueModel) -> ParseContext {
@@ -178,13 +179,8 @@ impl ParseContext {
     }
 
     /// Records that the query reads `meta`.
-    pub fn require(&self, meta: Meta) -> Result<(), Error> {
-        if !self.semantics.has(feature::VIEW_SYNTAX) && !matches!(meta, Meta::TextScore | Meta::Distance | Meta::Point)
-        {
-            return Err(self.error(format!("$meta does not take {}", meta.name())));
-        }
+    pub fn require(&self, meta: Meta) {
         self.together.metadata.lock().add(meta);
-        Ok(())
     }
 
     pub fn below(&self, name: &str) -> ParseContext {

@@ -17,7 +17,7 @@ pub(crate) struct ParseLimits {
     pub pattern_bytes: usize,
     /// The sizes with which compiling a pattern is tried, since the library does not report the size that it needs.
     pub compiled_pattern_bytes: &'static [usize],
-    /// The sizes that are tried over a reduced alphabet, from [`crate::feature::LARGE_PATTERNS`] on.
+    /// The sizes that are tried over a reduced alphabet, from [`crate::replay::LARGE_PATTERNS`] on.
     pub reduced_pattern_bytes: &'static [usize],
     pub total_compiled_bytes: usize,
     /// The steps to parse all patterns, where they are metered.
@@ -73,7 +73,7 @@ impl ParseLimits {
     pub const REPLICATED_BSON: ParseLimits =
         ParseLimits { filter_bytes: 4 << 20, list_values: 100_000, ..Self::REPLICATED };
 
-    /// For the filters and pipelines of [`crate::feature::EXTENDED_MODIFY`], which are parsed for every command.
+    /// For the filters and pipelines of commands, which are parsed for every command.
     pub const STATEMENT: ParseLimits = ParseLimits {
         list_values: 100_000,
         expression_bytes: 256 << 10,

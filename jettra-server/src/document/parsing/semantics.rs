@@ -1,5 +1,7 @@
 //! The version of the query language under which a filter, update, expression or pattern is parsed and evaluated.
 
+use crate::replay::Gate;
+
 /// Selects the operators that exist, and their results, errors and costs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Semantics {
@@ -10,11 +12,11 @@ pub(crate) enum Semantics {
 }
 
 impl Semantics {
-    /// Whether the change with this constant of [`crate::feature`] applies.
-    pub fn has(self, feature: u64) -> bool {
+    /// Whether the change with this constant of [`crate::feature`] or [`crate::replay`] applies.
+    pub fn has(self, gate: impl Into<Gate>) -> bool {
         match self {
             Semantics::Latest => true,
-            Semantics::Level(level) => level >= feature,
+            Semantics::Level(level) => gate.into().is_on(level),
         }
     }
 }

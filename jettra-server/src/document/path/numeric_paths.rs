@@ -1,4 +1,4 @@
-//! Finds the paths such as `"$a.0"` in a stored definition, whose meaning [`crate::feature::NUMERIC_FIELD_NAMES`] changed.
+//! Finds the paths such as `"$a.0"` in a stored definition, whose meaning [`crate::replay::NUMERIC_FIELD_NAMES`] changed.
 //!
 //! It reads the JSON instead of parsing it: a parser compiles patterns, and replaces the variables of a `$lookup`.
 //! Recursion is limited by the depth of the JSON, which was checked.

@@ -13,7 +13,7 @@ use super::translate::Translation;
 use super::{Matcher, cache_bytes};
 use crate::document::parsing::context::ParseContext;
 use crate::document::unicode;
-use crate::feature;
+use crate::replay;
 
 const MAX_NESTING: u32 = 64;
 /// A larger anchored pattern is reduced even if it would fit.
@@ -65,7 +65,7 @@ fn native_prefix(text: &str, options: &str) -> String {
 
 /// Compiles a PCRE pattern. Returns its prefix too.
 pub(super) fn pcre(text: &str, options: &str, at: &ParseContext) -> Parsed<(Compiled, String)> {
-    let has_extensions = at.semantics.has(feature::PATTERN_EXTENSIONS);
+    let has_extensions = at.semantics.has(replay::PATTERN_EXTENSIONS);
     let tree = match syntax::parse(text, options, has_extensions) {
         Ok(tree) => tree,
         // Version 0.2 gave every pattern the meaning of `json`. One that has no meaning in PCRE keeps it.
@@ -105,7 +105,7 @@ fn plain_or_reduced(
     reduced: impl Fn(&[usize]) -> Option<Compiled>,
 ) -> Parsed<Compiled> {
     let sizes = at.limits.compiled_pattern_bytes;
-    if !at.semantics.has(feature::LARGE_PATTERNS) || at.limits.reduced_pattern_bytes.is_empty() {
+    if !at.semantics.has(replay::LARGE_PATTERNS) || at.limits.reduced_pattern_bytes.is_empty() {
         return plain(sizes);
     }
 

@@ -1,6 +1,6 @@
 use super::*;
 use crate::document::ValueModel;
-use crate::feature;
+use crate::replay;
 
 fn pcre(text: &str) -> Result<Pattern> {
     regex(text, "", &ParseContext::query(ValueModel::Bson))
@@ -102,9 +102,9 @@ fn the_forms_of_version_0_2_that_pcre_lacks_are_accepted_from_their_level() {
         ("(?<a.b>c)", "c", "a"),
     ] {
         let at_level = |level| regex(text, "", &ParseContext::at_level(ValueModel::Bson, level));
-        assert!(at_level(feature::PATTERN_EXTENSIONS - 1).is_err(), "{text}");
+        assert!(at_level(replay::PATTERN_EXTENSIONS.before()).is_err(), "{text}");
 
-        for pattern in [pcre(text).unwrap(), at_level(feature::PATTERN_EXTENSIONS).unwrap()] {
+        for pattern in [pcre(text).unwrap(), at_level(replay::PATTERN_EXTENSIONS.level).unwrap()] {
             assert_eq!([matching, other].map(|subject| pattern.finds(subject).unwrap()), [true, false], "{text}");
         }
     }
@@ -128,9 +128,9 @@ fn repeated_large_classes_are_accepted_from_their_level() {
     ] {
         for model in models {
             let at_level = |level| regex(text, "", &ParseContext::at_level(*model, level));
-            assert!(at_level(feature::LARGE_PATTERNS - 1).is_err(), "{text}");
+            assert!(at_level(replay::LARGE_PATTERNS.before()).is_err(), "{text}");
 
-            let pattern = at_level(feature::LARGE_PATTERNS).unwrap();
+            let pattern = at_level(replay::LARGE_PATTERNS.level).unwrap();
             assert_eq!([matching, other].map(|subject| pattern.finds(subject).unwrap()), [true, false], "{text}");
         }
     }

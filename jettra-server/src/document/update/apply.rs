@@ -21,7 +21,7 @@ use crate::document::path::place;
 use crate::document::value::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
-use crate::feature;
+use crate::replay;
 
 /// The maximum number of nulls with which an update may pad arrays to reach an index beyond their end.
 const MAX_PADDING: usize = 10_000;
@@ -63,10 +63,10 @@ impl Context<'_> {
     }
 
     /// Charges for testing and changing one array element: its length, once for every 64 bytes of the update.
-    /// From [`feature::UPDATE_WORK`] on, operands that are only copied do not count, because [`Self::grow`] limits them.
+    /// From [`replay::UPDATE_WORK`] on, operands that are only copied do not count, because [`Self::grow`] limits them.
     fn charge(self, element: &[u8]) -> Result<()> {
         let update = self.update;
-        let bytes = if update.semantics.has(feature::UPDATE_WORK) { update.evaluated_bytes() } else { update.bytes };
+        let bytes = if update.semantics.has(replay::UPDATE_WORK) { update.evaluated_bytes() } else { update.bytes };
         self.work.set(self.work.get().saturating_add((element.len() + 16).saturating_mul(1 + bytes / 64)));
         if self.work.get() <= MAX_WORK {
             return Ok(());
@@ -119,7 +119,7 @@ impl Changes {
         if context.update.model.is_bson() {
             // MongoDB appends new fields in the order of their names.
             absent.sort_by_key(|((name, _), _)| name);
-            if context.update.semantics.has(feature::NUMERIC_FIELD_ORDER) {
+            if context.update.semantics.has(replay::NUMERIC_FIELD_ORDER) {
                 // Adjacent numbers are in the order of their values.
                 for run in absent.chunk_by_mut(|((a, _), _), ((b, _), _)| place(a).is_some() && place(b).is_some()) {
                     run.sort_by_key(|((name, _), _)| place(name));
@@ -261,7 +261,7 @@ impl Change {
             }
             Change::Inside(changes) => changes,
         };
-        let allows_dbrefs = context.update.semantics.has(feature::DBREF_UPDATES);
+        let allows_dbrefs = context.update.semantics.has(replay::DBREF_UPDATES);
         let is_positional = |name: &str| name.starts_with('$') && (!allows_dbrefs || !is_dollar_field(name));
         if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| old.kind() != Kind::Array))
             && changes.list.iter().any(|(name, _)| is_positional(name))
@@ -287,7 +287,7 @@ impl Change {
 
     /// Fails if the change would create a value, for a position where none can exist.
     fn reject_creation(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
-        let has_rename_errors = context.is_in_array && context.update.semantics.has(feature::RENAME_ERRORS);
+        let has_rename_errors = context.is_in_array && context.update.semantics.has(replay::RENAME_ERRORS);
 
         match self.outcome(None, context)? {
             // MongoDB rejects an array in the target of `$rename` before it tries to create the path.

@@ -16,7 +16,7 @@ use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
-use crate::feature;
+use crate::replay;
 
 /// Steps to sort one element, in addition to those for its key. They also limit the memory of a sort.
 const SORT_STEPS: u64 = 1_000;
@@ -109,7 +109,7 @@ impl Push {
             let mut all: Vec<Value<'_>> = old.elements().collect();
             let position = self.index_in(all.len());
             all.splice(position..position, self.values.iter().map(|value| old.model().value(value)));
-            if semantics.has(feature::UPDATE_WORK) {
+            if semantics.has(replay::UPDATE_WORK) {
                 order.sort_by_keys(&mut all, collation);
             } else {
                 order.sort(&mut all, collation);

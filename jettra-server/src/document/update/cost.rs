@@ -1,4 +1,4 @@
-//! The steps of update operators from [`crate::feature::UPDATE_WORK`] on. Each is charged for the values that it reads,
+//! The steps of update operators from [`crate::replay::UPDATE_WORK`] on. Each is charged for the values that it reads,
 //! just before it reads them. These costs are replicated logic.
 
 use super::apply::Context;

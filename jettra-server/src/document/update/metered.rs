@@ -8,7 +8,7 @@ use crate::document::budget::steps::{Shape, StepBudget};
 use crate::document::json::MAX_DEPTH;
 use crate::document::value::compose;
 use crate::error::Result;
-use crate::feature;
+use crate::replay;
 
 /// Operators add the levels of an operand, those of a path (at most 32), and a few for an array and a BSON type. If the
 /// document and the operands have this many together, the result needs no check.
@@ -48,7 +48,7 @@ impl Update {
             return self.replaced(document, &new);
         }
 
-        if !self.is_replacement() && self.semantics.has(feature::UPDATE_WORK) {
+        if !self.is_replacement() && self.semantics.has(replay::UPDATE_WORK) {
             let new = self.changed(document, filter, time, false, Meter(Some(budget)))?;
             // The stored document is within the limit, so only an operand or a moved value can exceed it.
             if self.operand_depth.is_none_or(|depth| depth > SAFE_DEPTH) {
@@ -127,7 +127,7 @@ mod tests {
             for text in [push, rename] {
                 let update = Update::parse(text.as_bytes(), ValueModel::Bson).unwrap();
                 let all = Filter::all(ValueModel::Bson);
-                for level in [feature::UPDATE_WORK - 1, feature::UPDATE_WORK] {
+                for level in [replay::UPDATE_WORK.before(), replay::UPDATE_WORK.level] {
                     let budget = StepBudget::new(u64::MAX);
                     let at_level = update.clone().at_level(level);
                     let metered = at_level.apply_within(document.as_bytes(), &all, UpdateTime::of_ms(0), &budget);

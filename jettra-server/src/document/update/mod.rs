@@ -215,7 +215,7 @@ impl Update {
     }
 
     /// An upper estimate of the steps that applying it to a document of this shape takes. From
-    /// [`crate::feature::UPDATE_WORK`] on, operators are charged as they run instead.
+    /// [`crate::replay::UPDATE_WORK`] on, operators are charged as they run instead.
     pub fn steps(&self, document: Shape) -> u64 {
         let per_pass = document.scan() * (1 + document.depth) + 64 * document.values;
         let changes = per_pass.saturating_mul(1 + self.bytes as u64 / 64).saturating_add(16 * self.bytes as u64);

@@ -1,6 +1,6 @@
 //! The pipeline of an update, whose stages each turn one document into another.
 //!
-//! From [`feature::EXTENDED_MODIFY`] on, `apply` runs these stages. Their list, results and costs are replicated
+//! `apply` runs these stages. Their list, results and costs are replicated
 //! logic. Their errors are not: `apply` declines a pipeline that fails.
 
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use crate::document::projection::reshape::{self, Shape};
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, json};
 use crate::error::Result;
-use crate::feature;
+use crate::replay;
 
 const MAX_STAGES: usize = 1_000;
 
@@ -66,7 +66,7 @@ impl UpdatePipeline {
 
         if at.model.is_bson() {
             field_positions::keep_removed(&mut stages);
-            if at.semantics.has(feature::MISSING_FIELD_POSITIONS) {
+            if at.semantics.has(replay::MISSING_FIELD_POSITIONS) {
                 field_positions::keep_missing(&mut stages);
             }
         }

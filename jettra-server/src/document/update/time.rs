@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::document::extended::Typed;
-use crate::feature;
+use crate::replay;
 
 /// Revisions that get different timestamps within one millisecond.
 const REVISIONS: u64 = 1_000_000;
@@ -15,7 +15,7 @@ const INCREMENTS: u64 = 2 * REVISIONS;
 pub struct UpdateTime {
     /// Milliseconds since 1970.
     pub ms: u64,
-    /// Distinguishes the BSON timestamps of one millisecond; `None` below [`feature::DISTINCT_TIMESTAMPS`].
+    /// Distinguishes the BSON timestamps of one millisecond; `None` below [`replay::DISTINCT_TIMESTAMPS`].
     tick: Option<u64>,
 }
 
@@ -27,7 +27,7 @@ impl UpdateTime {
 
     /// The time of an update that is evaluated at revision `rev`.
     pub fn at(ms: u64, rev: u64, feature_level: u64) -> Self {
-        UpdateTime { ms, tick: (feature_level >= feature::DISTINCT_TIMESTAMPS).then_some(rev % REVISIONS) }
+        UpdateTime { ms, tick: replay::DISTINCT_TIMESTAMPS.is_on(feature_level).then_some(rev % REVISIONS) }
     }
 
     /// The time for a later document of the same command: the same date, and a greater timestamp.

@@ -19,7 +19,7 @@ use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 
 /// Operators whose result does not follow from the document alone.
 const FORBIDDEN: [&str; 5] = ["$rand", "$sampleRate", "$text", "$near", "$nearSphere"];
@@ -62,11 +62,11 @@ impl Validator {
         }
 
         let mut at = ParseContext::at_level(json.model(), level);
-        at.has_metered_regions = at.semantics.has(feature::STORED_REGIONS);
+        at.has_metered_regions = at.semantics.has(replay::STORED_REGIONS);
         let mut filter = Filter::parse_in_context(&json, &at)?;
 
         // Only a validator that reads the time pays for a variable.
-        if at.together.now_ms.get().is_some() && at.semantics.has(feature::VALIDATOR_TIME) {
+        if at.together.now_ms.get().is_some() && at.semantics.has(replay::VALIDATOR_TIME) {
             at = ParseContext { defers_now: true, together: Arc::default(), ..at };
             filter = Filter::parse_in_context(&json, &at)?;
         }

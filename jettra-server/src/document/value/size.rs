@@ -9,7 +9,7 @@ use crate::document::extended::{StoredBinary, Typed, is_wrapped};
 use crate::document::json::{skip_string, skip_value, unquote};
 use crate::document::{ValueModel, too_large};
 use crate::error::{Error, Result};
-use crate::{feature, limits};
+use crate::{limits, replay};
 
 /// No JSON grows by more than this factor as BSON.
 const MAX_BSON_GROWTH: usize = 8;
@@ -130,7 +130,7 @@ fn max_bson_bytes(json: &[u8]) -> usize {
 pub struct DocumentLimit {
     pub model: ValueModel,
     pub feature_level: u64,
-    /// The limit of the text. From [`feature::BSON_SIZES`] on, a document of a `bson` database may meet it as BSON instead.
+    /// The limit of the text. From [`replay::BSON_SIZES`] on, a document of a `bson` database may meet it as BSON instead.
     pub max_bytes: usize,
     /// A further limit, for a client that receives documents as BSON.
     pub max_bson_bytes: Option<usize>,
@@ -142,7 +142,7 @@ impl DocumentLimit {
         if json.len() <= self.max_bytes {
             return Ok(());
         }
-        if self.model.is_json() || self.feature_level < feature::BSON_SIZES {
+        if self.model.is_json() || !replay::BSON_SIZES.is_on(self.feature_level) {
             return Err(too_large(json.len(), self.max_bytes));
         }
         if json.len() > limits::DOCUMENT_TEXT {

@@ -485,7 +485,7 @@ fn replace_root(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
 
 fn sort(json: Value<'_>, at: &ParseContext) -> Result<Vec<Operator>> {
     let sort = Sort::of_json(json).map_err(|error| at.error(error.message()))?;
-    sort.parts.iter().filter_map(Meta::of_sort).try_for_each(|meta| at.require(meta))?;
+    sort.parts.iter().filter_map(Meta::of_sort).for_each(|meta| at.require(meta));
     if sort.parts.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![sort_by(sort)]) }
 }
 

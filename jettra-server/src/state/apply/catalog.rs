@@ -10,7 +10,7 @@ use super::{history, indexes, journal, rules, users, window_lock};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{
     ApplyError, CatalogDoc, Change, CommandResult, Database, DropDoc, Dropped, Halt, Note, RULES, Staging, Stats,
     created_revision, id_text, named_at, parse_id, staging_name, system,
@@ -70,7 +70,7 @@ fn drop_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<CommandRe
         return Ok(UNCHANGED);
     };
     let mut collections: Vec<_> = database.collections.iter().collect();
-    if !database.model.is_json() && stage.core.feature_level >= feature::BSON_EVENTS {
+    if !database.model.is_json() && stage.core.has(replay::BSON_EVENTS) {
         // A change stream ends with the standard collections, which stand for the database.
         collections.sort_by_key(|(col, _)| col.is_reserved());
     }
@@ -186,7 +186,7 @@ pub(super) fn rename_collection(
     if from == to {
         return Ok(UNCHANGED);
     }
-    if stage.core.feature_level >= feature::RULES && [from, to].iter().any(|name| name.as_str() == RULES) {
+    if stage.core.has(replay::RULES) && [from, to].iter().any(|name| name.as_str() == RULES) {
         let message = format!("{RULES} has the rules of its database: it is not renamed; copy its documents");
         return Err(Error::bad_request(message).into());
     }
@@ -214,7 +214,7 @@ fn record_drop(
     name: &CollectionName,
     collection: CollectionId,
 ) -> Result<()> {
-    if stage.core.feature_level < feature::DROP_RECORDS || staging_name(name.as_str()).is_some() {
+    if !stage.core.has(replay::DROP_RECORDS) || staging_name(name.as_str()).is_some() {
         return Ok(());
     }
     let database = stage.core.catalog.database(db.as_str()).map(|database| database.id);

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use super::{history, json};
-use crate::feature;
 use crate::state::model::{ApplyError, CLEANUPS_DOC, CleanupProgress, CleanupReport, Cleanups, CommandResult, system};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -51,7 +50,6 @@ pub(super) fn report(
 
 /// Brings the list of members up to date, applies `edit` and stores the result.
 fn change(stage: &mut Stage<'_>, edit: impl FnOnce(&mut Cleanups)) -> Result<()> {
-    debug_assert!(stage.core.feature_level >= feature::FILE_CLEANUP);
     let before = Arc::clone(&stage.core.cleanups);
     let members = Arc::clone(&stage.core.members);
     let mut cleanups = Cleanups::clone(&before);

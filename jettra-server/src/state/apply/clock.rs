@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::feature;
+use crate::replay;
 use crate::state::model::{CLOCK_DOC, ClockDoc, Halt, system};
 use crate::state::stage::Stage;
 
 /// Adds the clock of the current entry. Call it after the command, whose failure would discard the record.
 pub(super) fn record(stage: &mut Stage<'_>) -> Result<(), Halt> {
-    if stage.core.feature_level < feature::CLOCK_ERRORS {
+    if !stage.core.has(replay::CLOCK_ERRORS) {
         return Ok(());
     }
     let Some(periods) = stage.core.clock_errors.after(stage.clock()) else { return Ok(()) };

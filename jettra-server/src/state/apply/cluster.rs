@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use super::{history, journal, json, rule_changes, users};
 use crate::error::Error;
 use crate::feature;
+use crate::replay;
 use crate::state::model::{
     ApplyError, CLUSTER_DOC, ClusterDoc, ClusterIdentity, CommandResult, FEATURE_DOC, FeatureDoc, Halt, SETTINGS_DOC,
     Settings, SettingsDoc, system,
@@ -93,13 +94,13 @@ fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, ApplyErr
     let doc = FeatureDoc { id: FEATURE_DOC.to_owned(), level };
     stage.save(system::SETTINGS, FEATURE_DOC, json(&doc)?)?;
     let before = std::mem::replace(&mut stage.core.feature_level, level);
-    if before < feature::RULES && level >= feature::RULES {
+    if !replay::RULES.is_on(before) && replay::RULES.is_on(level) {
         rule_changes::load_existing(stage)?;
     }
-    if before < feature::RULE_INDEXES && level >= feature::RULE_INDEXES {
+    if !replay::RULE_INDEXES.is_on(before) && replay::RULE_INDEXES.is_on(level) {
         rule_changes::create_missing_indexes(stage)?;
     }
-    if before < feature::HISTORY && level >= feature::INHERITED_HISTORY {
+    if !replay::HISTORY.is_on(before) && replay::INHERITED_HISTORY.is_on(level) {
         history::inherit(stage)?;
     }
     Ok(true)

@@ -22,7 +22,7 @@ use crate::document::validation::rule::Origin;
 use crate::document::value::size::{self, DocumentLimit};
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Error;
-use crate::feature;
+use crate::replay;
 use crate::state::command::{Action, Version, Write};
 use crate::state::model::{ApplyError, Change, CommandResult, Envelope, Halt, RULES, WriteResult};
 use crate::state::stage::Stage;
@@ -92,8 +92,7 @@ pub(super) fn load(
     in_order(stage, documents.iter().cloned().map(save), ValueModel::Json, &superseded, |result| {
         replaced += u64::from(result.existed)
     })?;
-    let counts = stage.core.feature_level >= feature::LOAD_COUNTS;
-    Ok(if counts { CommandResult::Loaded { replaced } } else { CommandResult::Done { changed: true } })
+    Ok(CommandResult::Loaded { replaced })
 }
 
 /// The positions of the writes to `bson` databases whose document the command names again later. The history keeps one
@@ -102,7 +101,7 @@ pub(super) fn superseded<'a>(
     stage: &Stage<'_>,
     writes: impl ExactSizeIterator<Item = (&'a DatabaseName, &'a CollectionName, &'a DocumentId)>,
 ) -> BTreeSet<usize> {
-    if writes.len() < 2 || stage.core.feature_level < feature::BSON_EVENTS {
+    if writes.len() < 2 || !stage.core.has(replay::BSON_EVENTS) {
         return BTreeSet::new();
     }
     let mut latest = HashMap::new();
@@ -134,7 +133,7 @@ fn in_order(
         }
     }
     let core = &stage.core;
-    if core.feature_level >= feature::SIZE_LIMITS && !Arc::ptr_eq(&rules_before, &core.rules) {
+    if core.has(replay::SIZE_LIMITS) && !Arc::ptr_eq(&rules_before, &core.rules) {
         size_limits::check_rules(&rule_sizes(core, &rules_before), &rule_sizes(core, &core.rules))?;
     }
     claims.check(stage, are_many, id_model)?;
@@ -249,11 +248,11 @@ fn one(
     stage.budget.charge(2 * LOOKUP_STEPS + live.map_or(0, |(_, body)| body.len() as u64))?;
     let is_by_itself = matches!(write.action, Action::Save(_) | Action::Rewrite(_) | Action::Delete { .. });
     // Saves and deletes count too, because they move the old version into the history.
-    if !is_by_itself || stage.core.feature_level >= feature::DELETES {
+    if !is_by_itself || stage.core.has(replay::DELETES) {
         // The first document is exempt, so that any document can be deleted.
-        let is_first = totals.touched == 0 && stage.core.feature_level >= feature::DELETES;
+        let is_first = totals.touched == 0 && stage.core.has(replay::DELETES);
         totals.touched += live.map_or(0, |(_, body)| body.len() as u64);
-        let is_bounded = stage.core.feature_level >= feature::TRANSACTIONS;
+        let is_bounded = stage.core.has(replay::TRANSACTIONS);
         if is_bounded && !is_first && totals.touched > MAX_TOUCHED_BYTES.max(stage.core.settings.max_document_bytes) {
             let message = format!(
                 "these writes are of documents that have more than {} MiB together: send fewer at once",
@@ -367,7 +366,7 @@ fn one(
 fn check_size(stage: &Stage<'_>, body: &[u8], model: ValueModel) -> Result<(), Error> {
     let feature_level = stage.core.feature_level;
     let max_bytes = restore_limits::max_document_bytes(stage) as usize;
-    if body.len() > max_bytes && feature_level >= feature::BSON_SIZES {
+    if body.len() > max_bytes && replay::BSON_SIZES.is_on(feature_level) {
         stage.budget.charge(size::BYTE_STEPS * body.len() as u64)?;
     }
     DocumentLimit { model, feature_level, max_bytes, max_bson_bytes: None }.check_stored(body)
@@ -380,7 +379,7 @@ fn check_model(stage: &Stage<'_>, write: &Write, model: ValueModel) -> Result<()
         return if model.is_json() || id::is_key(id) { Ok(()) } else { Err(model.mismatch(write.db.as_str())) };
     };
 
-    if model.is_json() && (!id::is_key(id) || stage.core.feature_level < feature::BSON) {
+    if model.is_json() && (!id::is_key(id) || !stage.core.has(replay::BSON)) {
         return Ok(());
     }
     let own = model.value(document).member("_id").unwrap_or(model.value(b""));

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use super::documents::delete;
 use super::indexes::{BACKGROUND_STEPS, UniqueClaims, correct_legacy_expiry};
 use crate::document::budget::steps::StepBudget;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{ApplyError, CommandResult, EntrySpans, ExpiryIndex, Halt};
 use crate::state::stage::{Stage, expiry_key};
 use crate::storage::ChunkLimit;
@@ -22,7 +22,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Comman
     let (mut deleted, mut bytes) = (0, 0);
     // A rejection would stop expiry for good, so the steps only decide how many documents this command takes.
     stage.budget = StepBudget::new(u64::MAX);
-    let is_fair = stage.core.feature_level >= feature::DELETES;
+    let is_fair = stage.core.has(replay::DELETES);
     // Rotate, so that an index with a permanent backlog does not starve the others.
     let rotation = if is_fair { stage.rev } else { 0 };
     let now_ms = cutoff_ms(stage);
@@ -56,10 +56,10 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Comman
                     Some(size) => Some(size),
                     None => delete(stage, (db.as_str(), col.as_str(), collection), id, true, &mut claims)?,
                 };
-                bytes += if stage.core.feature_level >= feature::FAN_OUT { claims.entry_bytes } else { 0 };
+                bytes += if stage.core.has(replay::FAN_OUT) { claims.entry_bytes } else { 0 };
                 deleted += usize::from(size.is_some());
                 bytes += size.filter(|_| is_fair).unwrap_or(0);
-                if stage.core.feature_level >= feature::APPLY_BUDGET && stage.budget.used() >= BACKGROUND_STEPS {
+                if stage.core.has(replay::APPLY_BUDGET) && stage.budget.used() >= BACKGROUND_STEPS {
                     bytes = MAX_BYTES;
                 }
                 if deleted == max_documents || bytes >= MAX_BYTES {
@@ -80,7 +80,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Comman
 
 /// The latest deadline that the command expires: its own time, because a wrong clock may have advanced cluster time.
 fn cutoff_ms(stage: &Stage<'_>) -> u64 {
-    if stage.core.feature_level >= feature::CLOCK_ERRORS { stage.clock().clock_ms } else { stage.now_ms() }
+    if stage.core.has(replay::CLOCK_ERRORS) { stage.clock().clock_ms } else { stage.now_ms() }
 }
 
 /// A lower bound of the entries of an expiry index from the key `from` on.

@@ -12,7 +12,7 @@ use super::indexes::{
 use crate::document::budget::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::extended::id::for_client;
 use crate::document::names::quote_for_model;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{ApplyError, CommandResult, Envelope, Halt, Index, IndexState, stored_key};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
@@ -51,7 +51,7 @@ pub(super) fn build(
     // Special indexes are much slower to build, and would hold up the others.
     let position = |index: &Arc<Index>| Some(progress(index).filter(|_| index.definition.special.is_none())?.1);
     let own = stage.core.catalog.index(collection, id).and_then(position);
-    let Some(own) = own.filter(|_| stage.core.feature_level >= feature::SHARED_BUILDS) else {
+    let Some(own) = own.filter(|_| stage.core.has(replay::SHARED_BUILDS)) else {
         return step_alone(stage, collection, id, limit);
     };
     let is_near = |index: &&Arc<Index>| position(index).is_some_and(|other| other.abs_diff(own) <= MAX_SHARED_LAG);
@@ -130,7 +130,7 @@ impl<'a> StepInput<'a> {
         let passed = self.documents.partition_point(|(id, _)| id.as_str() <= after);
         let documents = &self.documents[passed..];
         let share = Share { index, documents, last: self.last, looked_at, unaffordable: None };
-        if stage.core.feature_level < feature::APPLY_BUDGET {
+        if !stage.core.has(replay::APPLY_BUDGET) {
             return Some(share);
         }
 
@@ -175,7 +175,7 @@ fn add_documents(stage: &mut Stage<'_>, share: &Share<'_>, parts: &[Part<'_>], m
         }
 
         done.entry_bytes += keys.iter().map(|key| ENTRY_OVERHEAD + key.len() + id.len()).sum::<usize>();
-        if done.entry_bytes >= max_bytes && level >= feature::SIZE_LIMITS {
+        if done.entry_bytes >= max_bytes && replay::SIZE_LIMITS.is_on(level) {
             last = Some(id);
             break;
         }
@@ -228,7 +228,7 @@ fn shape_bounds(documents: &[Document]) -> Vec<Shape> {
 
 /// Ends a build at a document that the index cannot hold.
 fn fail_at(stage: &mut Stage<'_>, index: &Index, why: String, id: &str) -> Result<()> {
-    let is_for_client = stage.core.feature_level >= feature::FAILED_INDEX_IDS;
+    let is_for_client = stage.core.has(replay::FAILED_INDEX_IDS);
     let id = if is_for_client { for_client(id, None, index.definition.model).into_owned() } else { id.to_owned() };
     forget_entries(stage, index);
     set(stage, Index { state: IndexState::Failed { why, ids: vec![id] }, ..index.clone() })
@@ -266,7 +266,7 @@ fn affordable(
     max_steps: u64,
 ) -> std::result::Result<usize, String> {
     let share = MAX_STEPS / stage.core.catalog.indexes(index.collection).len().max(1) as u64;
-    let (mut steps, may_estimate) = (0, stage.core.feature_level >= feature::ESTIMATED_BUILDS);
+    let (mut steps, may_estimate) = (0, stage.core.has(replay::ESTIMATED_BUILDS));
     for (n, (id, envelope)) in documents.iter().enumerate() {
         let body = envelope.body().map_or(&[][..], |body| body);
         if may_estimate && let Some(estimate) = index.definition.estimate_steps(bounds[n]) {

@@ -14,7 +14,7 @@ use crate::document::index::multikey::Multikey;
 use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error};
-use crate::feature;
+use crate::replay;
 use crate::state::command::IndexBy;
 use crate::state::model::{
     ApplyError, CommandResult, EntrySpans, Envelope, Index, IndexState, InsertPosition, Note, RULES, Stats, id_text,
@@ -67,7 +67,7 @@ pub(super) fn create(
         let hidden = known.definition.hidden || definition.hidden;
         let prepares_unique = known.definition.prepares_unique || definition.prepares_unique;
         let mut wanted = IndexDefinition { hidden, prepares_unique, ..definition.clone() };
-        if stage.core.feature_level >= feature::EQUAL_COLLATIONS {
+        if stage.core.has(replay::EQUAL_COLLATIONS) {
             wanted.adopt_collation(&known.definition);
         }
 
@@ -86,10 +86,10 @@ pub(super) fn create(
     } else if indexes.len() >= MAX_INDEXES {
         let message = format!("{db}/{col} has {MAX_INDEXES} indexes and that is the limit: drop one first");
         let error = Error::too_large(message).with("limit", MAX_INDEXES as u64);
-        let has_fault = stage.core.feature_level >= feature::COUNT_LIMIT_ERRORS;
+        let has_fault = stage.core.has(replay::COUNT_LIMIT_ERRORS);
         return Err(if has_fault { error.with_fault_id(IndexFault::InvalidDefinition.id()) } else { error }.into());
     }
-    if stage.core.feature_level >= feature::SIZE_LIMITS {
+    if stage.core.has(replay::SIZE_LIMITS) {
         size_limits::check_index(&stage.core.catalog, (db, col), definition)?;
     }
     rules::check_ttl_allowed(stage, db.as_str(), col.as_str(), definition.expire_after.is_some())?;
@@ -100,7 +100,7 @@ pub(super) fn create(
         _ if definition.vector().is_some() => IndexState::Ready,
         _ => IndexState::Building { after: String::new(), looked_at: 0 },
     };
-    let contents = (stage.core.feature_level >= feature::INDEX_CONTENTS).then_some(Contents::NONE);
+    let contents = (stage.core.has(replay::INDEX_CONTENTS)).then_some(Contents::NONE);
     let index = Index {
         id,
         collection,
@@ -299,7 +299,7 @@ fn charge_update(stage: &Stage<'_>, index: &Index, versions: [Option<(&[u8], Sha
 
     match unchanged_steps {
         // A TTL index still computes the expiry time.
-        Some(steps) if stage.core.feature_level >= feature::UNCHANGED_INDEXES && index.due.is_none() => {
+        Some(steps) if stage.core.has(replay::UNCHANGED_INDEXES) && index.due.is_none() => {
             stage.budget.charge(steps)?;
         }
         _ => {
@@ -374,7 +374,7 @@ fn keys_to_compare(
     Ok([before, after])
 }
 
-/// Moves the expiry entry of a document. The old entry may have been written before [`feature::DATES`], so it is looked
+/// Moves the expiry entry of a document. The old entry may have been written before [`replay::DATES`], so it is looked
 /// for under both rules.
 pub(super) fn update_expiry_entry(
     stage: &mut Stage<'_>,
@@ -385,8 +385,8 @@ pub(super) fn update_expiry_entry(
     let level = stage.core.feature_level;
     let key = |document: Option<&[u8]>, level| Some(definition.due_ms(document?, level)?.to_be_bytes());
     let mut before = vec![key(old, level)];
-    if level >= feature::DATES {
-        before.push(key(old, feature::DATES - 1));
+    if replay::DATES.is_on(level) {
+        before.push(key(old, replay::DATES.before()));
         before.dedup();
     }
     let after = key(new, level);
@@ -399,7 +399,7 @@ pub(super) fn update_expiry_entry(
     Ok(())
 }
 
-/// Corrects an overdue entry that was written before [`feature::DATES`] for a number that no longer counts as a date.
+/// Corrects an overdue entry that was written before [`replay::DATES`] for a number that no longer counts as a date.
 /// Returns the size of the document if it stays.
 pub(super) fn correct_legacy_expiry(
     stage: &mut Stage<'_>,
@@ -409,7 +409,7 @@ pub(super) fn correct_legacy_expiry(
     cutoff_ms: u64,
 ) -> Result<Option<usize>> {
     let level = stage.core.feature_level;
-    if level < feature::DATES {
+    if !replay::DATES.is_on(level) {
         return Ok(None);
     }
     let index = stage.core.catalog.indexes(collection).iter().find(|index| index.due == Some(due)).cloned();
@@ -446,7 +446,7 @@ impl UniqueClaims {
 
     fn check_bytes(&self, stage: &Stage<'_>) -> Result<()> {
         stage.check_memory()?;
-        if self.entry_bytes <= MAX_ENTRY_BYTES_PER_COMMAND || stage.core.feature_level < feature::FAN_OUT {
+        if self.entry_bytes <= MAX_ENTRY_BYTES_PER_COMMAND || !stage.core.has(replay::FAN_OUT) {
             return Ok(());
         }
         let message = format!(
@@ -473,7 +473,7 @@ impl UniqueClaims {
                 continue;
             }
             let body = stage.live(index.collection, &id)?.and_then(Envelope::into_body);
-            let key = (stage.core.feature_level >= feature::DUPLICATE_ELEMENTS).then_some(&key[..]);
+            let key = (stage.core.has(replay::DUPLICATE_ELEMENTS)).then_some(&key[..]);
             let error = unique_violation(&index.definition, &id, &other, body.as_deref(), key);
             return Err(if is_batch { error.with_operation(write as u64) } else { error }.into());
         }

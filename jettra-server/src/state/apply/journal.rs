@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::json;
 use crate::error::Error;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{
     ApplyError, CommandResult, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NEW_TIMELINE, NewEvent, Settings,
     event_id, system,
@@ -37,7 +37,7 @@ pub(super) fn command(stage: &mut Stage<'_>, event: &NewEvent) -> Result<Command
     }
     write(stage, event.clone())?;
 
-    if stage.core.feature_level >= feature::ARCHIVE_CHAIN
+    if stage.core.has(replay::ARCHIVE_CHAIN)
         && let Some(timeline) = event.details.get(NEW_TIMELINE).and_then(Value::as_u64)
         && let Ok(timeline) = u32::try_from(timeline)
     {

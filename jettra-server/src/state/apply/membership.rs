@@ -9,7 +9,7 @@ use jettra_client::wire::{Role, Status};
 use super::{journal, json, placement};
 use crate::document::NodeName;
 use crate::error::Error;
-use crate::feature;
+use crate::replay;
 use crate::state::command::NodeChange;
 use crate::state::model::{ApplyError, CommandResult, Halt, MemberDoc, MemberInfo, Placement, system};
 use crate::state::stage::Stage;
@@ -144,7 +144,7 @@ pub(super) fn stop(stage: &mut Stage<'_>, id: &NodeName) -> Result<CommandResult
         return Err(Error::not_found(format!("there is no member {id}; GET /api/cluster lists them")).into());
     };
     // A member that is already down is marked too, so that an operator can still exempt it from the autopilot.
-    let is_marked = stage.core.feature_level >= feature::AUTOPILOT;
+    let is_marked = stage.core.has(replay::AUTOPILOT);
     let changed = doc.status != Status::Inactive || doc.placement.stopped != is_marked;
     if changed {
         doc.placement.stopped = is_marked;

@@ -100,7 +100,7 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
     stage.clock_ms = Some(time_ms);
     let writes_documents = base_steps(&command.op) == 0 || matches!(command.op, Op::Sequence { .. });
-    if writes_documents && stage.core.feature_level >= crate::feature::ENTRY_MEMORY {
+    if writes_documents && stage.core.has(crate::replay::ENTRY_MEMORY) {
         stage.memory.allowance = Some(head.memory);
     }
     if bytes.len() <= MAX_SMALL_WRITE_BYTES && command.is_small_write() {

@@ -8,7 +8,7 @@ use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{CollectionFault, Error};
-use crate::feature;
+use crate::replay;
 use crate::state::model::{
     ApplyError, CatalogDoc, DEFAULT_ENGINE, Database, Permission, SharedMap, StoredOptions, id_text, system,
 };
@@ -61,7 +61,7 @@ pub(super) fn create_without_options(
 
 /// Rejects a reserved name for a database of this model.
 pub(super) fn check_database_name(stage: &Stage<'_>, name: &DatabaseName, model: ValueModel) -> Result<()> {
-    let has_bson_names = stage.core.feature_level >= feature::BSON_DATABASE_NAMES;
+    let has_bson_names = stage.core.has(replay::BSON_DATABASE_NAMES);
     Ok(name.check_prefix(if has_bson_names { model } else { ValueModel::Json })?)
 }
 
@@ -74,7 +74,7 @@ pub(super) fn check_database(stage: &Stage<'_>, db: &DatabaseName) -> Result<()>
 pub(super) fn check_new_name(stage: &Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<()> {
     check_database(stage, db)?;
     let model = stage.core.catalog.model(db.as_str()).unwrap_or(stage.default_model);
-    Ok(name.check_prefix(if stage.core.feature_level < feature::BSON_NAMES { ValueModel::Json } else { model })?)
+    Ok(name.check_prefix(if stage.core.has(replay::BSON_NAMES) { model } else { ValueModel::Json })?)
 }
 
 pub(super) fn new_database(
@@ -178,7 +178,7 @@ pub(super) fn save_doc(stage: &mut Stage<'_>, id: u64, doc: &CatalogDoc) -> Resu
 
 fn limit_reached(stage: &Stage<'_>, limit: u32, objects: &str, setting: &str) -> Error {
     let problem = format!("there are {limit} {objects} and that is the limit");
-    let error = if stage.core.feature_level >= feature::COUNT_LIMIT_ERRORS {
+    let error = if stage.core.has(replay::COUNT_LIMIT_ERRORS) {
         CollectionFault::QuotaExceeded.error(format!("{problem}: raise the cluster setting {setting}, or drop one"))
     } else {
         Error::too_large(format!("{problem}; delete one first"))

@@ -5,7 +5,7 @@ use super::{catalog, index_changes, rules, schema_events, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel, json};
 use crate::error::{CollectionFault, Error};
-use crate::feature;
+use crate::replay;
 use crate::state::command::{CollectionAction, IndexChange};
 use crate::state::model::{ApplyError, CommandResult, created_revision};
 use crate::state::stage::Stage;
@@ -55,7 +55,7 @@ fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_le
     let model = stage.core.catalog.model(db.as_str()).unwrap_or(ValueModel::Json);
     let json = json::compact(text.as_bytes(), model).map_err(not_json)?;
     let mut options = CollectionOptions::parse_stored(model.value(&json), validator_level)?;
-    if stage.core.feature_level >= feature::EQUAL_COLLATIONS {
+    if stage.core.has(replay::EQUAL_COLLATIONS) {
         options.adopt_collation(&stage.core.catalog.collation(db.as_str(), name.as_str()))?;
     }
 

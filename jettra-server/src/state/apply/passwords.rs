@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::json;
-use crate::feature;
+use crate::replay;
 use crate::state::command::NewUser;
 use crate::state::model::{
     ApplyError, CommandResult, Envelope, Halt, LoginGroup, OldPassword, RetainedPassword, ScramKeys, ScramVerifier,
@@ -100,7 +100,7 @@ pub(super) fn move_verifiers(stage: &mut Stage<'_>, name: &str, before: &User) -
     let Some(after) = users.get(name).filter(|after| !after.password_hashes().eq(before.password_hashes())) else {
         return Ok(());
     };
-    if stage.core.feature_level < feature::RETAINED_PASSWORDS {
+    if !stage.core.has(replay::RETAINED_PASSWORDS) {
         stage.remove(system::VERIFIERS, name)?;
         return Ok(());
     }
@@ -136,7 +136,7 @@ pub(super) fn set_verifier(
     let Some(user) = users.get(name).filter(|_| stage.core.settings.scram_verifiers != 0) else { return unchanged };
 
     let ScramVerifier { salt, iterations, stored_key, server_key } = verifier.clone();
-    let is_shared = stage.core.feature_level >= feature::RETAINED_PASSWORDS;
+    let is_shared = stage.core.has(replay::RETAINED_PASSWORDS);
     let stored = if is_shared { verifiers(stage, name)? } else { None };
     let mut doc = match stored {
         Some(doc) if doc.salt == salt && doc.iterations == iterations => doc,

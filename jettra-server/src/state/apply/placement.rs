@@ -7,7 +7,7 @@ use jettra_client::wire::{EventKind, Status};
 use serde_json::json;
 
 use super::journal;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{ApplyError, MemberDoc, NewEvent, PlacementUpdate};
 use crate::state::stage::Stage;
 use crate::state::view::Core;
@@ -20,7 +20,7 @@ pub(super) fn with_vote(mut doc: MemberDoc, is_voter: bool, core: &Core) -> Memb
         // have been turned off since the swap began.
         (Some(true), false) if !doc.replica && core.settings.autopilot_voters.is_some() => {
             doc.replica = true;
-            if doc.status != Status::Inactive && core.feature_level >= feature::REBALANCING {
+            if doc.status != Status::Inactive && core.has(replay::REBALANCING) {
                 doc.placement.spare = true;
             } else {
                 doc.placement.replaced = true;

@@ -14,8 +14,8 @@ use super::{eviction, run_for};
 use crate::document::json;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, KeyRejection};
-use crate::feature;
 use crate::probes::probe;
+use crate::replay;
 use crate::state::command::{Head, Op, RequestKey};
 use crate::state::model::{Envelope, Halt, Outcome, Settings, Stats, User, system};
 use crate::state::stage::{Queue, Stage};
@@ -90,7 +90,7 @@ impl RequestHash<'_> {
 /// Runs `op` and stores its outcome, or returns the stored outcome of an earlier attempt.
 pub(super) fn once(stage: &mut Stage<'_>, request: &RequestKey, head: &Head, op: &Op) -> Result<Outcome, Halt> {
     let users = &stage.core.users;
-    let has_hashes = stage.core.feature_level >= feature::SESSION_HASHES;
+    let has_hashes = stage.core.has(replay::SESSION_HASHES);
     match request {
         RequestKey::Key { principal, key, hash } => match record_id(users, principal, key) {
             Ok(id) => by_key(stage, id, RequestHash::OfKey(hash), head, op),
@@ -215,7 +215,7 @@ fn by_session(
     if record.count() >= max_outcomes {
         return Ok(Outcome::of(stage.rev, Err(KeyRejection::session_full(max_outcomes))));
     }
-    if stage.core.feature_level >= feature::REQUESTS && record.exceeds(MAX_OUTCOME_BYTES)? {
+    if stage.core.has(replay::REQUESTS) && record.exceeds(MAX_OUTCOME_BYTES)? {
         let message = format!(
             "the session has answers of more than {} MiB that were not acknowledged: try again with a higher acknowledged number",
             MAX_OUTCOME_BYTES >> 20

@@ -2,12 +2,12 @@
 
 use super::users;
 use crate::document::DatabaseName;
-use crate::feature;
+use crate::replay;
 use crate::state::command::{Head, Op};
 use crate::state::model::{ALL_DATABASES, Permission, staging_name};
 use crate::state::stage::Stage;
 
-/// The highest values of the settings at [`feature::RESTORE_LIMITS`].
+/// The highest values of the settings at [`replay::RESTORE_LIMITS`].
 const MAX_DOCUMENT_BYTES: u64 = 16 << 20;
 const MAX_DATABASES: u32 = 100_000;
 const MAX_COLLECTIONS: u32 = 1_000_000;
@@ -15,7 +15,7 @@ const MAX_COLLECTIONS: u32 = 1_000_000;
 /// Whether a command fills the staging area of a restore. Any writer can give a collection a staging name, but only a
 /// restore sends a `load` that bypasses validation.
 pub(super) fn is_restore(stage: &Stage<'_>, head: &Head, op: &Op) -> bool {
-    if !head.bypasses_validation || stage.core.feature_level < feature::RESTORE_LIMITS {
+    if !head.bypasses_validation || !stage.core.has(replay::RESTORE_LIMITS) {
         return false;
     }
 

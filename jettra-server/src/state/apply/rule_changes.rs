@@ -10,7 +10,7 @@ use crate::document::names::quote_truncated;
 use crate::document::validation::rule::{Needed, Origin, Rules};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{AllRules, ApplyError, Envelope, Halt, Index, RESTORING, RULES, created_revision};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
@@ -30,7 +30,7 @@ pub(super) fn change(
     id: &str,
     saved: Option<(&[u8], Origin<'_>)>,
 ) -> Result<()> {
-    if stage.core.feature_level < feature::RULES {
+    if !stage.core.has(replay::RULES) {
         return Ok(());
     }
     // A restore must accept the rules of its backup. One that fills a live database bypasses validation.
@@ -44,7 +44,7 @@ pub(super) fn change(
         Rules::parse_within(body, origin, stage.core.feature_level, &stage.budget, &stage.core.rule_cache)
     };
     let rules = saved.map(parse).transpose()?;
-    let holds = stage.core.feature_level >= feature::RULES_HOLD;
+    let holds = stage.core.has(replay::RULES_HOLD);
     for needed in rules.iter().flat_map(if holds { Rules::needed_in_turn } else { Rules::needed }) {
         let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
         let known = |stage: &Stage<'_>| {
@@ -71,7 +71,7 @@ pub(super) fn change(
             return Err(Error::conflict(message).with("collection", col.as_str()).with("field", field).into());
         }
     }
-    if stage.core.feature_level >= feature::RULES_HOLD && !is_restored {
+    if stage.core.has(replay::RULES_HOLD) && !is_restored {
         let before = stage.core.rules.get(&collection).and_then(|own| own.get(id)).cloned();
         let targets = |rules: &Rules| -> BTreeSet<String> {
             rules.all().filter_map(|(_, rule)| Some(rule.target()?.0.to_owned())).collect()
@@ -163,7 +163,7 @@ fn create_missing_index(stage: &mut Stage<'_>, db: &DatabaseName, needed: &Neede
 
 /// Creates the indexes that rules need on an empty collection, which may have been dropped and recreated.
 pub(super) fn create_needed_indexes(stage: &mut Stage<'_>, db: &DatabaseName, col: &CollectionName) -> Result<()> {
-    if stage.core.feature_level < feature::RULES_HOLD || col.is_reserved() {
+    if !stage.core.has(replay::RULES_HOLD) || col.is_reserved() {
         return Ok(());
     }
     let all = rules_of(stage, db.as_str());

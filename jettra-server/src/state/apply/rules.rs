@@ -15,7 +15,7 @@ use crate::document::path::Path;
 use crate::document::validation::rule::{RuleBudget, Rules, SIMPLE, document_with};
 use crate::document::value::{Kind, Value};
 use crate::error::Error;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{ApplyError, RESTORING, RULES};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -33,7 +33,7 @@ pub(super) fn check_rename(
     (from, to): (&str, &str),
     collection: CollectionId,
 ) -> Result<()> {
-    if stage.core.feature_level < feature::RULES_HOLD {
+    if !stage.core.has(replay::RULES_HOLD) {
         return Ok(());
     }
     check_drop(stage, db, from, None)?;
@@ -62,7 +62,7 @@ pub(super) fn check_rename(
 /// Rejects a TTL index (`ends`) on a collection that a rule references.
 pub(super) fn check_ttl_allowed(stage: &Stage<'_>, db: &str, col: &str, ends: bool) -> Result<()> {
     let refers = |rules: &Arc<Rules>| rules.all().any(|(_, rule)| rule.target().is_some_and(|(to, _)| to == col));
-    if ends && stage.core.feature_level >= feature::RULES_HOLD && rules_of(stage, db).iter().any(refers) {
+    if ends && stage.core.has(replay::RULES_HOLD) && rules_of(stage, db).iter().any(refers) {
         return Err(ttl_conflict(db, col));
     }
     Ok(())
@@ -137,7 +137,7 @@ pub(super) fn check_write(
         return Ok(());
     }
     let of = || (col.to_owned(), id.to_owned());
-    if stage.core.feature_level >= feature::RULES_HOLD && !references.all.is_empty() {
+    if stage.core.has(replay::RULES_HOLD) && !references.all.is_empty() {
         // This write supersedes the references of earlier writes to the document.
         references.last.insert((db.to_owned(), of()), write);
     }
@@ -169,7 +169,7 @@ pub(super) fn check_write(
             }
             let left: BTreeSet<_> = new.iter().flat_map(|new| each(path, new)).map(Value::order_key).collect();
             // Null is not a reference.
-            let is_one = |value: &Value<'_>| !value.is_null() || stage.core.feature_level < feature::RULES_HOLD;
+            let is_one = |value: &Value<'_>| !value.is_null() || !stage.core.has(replay::RULES_HOLD);
             let gone = each(path, old).into_iter().filter(is_one);
             let gone = gone.filter(|value| !left.contains(&value.order_key()));
             let sources = OnceCell::new();
@@ -264,7 +264,7 @@ fn has(stage: &Stage<'_>, db: &str, col: &str, path: &str, value: &[u8]) -> Resu
         return Ok(found.is_some());
     }
     // An empty collection may not have its index yet.
-    if stage.core.feature_level >= feature::RULES_HOLD && stage.stats(collection).count == 0 {
+    if stage.core.has(replay::RULES_HOLD) && stage.stats(collection).count == 0 {
         return Ok(false);
     }
     let indexes = stage.core.catalog.indexes(collection);

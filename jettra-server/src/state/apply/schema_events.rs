@@ -3,7 +3,7 @@
 use crate::document::json::push_string;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
-use crate::feature;
+use crate::replay;
 use crate::state::model::Change;
 use crate::state::stage::Stage;
 
@@ -16,7 +16,7 @@ pub(super) fn record(
     members: &[(&str, Vec<u8>)],
 ) {
     let catalog = &stage.core.catalog;
-    if stage.core.feature_level < feature::SCHEMA_EVENTS || catalog.model(db.as_str()) != Some(ValueModel::Bson) {
+    if !stage.core.has(replay::SCHEMA_EVENTS) || catalog.model(db.as_str()) != Some(ValueModel::Bson) {
         return;
     }
     let Some(collection) = catalog.collection(db.as_str(), col.as_str()) else { return };

@@ -15,7 +15,7 @@ use crate::state::stage::Stage;
 const MAX_STEPS: u64 = steps::MAX_STEPS / 32;
 /// No further command starts after this many bytes of new documents: a short update can create a large one.
 const MAX_SAVED_BYTES: usize = 8 << 20;
-/// No further command starts after the entry has staged this much, from [`crate::feature::ENTRY_MEMORY`] on.
+/// No further command starts after the entry has staged this much, from [`crate::replay::ENTRY_MEMORY`] on.
 const MAX_MEMORY_BYTES: u64 = 24 << 20;
 /// No further command starts after this many bytes of errors, which limits the size of the answer.
 const MAX_ERROR_BYTES: usize = 256 << 10;
@@ -23,7 +23,7 @@ const MAX_ERROR_BYTES: usize = 256 << 10;
 /// Whether an error belongs to one operation of a bulk write and left nothing written. Any other error ends the whole
 /// request. `apply` depends on this, so a change needs a new feature level.
 ///
-/// It judges the serialized form, as released replicas do: a message that starts with a collection name or a path can
+/// It judges the serialized form, as every release does: a message that starts with a collection name or a path can
 /// look like a key rejection, and all replicas must then end the entry at the same command.
 pub fn is_operation_error(error: &Error) -> bool {
     matches!(

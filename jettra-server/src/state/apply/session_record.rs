@@ -27,7 +27,7 @@ pub(super) struct SessionRecord<'a> {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Numbered<H, O> {
     pub sequence: u64,
-    /// The hash of the request, from [`crate::feature::SESSION_HASHES`] on.
+    /// The hash of the request, from [`crate::replay::SESSION_HASHES`] on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hash: Option<H>,
     pub outcome: O,

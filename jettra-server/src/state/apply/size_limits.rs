@@ -11,7 +11,7 @@ use crate::document::update::difference::{self, Appends};
 use crate::document::validation::rule::MAX_RULE_BYTES;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition};
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 use crate::state::model::{AllRules, Catalog, RULES, staging_name};
 use crate::state::stage::Stage;
 use crate::state::view::Core;
@@ -22,7 +22,7 @@ const MAX_DATABASE_RULE_BYTES: u64 = 128 << 20;
 pub(in crate::state) const MAX_DEFINITION_BYTES: u64 = 128 << 20;
 /// The length of the message of an error, and of each of its details.
 const MAX_ERROR_BYTES: usize = 32 << 10;
-/// Below [`feature::SIZE_LIMITS`], the bytes of one command's descriptions that are larger than their documents. It is nearly
+/// Below [`replay::SIZE_LIMITS`], the bytes of one command's descriptions that are larger than their documents. It is nearly
 /// the largest record that version 0.2 can receive in a snapshot.
 pub(super) const LEGACY_DESCRIPTION_BYTES: u64 = 63 << 20;
 
@@ -99,7 +99,7 @@ fn check_memory(subject: &str, bytes: u64, limit: u64, remedy: &str) -> Result<(
 /// the short form too, but counted at its full length. Only the length affects later commands, through the retention of
 /// changes, and no digest covers descriptions, so both versions keep deciding alike.
 pub(super) fn describe_update(stage: &mut Stage<'_>, out: &mut Vec<u8>, old: Value<'_>, new: Value<'_>) {
-    if stage.core.feature_level >= feature::SIZE_LIMITS {
+    if stage.core.has(replay::SIZE_LIMITS) {
         let appends = if stage.core.settings.describe_appends == 0 { Appends::Whole } else { Appends::ByPosition };
         difference::describe(out, old, new, appends, 0);
         return;
@@ -116,7 +116,7 @@ pub(super) fn describe_update(stage: &mut Stage<'_>, out: &mut Vec<u8>, old: Val
 
 /// Truncates the message of an error and omits long details, because errors are stored for retries.
 pub(super) fn limit_error(error: Error, level: u64) -> Error {
-    if level < feature::SIZE_LIMITS {
+    if !replay::SIZE_LIMITS.is_on(level) {
         return error;
     }
     let mut body = error.into_body();

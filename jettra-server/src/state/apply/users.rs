@@ -7,7 +7,7 @@ use super::{json, passwords};
 use crate::document::DocumentId;
 use crate::document::names::quote_truncated;
 use crate::error::{Cause, Error};
-use crate::feature;
+use crate::replay;
 use crate::state::command::{AuthContext, NewUser};
 use crate::state::model::{
     ApplyError, BackupUser, CommandResult, Envelope, Halt, Issued, OldPassword, Permission, Roles, TokenDoc, User,
@@ -43,7 +43,7 @@ pub(in crate::state) fn check_caller(
 /// The value of [`Stage::caller`].
 pub(super) fn restricted_roles(stage: &Stage<'_>, by: Option<&AuthContext>) -> Option<Arc<Roles>> {
     let user = stage.core.users.get(by?.user.as_str())?;
-    let is_restricted = stage.core.feature_level >= feature::USERS && !user.roles.is_admin();
+    let is_restricted = stage.core.has(replay::USERS) && !user.roles.is_admin();
     is_restricted.then(|| Arc::clone(&user.roles))
 }
 
@@ -68,7 +68,7 @@ pub(super) fn set_user(
             now if now == expected => {}
             0 => return Err(Error::not_found(format!("there is no user {}", quote_truncated(&user.name))).into()),
             _ if expected == 0 => return Err(Error::conflict("User already exists").into()),
-            now if stage.core.feature_level >= feature::DATABASE_ROLES => {
+            now if stage.core.has(replay::DATABASE_ROLES) => {
                 let error = Error::conflict("the user was changed concurrently: try again");
                 return Err(error.because(Cause::RevisionMismatch, now).into());
             }
@@ -117,7 +117,7 @@ fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -
         doc.outlasted =
             user.roles.bound_names().filter(|db| known.outlasted.contains(*db)).map(str::to_owned).collect();
         passwords::carry_over(&mut doc, known, user, stage.rev, stage.present_ms());
-    } else if stage.core.feature_level >= feature::REQUESTS {
+    } else if stage.core.has(replay::REQUESTS) {
         doc.created = Some(stage.rev);
     }
 
@@ -155,7 +155,7 @@ fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), ApplyError>
 
     // Nothing else shows that a role is older than the database that now has its name.
     if !outlasted.is_empty()
-        && stage.core.feature_level >= feature::ROLES_AFTER_DROPS
+        && stage.core.has(replay::ROLES_AFTER_DROPS)
         && let Some(known) = Arc::make_mut(&mut stage.core.users).get_mut(&user.name)
     {
         known.outlasted = outlasted;
@@ -203,7 +203,7 @@ const MAX_REVOKED: usize = 256;
 /// Revokes the access to a dropped database, and records that so that an undo can name the users.
 pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Result<(), ApplyError> {
     let revokes_all = stage.core.settings.drop_revokes_roles != 0;
-    if stage.core.feature_level >= feature::REVOKED_ACCESS {
+    if stage.core.has(replay::REVOKED_ACCESS) {
         let users = Arc::make_mut(&mut stage.core.users).values_mut();
         for user in users.filter(|user| user.roles.after_drop(name, revokes_all).is_some()) {
             if user.revoked.len() >= MAX_REVOKED {
@@ -215,7 +215,7 @@ pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Res
 
     // This stores exactly the users that were changed above.
     change_roles(stage, |roles| roles.after_drop(name, revokes_all))?;
-    if stage.core.feature_level >= feature::ROLES_AFTER_DROPS {
+    if stage.core.has(replay::ROLES_AFTER_DROPS) {
         record_remaining_roles(stage, name)?;
     }
     Ok(())
@@ -234,7 +234,7 @@ fn record_remaining_roles(stage: &mut Stage<'_>, db: &str) -> Result<(), ApplyEr
 
 /// Stores the users for whom `change` returns new roles.
 pub(super) fn change_roles(stage: &mut Stage<'_>, change: impl Fn(&Roles) -> Option<Roles>) -> Result<(), ApplyError> {
-    if stage.core.feature_level < feature::USERS {
+    if !stage.core.has(replay::USERS) {
         return Ok(());
     }
 

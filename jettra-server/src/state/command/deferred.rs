@@ -1,4 +1,4 @@
-//! An update that a commit applies to the current version of a document, from [`crate::feature::OBSERVED_READS`] on.
+//! An update that a commit applies to the current version of a document.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The parts of a collection's definition that a transaction can depend on, from [`crate::feature::DEFINITION_READS`] on.
+//! The parts of a collection's definition that a transaction can depend on.
 
 use std::sync::Arc;
 

@@ -20,7 +20,7 @@ pub fn stamp(unstamped: &[u8], time_ms: u64) -> Result<Bytes> {
     let rest = unstamped
         .strip_prefix(HEAD)
         .filter(|rest| rest.starts_with(b"\"op\":"))
-        .ok_or_else(|| Error::bad_request("the forwarded command is not of format 1; upgrade the older node"))?;
+        .ok_or_else(|| Error::bad_request("the forwarded command is not of format 1"))?;
     let mut out = Vec::with_capacity(unstamped.len() + 24);
     push_head(&mut out, Some(time_ms));
     out.extend_from_slice(rest);

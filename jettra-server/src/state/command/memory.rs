@@ -1,4 +1,4 @@
-//! The memory that a command may stage, from [`crate::feature::ENTRY_MEMORY`] on.
+//! The memory that a command may stage, from [`crate::replay::ENTRY_MEMORY`] on.
 
 use serde::{Deserialize, Serialize};
 

@@ -70,13 +70,13 @@ pub struct Head {
     pub time_ms: Option<u64>,
     /// The caller; `None` for internal commands.
     pub by: Option<AuthContext>,
-    /// The value models for which the command was prepared, from [`crate::feature::CARRIED_MODELS`] on.
+    /// The value models for which the command was prepared.
     pub models: Models,
-    /// Whether validators do not apply to the command, from [`crate::feature::COLLECTION_OPTIONS`] on.
+    /// Whether validators do not apply to the command.
     pub bypasses_validation: bool,
-    /// The audit entry that `apply` completes and stores, from [`crate::feature::ATOMIC_AUDIT`] on.
+    /// The audit entry that `apply` completes and stores.
     pub audit: Option<Arc<Audit>>,
-    /// Identifies a transaction in its change records, from [`crate::feature::TRANSACTION_TAGS`] on.
+    /// Identifies a transaction in its change records.
     pub transaction_tag: Option<Arc<str>>,
     pub memory: Allowance,
 }
@@ -135,11 +135,11 @@ pub enum RequestKey {
         /// The client has received the responses to all requests up to this number.
         acked: u64,
         /// A hash of the request, or empty if it has none. `apply` ignores it below
-        /// [`crate::feature::SESSION_HASHES`], as older releases do.
+        /// [`crate::replay::SESSION_HASHES`].
         hash: String,
     },
     /// A further command of a session's request. Its result is stored under its own key, and it is rejected once the
-    /// session has acknowledged the request. In the log from [`crate::feature::SESSION_STEPS`] on.
+    /// session has acknowledged the request.
     Step {
         /// The user of the session.
         principal: String,
@@ -157,7 +157,7 @@ pub enum RequestKey {
 }
 
 impl RequestKey {
-    /// Separates the hashes of a request that has two, from [`crate::feature::SECOND_HASHES`] on.
+    /// Separates the hashes of a request that has two.
     pub const HASH_SEPARATOR: char = '|';
 
     /// Whether two requests have a hash in common.

@@ -26,7 +26,7 @@ pub struct Modify {
     pub returns: Option<Image>,
     /// The command is declined unless the documents that it writes and returns fit into this many bytes of BSON.
     pub max_bson_bytes: Option<usize>,
-    /// Present if the command needs [`crate::feature::EXTENDED_MODIFY`].
+    /// Present if the command has a pipeline, an SQL condition, `$expr`, a collation or an access that is not basic.
     pub extension: Option<Box<Extension>>,
 }
 

@@ -1,4 +1,4 @@
-//! The results that a transaction observed, from [`crate::feature::OBSERVED_READS`] on.
+//! The results that a transaction observed.
 
 use serde::{Deserialize, Serialize};
 

@@ -277,7 +277,7 @@ pub struct Search {
     pub since: u64,
     /// The filter, as JSON.
     pub filter: Vec<u8>,
-    /// Present if the filter needs [`crate::feature::EXTENDED_MODIFY`].
+    /// Present if the filter has a collation, `$expr` or another condition that depends on it.
     pub environment: Option<Box<Environment>>,
 }
 
@@ -296,7 +296,7 @@ impl Search {
 
     /// Like [`Search::new`], with as many conjuncts of the filter as `apply` can evaluate at a feature level.
     pub fn at_level(since: u64, filter: &Filter, level: u64) -> Search {
-        if level < crate::feature::EXTENDED_MODIFY || !(filter.has_local_condition() || filter.has_expression()) {
+        if !filter.has_local_condition() && !filter.has_expression() {
             return Search::new(since, &filter.replicable(level));
         }
 

@@ -19,7 +19,7 @@ pub struct LogEntry<'a> {
 pub enum Payload<'a> {
     /// The empty entry with which a leader starts its term.
     Blank,
-    /// Takes the place of a blank entry from [`crate::feature::LEADERSHIP_IDS`] on.
+    /// Takes the place of a blank entry, which only old logs have.
     Leadership(Leadership),
     /// An encoded [`Command`](crate::state::Command).
     Command(&'a Bytes),

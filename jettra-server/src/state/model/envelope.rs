@@ -37,7 +37,7 @@ pub struct Envelope {
 
 /// A summary of the previous versions of a document. `count` and `bytes` exclude tombstones.
 ///
-/// From [`crate::feature::HISTORY`] on, `count` and `bytes` cover only the newest chain of deltas, and `oldest` is a lower bound.
+/// From [`crate::replay::HISTORY`] on, `count` and `bytes` cover only the newest chain of deltas, and `oldest` is a lower bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HistorySummary {
     pub count: u32,

@@ -29,7 +29,7 @@ pub struct Meta {
     pub changes_floor: u64,
     /// The size of the change log.
     pub changes: ChangeBytes,
-    /// The recovery window, from the entry after the one that set [`crate::feature::HISTORY`].
+    /// The recovery window, from the entry after the one that set [`crate::replay::HISTORY`].
     pub window: Option<Window>,
     /// The position of the continuous backup.
     pub chain: Chain,

@@ -51,7 +51,7 @@ pub enum CommandResult {
         /// Whether anything was written.
         changed: bool,
     },
-    /// A `load`, from [`crate::feature::LOAD_COUNTS`] on.
+    /// A `load`.
     Loaded {
         /// The number of documents that replaced an existing one.
         replaced: u64,

@@ -9,7 +9,6 @@ use crate::document::date::Moment;
 use crate::document::extended::id::for_report;
 use crate::document::{DatabaseName, DocumentId};
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::state::machine::State;
 use crate::state::model::{ApplyError, Content, Envelope, Halt, HistorySummary, RestorePoint, When, system};
 use crate::state::pins::Pin;
@@ -28,7 +27,7 @@ pub struct AsOf {
 }
 
 impl State {
-    /// The start of the recovery window; `None` below [`feature::HISTORY`].
+    /// The start of the recovery window; `None` below [`crate::replay::HISTORY`].
     pub fn oldest_restorable(&self) -> Option<RestorePoint> {
         self.view().meta.window.as_ref().map(|window| window.floor)
     }
@@ -40,10 +39,7 @@ impl State {
     pub fn as_of(&self, when: When) -> Result<AsOf> {
         let pin = self.pin();
         let Some(window) = &pin.view().meta.window else {
-            let level = feature::HISTORY;
-            return Err(Error::conflict(format!(
-                "the recovery window needs feature level {level}: run cluster upgrade"
-            )));
+            return Err(Error::conflict("the cluster has no recovery window yet: restore a backup"));
         };
         let RestorePoint { rev, time_ms } = window.floor;
         if window.floor.is_after(when) {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::state::machine::State;
 use crate::state::model::{ClockErrors, ClockReading};
 
@@ -20,8 +19,7 @@ impl State {
 
     /// Whether a command at `clock_ms` would start, extend or end such a period.
     pub fn is_clock_record_due(&self, clock_ms: u64) -> bool {
-        self.feature_level() >= feature::CLOCK_ERRORS
-            && self.clock_errors().after(self.clock_reading(clock_ms)).is_some()
+        self.clock_errors().after(self.clock_reading(clock_ms)).is_some()
     }
 
     /// Checks that no clock error obscures the time `at_ms` in the recovery window.

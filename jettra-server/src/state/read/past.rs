@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use super::past_catalog::{PastCatalog, document, is_newest};
 use crate::document::extended::id::for_report;
-use crate::feature;
+use crate::replay;
 use crate::state::model::{
     DropDoc, Envelope, FEATURE_DOC, FeatureDoc, Halt, MAX_DROPS, Neighbours, Note, RestorePoint, When, system,
 };
@@ -166,7 +166,7 @@ impl Past {
             self.drops.push(system::parse(body, "the record of a dropped collection")?);
         } else if collection == system::SETTINGS && id == FEATURE_DOC && !self.is_later(state) {
             self.recorded_drops =
-                system::parse::<FeatureDoc>(body, "the feature level")?.level >= feature::DROP_RECORDS;
+                replay::DROP_RECORDS.is_on(system::parse::<FeatureDoc>(body, "the feature level")?.level);
         }
         Ok(())
     }

@@ -3,8 +3,8 @@
 //! The records are those of the store at that revision. Garbage notes are exported before the records that they name,
 //! so a concurrent reclaimer cannot leave garbage without a note. The caller adds framing and checksums.
 //!
-//! A backup is read as a stream, so from [`feature::BACKUP_DELTAS`] on the previous versions of a live document follow
-//! it directly: the base of each delta is the preceding record. Earlier backups have full versions.
+//! A backup is read as a stream, so the previous versions of a live document follow it directly: the base of each delta
+//! is the preceding record. A backup of one database has full versions, as do those that releases up to 0.3.0 wrote.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -13,7 +13,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::document::DatabaseName;
-use crate::feature;
 use crate::planted::{self, Bug};
 use crate::state::machine::State;
 use crate::state::model::{
@@ -153,7 +152,6 @@ impl Export {
             Some(_) => collections.iter().map(|id| (keys::current_prefix(*id), keys::current_end(*id))).collect(),
             None => all_spaces(),
         };
-        let has_deltas = db.is_none() && view.core.feature_level >= feature::BACKUP_DELTAS;
         // Watchers start again after a restore.
         spaces.retain(|range| *range != whole(keys::CHANGES));
         let (ready, spaces) = (first.into_iter(), spaces.into_iter());
@@ -164,7 +162,7 @@ impl Export {
             document: None,
             ready,
             versions: None,
-            has_deltas,
+            has_deltas: db.is_none(),
             scan: None,
             changes: 0,
             spaces,

@@ -92,9 +92,7 @@ impl State {
         let view = self.view();
         let rules = view.core.catalog.collection(db.as_str(), RULES).and_then(|rules| view.core.rules.get(&rules));
         let mut rules = rules.into_iter().flat_map(|own| own.values()).flat_map(|rules| rules.of(col.as_str()));
-        rules.try_for_each(|rule| {
-            rule.check(document, &mut RuleBudget::at_level(self.feature_level().max(crate::feature::RULES_HOLD)))
-        })
+        rules.try_for_each(|rule| rule.check(document, &mut RuleBudget::at_level(self.feature_level())))
     }
 
     #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Writes the redo record of an entry to the backlog of the continuous backup, in the same batch as the entry.
 
 use super::Stage;
-use crate::feature;
+use crate::replay;
 use crate::storage::keys;
 
 impl Stage<'_> {
@@ -10,7 +10,7 @@ impl Stage<'_> {
         // A revision without a record ends the chain.
         let link = std::mem::take(&mut self.meta.chain.hash);
         if self.core.settings.is_backup_continuous() {
-            self.redo.start((self.core.feature_level >= feature::ARCHIVE_CHAIN).then_some(link));
+            self.redo.start((self.core.has(replay::ARCHIVE_CHAIN)).then_some(link));
         }
     }
 

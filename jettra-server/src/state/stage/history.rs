@@ -1,4 +1,4 @@
-//! Writes and reads previous versions from [`crate::feature::HISTORY`] on. A write only adds a version; the background sweep
+//! Writes and reads previous versions from [`crate::replay::HISTORY`] on. A write only adds a version; the background sweep
 //! deletes those that the retention rule no longer admits.
 
 use std::ops::Bound;
@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::Stage;
-use crate::feature;
+use crate::replay;
 use crate::state::command::Version;
 use crate::state::model::{
     ApplyError, Envelope, Halt, HistorySummary, Note, ReplacedVersion, RestorePoint, RetentionRule, StoredVersion,
@@ -57,13 +57,13 @@ impl Stage<'_> {
                 let floor = window.changes_floor(0, &self.core.settings);
                 self.meta.changes_floor = self.meta.changes_floor.max(floor);
             }
-            None if self.core.feature_level >= feature::HISTORY => self.meta.window = Some(Window::starting_at(now)),
+            None if self.core.has(replay::HISTORY) => self.meta.window = Some(Window::starting_at(now)),
             None => {}
         }
         self.replaced.clear();
 
         if let Some(window) = &mut self.meta.window
-            && self.core.feature_level >= feature::EXTENDED_WINDOW
+            && self.core.has(replay::EXTENDED_WINDOW)
         {
             window.extend();
         }

@@ -149,7 +149,7 @@ pub struct Stage<'a> {
     queue_fronts_before: Option<BTreeMap<CollectionId, QueueFront>>,
 }
 
-/// Update descriptions that are larger than their documents, below [`crate::feature::SIZE_LIMITS`].
+/// Update descriptions that are larger than their documents, below [`crate::replay::SIZE_LIMITS`].
 #[derive(Debug, Default)]
 pub struct LegacyDescriptions {
     /// Their length as version 0.2 stores them.

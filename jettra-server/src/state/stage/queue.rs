@@ -9,8 +9,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Stage;
-use crate::feature;
 use crate::probes::probe;
+use crate::replay;
 use crate::state::model::{Envelope, Halt, QueueEntry, parse_id, system};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Order, Store};
@@ -82,7 +82,7 @@ impl Stage<'_> {
         for step in 1.. {
             let stats = self.stats(queue.records);
             let too_many = stats.count > queue.max_count || stats.bytes > queue.max_bytes;
-            let is_bounded = self.core.feature_level >= feature::REQUESTS;
+            let is_bounded = self.core.has(replay::REQUESTS);
             let most = if too_many && is_bounded { MAX_EVICTION_STEPS } else { MAX_SWEEP_STEPS };
             if step > most && (!too_many || is_bounded) {
                 break;
@@ -104,7 +104,7 @@ impl Stage<'_> {
             let Some(state) = self.live(queue.records, &record)? else { continue };
             let keep = if !too_many {
                 !has_expired(&state, self.present_ms())
-            } else if self.core.feature_level >= feature::SESSION_EVICTION {
+            } else if self.core.has(replay::SESSION_EVICTION) {
                 // By revision, because cluster time stands still after a clock was ahead. A retry in an evicted session
                 // would be applied twice, so one that is in use goes only in the last step.
                 state.rev > queued_at && step < MAX_EVICTION_STEPS

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::Stage;
 use crate::document::names::SYSTEM_DATABASE;
-use crate::feature;
+use crate::replay;
 use crate::state::large_documents::LARGE_DOCUMENT_BYTES;
 use crate::state::model::{Change, Content, EffectKind, Envelope, Halt, HistorySummary, Note, Saves, system};
 use crate::storage::Order;
@@ -118,7 +118,7 @@ impl Stage<'_> {
 
     /// Appends a save to the change log, in the same record as the preceding saves if possible.
     pub fn note_save(&mut self, collection: CollectionId, db: &str, col: &str, id: &str) {
-        if self.core.feature_level < feature::BULK {
+        if !self.core.has(replay::BULK) {
             return self.note_change(collection, db, col, &Change::Saved { id: id.to_owned() });
         }
         if !self.saves.as_mut().is_some_and(|saves| saves.add(collection, id)) {
@@ -215,7 +215,7 @@ impl Stage<'_> {
         Ok(kept)
     }
 
-    /// Removes the oldest versions beyond the limits. Used below [`feature::HISTORY`].
+    /// Removes the oldest versions beyond the limits. Used below [`replay::HISTORY`].
     fn trim(&mut self, collection: CollectionId, id: &str, kept: &mut HistorySummary) -> Result<(), Halt> {
         let mut last_trimmed = None;
         // After a limit was lowered, later writes of the document continue.

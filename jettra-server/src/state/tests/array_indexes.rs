@@ -9,7 +9,7 @@ use crate::state::command::Access;
 #[test]
 fn an_array_at_another_path_invalidates_plans_from_before_it() {
     for definition in [r#"{"name":"i","field":"tags,at"}"#, r#"{"name":"i","keys":[["$**",1]]}"#] {
-        let mut replica = Replica::at_level(feature::MULTIKEY_PATHS);
+        let mut replica = Replica::at_level(replay::MULTIKEY_PATHS.level);
         create(&mut replica, definition).unwrap();
         let since = replica.save("db", "c", "a", r#"{"tags":[1,2],"at":1}"#);
         let planned = index(&replica, "i").0;

@@ -16,7 +16,7 @@ fn entry(target: String) -> Audit {
 
 #[test]
 fn a_flood_of_denials_evicts_only_denials() {
-    let mut replica = Replica::at_level(feature::ATOMIC_AUDIT);
+    let mut replica = Replica::at_level(10);
     let event = |kind, target| {
         let entry = entry(target);
         AuditEvent { kind, time: 1, last_time: None, count: 1, entry, protocol: "http".into(), reason: None }

@@ -33,7 +33,7 @@ fn workload(level: u64) -> Vec<Bytes> {
             write("db", &format!("new{n}"), save("x", "{}")),
             write("db", "c", save(&id, &body.to_string())),
         ]));
-        if level >= feature::UNORDERED_BATCHES {
+        if level >= feature::OLDEST_SERVED {
             let insert = |id: u64| write_if(Condition::Absent, write("db", "unordered", save(&id.to_string(), "{}")));
             ops.push(Op::UnorderedBatch(vec![insert(n + 1), insert(n)]));
         }
@@ -55,7 +55,7 @@ fn workload(level: u64) -> Vec<Bytes> {
 
 #[test]
 fn the_state_does_not_depend_on_where_entries_are_deferred() {
-    for level in [feature::APPLY_BUDGET - 1, feature::LEVEL] {
+    for level in [replay::APPLY_BUDGET.before(), feature::LEVEL] {
         let commands = workload(level);
         let entries: Vec<LogEntry<'_>> = (commands.iter().zip(1..))
             .map(|(bytes, index)| LogEntry { index, position: b"position", payload: Payload::Command(bytes) })

@@ -303,7 +303,7 @@ fn saves_that_share_a_record_are_told_as_if_each_had_its_own() {
     let mixed = saves("c", 500).chain([write("db", "c", delete("n7"))]).chain(saves("c", 2)).chain([long]);
     let mixed: Vec<Write> = mixed.chain(saves("d", 3)).collect();
     let refused: Vec<Write> = saves("c", 3).chain([write("db", "c", update("absent", "{}"))]).collect();
-    let [alone, shared] = [feature::BULK - 1, feature::BULK].map(|level| {
+    let [alone, shared] = [replay::BULK.before(), replay::BULK.level].map(|level| {
         let mut replica = Replica::at_level(level);
         replica.run(Op::Batch(mixed.clone())).unwrap();
         replica.run(Op::Batch(refused.clone())).unwrap_err();
@@ -328,9 +328,9 @@ fn a_load_leaves_what_as_many_saves_leave() {
     let writes = documents.clone().map(|document| write("db", "c", Action::Save(document))).into();
     let load = Op::Load { db: database("db"), col: collection("c"), documents: documents.into() };
     let [loaded, saved] = [load, Op::Commit { since: 0, reads: Vec::new(), writes }].map(|op| {
-        let mut replica = Replica::at_level(feature::BULK);
+        let mut replica = Replica::at_level(replay::BULK.level);
         replica.save("db", "c", "a", r#"{"old":true}"#);
         (replica.run(op).unwrap(), dump(replica.state.store()))
     });
-    assert_eq!(loaded, saved);
+    assert_eq!(loaded, (CommandResult::Loaded { replaced: 2 }, saved.1));
 }

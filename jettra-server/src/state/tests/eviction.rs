@@ -51,10 +51,6 @@ impl Replica {
         numbers.filter(|n| self.stored(&command(*n)).is_some()).collect()
     }
 
-    fn count(&self, collection: crate::storage::keys::CollectionId) -> u64 {
-        self.state.view().stats.get(collection).count
-    }
-
     fn result_bytes(&self) -> u64 {
         self.state.view().stats.get(system::REQUESTS).bytes
     }

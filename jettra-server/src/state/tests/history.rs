@@ -108,7 +108,7 @@ impl Replica {
 
 #[test]
 fn the_window_retains_all_versions_and_then_the_limits_apply() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     let revs: Vec<u64> = (0..1_300).map(|n| replica.save("db", "c", "a", &padded(n))).collect();
     replica.sweep();
     assert_eq!(replica.versions("a").len(), 1_299);
@@ -128,7 +128,7 @@ fn the_window_retains_all_versions_and_then_the_limits_apply() {
 
 #[test]
 fn the_window_gives_way_to_its_byte_limit_and_on_request() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     replica.run(settings(json!({"recoveryWindowBytes": 1 << 20}))).unwrap();
     let body = json!({"pad": "x".repeat(20_000)}).to_string();
     let revs: Vec<u64> = (0..80).map(|_| replica.save("db", "c", "a", &body)).collect();
@@ -140,7 +140,7 @@ fn the_window_gives_way_to_its_byte_limit_and_on_request() {
 
 #[test]
 fn lowered_retention_frees_space_and_raising_it_returns_nothing() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     let revs: Vec<u64> = (0..20).map(|n| replica.save("db", "c", "a", &padded(n))).collect();
     replica.run(retention(Some(3), None)).unwrap();
     replica.run(retention(None, Some(5_000))).unwrap();
@@ -155,7 +155,7 @@ fn lowered_retention_frees_space_and_raising_it_returns_nothing() {
 
 #[test]
 fn a_dropped_collection_stays_for_the_window_with_its_changes() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     let rev = replica.save("db", "c", "a", "{}");
     replica.run(drop_collection()).unwrap();
     replica.sweep();
@@ -179,7 +179,7 @@ fn an_older_store_is_converted_across_crashes() {
         let open =
             || Replica::on(Arc::new(Store::open(dir.path(), &Options { engine, ..Options::default() }).unwrap()));
         let mut replica = open();
-        replica.run(Op::RaiseFeatureLevel { level: feature::HISTORY - 1 }).unwrap();
+        replica.run(Op::RaiseFeatureLevel { level: replay::HISTORY.before() }).unwrap();
         for n in 0..70 {
             let writes = (0..10).map(|id| write("db", "c", save(&id.to_string(), &padded(n))));
             replica.run(Op::Batch(writes.collect())).unwrap();
@@ -187,7 +187,7 @@ fn an_older_store_is_converted_across_crashes() {
         replica.run(Op::Write(write("db", "c", delete("9")))).unwrap();
         let read = |replica: &Replica| ["0", "7", "9"].map(|id| replica.previous_versions(id));
         let (before, (_, full_bytes)) = (read(&replica), replica.records(keys::HISTORY));
-        replica.run(Op::RaiseFeatureLevel { level: feature::HISTORY }).unwrap();
+        replica.run(Op::RaiseFeatureLevel { level: replay::HISTORY.level }).unwrap();
         let mut sweep = HistorySweep::default();
         while replica.records(keys::HISTORY).1 == full_bytes {
             assert!(sweep.step(&replica.state).unwrap());
@@ -222,7 +222,7 @@ pub(super) fn store_contains(replica: &Replica, text: &str) -> bool {
 
 #[test]
 fn a_purge_ends_only_the_streams_that_would_miss_a_change() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     let start = replica.index;
     replica.save("db", "old", "SECRET", "{}");
     replica.run(Op::RenameCollection { db: database("db"), from: collection("old"), to: collection("c") }).unwrap();
@@ -246,7 +246,7 @@ fn a_purge_ends_only_the_streams_that_would_miss_a_change() {
 #[test]
 fn a_conflict_check_does_not_depend_on_the_redaction_of_changes() {
     for is_swept in [false, true] {
-        let mut replica = Replica::at_level(feature::HISTORY);
+        let mut replica = Replica::at_level(replay::HISTORY.level);
         let since = replica.save("db", "c", "found", "{}");
         replica.save("db", "c", "missed", "{}");
         replica.run(purge()).unwrap();
@@ -263,7 +263,7 @@ fn a_conflict_check_does_not_depend_on_the_redaction_of_changes() {
 
 #[test]
 fn frequent_purges_do_not_postpone_the_erasure() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     replica.save("db", "c", "SECRET", "{}");
     replica.run(drop_collection()).unwrap();
     for _ in 0..3 {
@@ -279,7 +279,7 @@ fn frequent_purges_do_not_postpone_the_erasure() {
 
 #[test]
 fn a_stream_cannot_resume_across_the_start_of_a_new_cluster() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     let old = replica.save("db", "c", "a", "{}");
     replica.index += 1 << 40;
     replica.state.begin_anew(replica.index, b"position", &[], b"members", "new", b"key").unwrap();
@@ -291,7 +291,7 @@ fn a_stream_cannot_resume_across_the_start_of_a_new_cluster() {
 
 #[test]
 fn a_full_disk_releases_a_dropped_collection_that_has_only_history() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     replica.save("db", "c", "a", &json!({"pad": "x".repeat(200_000)}).to_string());
     for op in [Op::Write(write("db", "c", delete("a"))), drop_collection()] {
         replica.run(op).unwrap();
@@ -305,7 +305,7 @@ fn a_full_disk_releases_a_dropped_collection_that_has_only_history() {
 
 #[test]
 fn versions_that_the_window_does_not_retain_do_not_shorten_it() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     replica.run(settings(json!({"recoveryWindowBytes": 1 << 20}))).unwrap();
     let (first, body) = (replica.save("db", "c", "a", "{}"), json!({"pad": "x".repeat(20_000)}).to_string());
     replica.run(retention(Some(1), None)).unwrap();
@@ -326,7 +326,7 @@ fn files_contain(dir: &std::path::Path, text: &str) -> bool {
 fn a_purge_removes_ids_and_values_from_the_files() {
     let dir = tempfile::tempdir().unwrap();
     let mut replica = Replica::on(Arc::new(Store::open(dir.path(), &Options::default()).unwrap()));
-    replica.run(Op::RaiseFeatureLevel { level: feature::HISTORY }).unwrap();
+    replica.run(Op::RaiseFeatureLevel { level: replay::HISTORY.level }).unwrap();
     for (col, id) in [("c", "dropped"), ("d", "updated"), ("d", "id-SECRET")] {
         replica.save("db", col, id, r#"{"card":"SECRET"}"#);
     }
@@ -391,10 +391,10 @@ proptest! {
     #[test]
     fn no_result_depends_on_the_sweep(
         earlier in prop::collection::vec(step(), 0..30),
-        level in feature::HISTORY..=feature::LEVEL,
+        level in replay::HISTORY.level..=feature::LEVEL,
         steps in prop::collection::vec(step(), 1..60),
     ) {
-        let [mut swept, mut unswept] = [(); 2].map(|()| Replica::at_level(feature::HISTORY - 1));
+        let [mut swept, mut unswept] = [(); 2].map(|()| Replica::at_level(replay::HISTORY.before()));
         let mut past = BTreeMap::new();
         let earlier = earlier.into_iter().filter_map(|step| match step {
             Step::Run(op) | Step::Limit(op) if !matches!(*op, Op::History(_)) => Some(*op),

@@ -349,7 +349,7 @@ fn builds_and_expiries_do_not_depend_on_how_a_log_is_applied() {
 
 #[test]
 fn one_command_makes_a_bounded_amount_of_entries() {
-    let mut replica = Replica::at_level(feature::FAN_OUT);
+    let mut replica = Replica::at_level(replay::FAN_OUT.level);
     let definition = Box::new(IndexDefinition::parse(br#"{"field":"a"}"#).unwrap());
     replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
     let body = serde_json::json!({ "a": (0..9_000).collect::<Vec<_>>() }).to_string();
@@ -367,7 +367,7 @@ fn a_filter_is_the_same_after_each_start() {
 
 #[test]
 fn builds_share_a_pass_and_one_can_fail_alone() {
-    let mut replica = Replica::at_level(feature::SHARED_BUILDS);
+    let mut replica = Replica::at_level(replay::SHARED_BUILDS.level);
     let put = |n: usize, a: usize| {
         write("db", "c", save(&format!("{n:04}"), &format!(r#"{{"a":{a},"b":[{n},0],"c":{}}}"#, n.min(7_998))))
     };

@@ -9,7 +9,7 @@ use crate::storage::keys;
 const IDS: [&str; 3] = ["a", "b", "deleted"];
 
 fn raised_to(level: u64) -> Replica {
-    let mut replica = Replica::at_level(feature::HISTORY - 1);
+    let mut replica = Replica::at_level(replay::HISTORY.before());
     for n in 0..21 {
         replica.run(Op::Batch(IDS.map(|id| write("db", "c", save(id, &padded(n)))).into())).unwrap();
     }
@@ -30,7 +30,7 @@ fn counts(replica: &Replica) -> [usize; 3] {
 
 #[test]
 fn raising_the_level_keeps_history_until_its_document_or_a_setting_changes() {
-    let replica = raised_to(feature::INHERITED_HISTORY);
+    let replica = raised_to(replay::INHERITED_HISTORY.level);
     assert_eq!(counts(&replica), [20, 20, 21]);
     let mut replica = replica.through_backup(&replica.state.pin());
 
@@ -52,7 +52,7 @@ fn raising_the_level_keeps_history_until_its_document_or_a_setting_changes() {
 
 #[test]
 fn an_inherited_deletion_expires_at_its_original_time() {
-    let mut replica = raised_to(feature::INHERITED_HISTORY);
+    let mut replica = raised_to(replay::INHERITED_HISTORY.level);
     replica.sweep();
     replica.pass_time(7 * 24 * HOUR_MS);
     assert_eq!(counts(&replica), [20, 20, 0]);
@@ -61,7 +61,7 @@ fn an_inherited_deletion_expires_at_its_original_time() {
 
 #[test]
 fn level_9_applies_an_earlier_retention_as_its_release_does() {
-    let mut replica = raised_to(feature::HISTORY);
-    replica.run(Op::RaiseFeatureLevel { level: feature::INHERITED_HISTORY }).unwrap();
+    let mut replica = raised_to(replay::HISTORY.level);
+    replica.run(Op::RaiseFeatureLevel { level: replay::INHERITED_HISTORY.level }).unwrap();
     assert_eq!(counts(&replica), [5, 5, 0]);
 }

@@ -175,7 +175,7 @@ fn the_journal_is_in_no_list_and_told_to_no_watch() {
 fn a_replica_is_one_by_its_document_and_said_so() {
     let mut replica = Replica::new();
     follow(&mut replica, vec![member(1, "one", true)]);
-    replica.run(Op::RaiseFeatureLevel { level: crate::feature::REPLICAS }).unwrap();
+    replica.run(Op::RaiseFeatureLevel { level: 2 }).unwrap();
     let url = "http://two".to_owned();
     let op = Op::ClusterRegister {
         id: name("two"),

@@ -33,6 +33,7 @@ mod prefetch;
 mod properties;
 mod readers;
 mod redo;
+mod replay_gates;
 mod requests;
 mod restore;
 mod restore_space;
@@ -60,6 +61,7 @@ use super::*;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, MergePatch, NodeName, ValueModel};
 use crate::error::Error;
 use crate::feature;
+use crate::replay;
 use crate::storage::Store;
 
 /// A state with its own log index and a manual clock.
@@ -119,6 +121,10 @@ impl Replica {
     fn body(&self, db: &str, col: &str, id: &str) -> Option<String> {
         let doc = self.state.get(&database(db), &collection(col), &doc_id(id)).unwrap()?;
         Some(String::from_utf8(doc.body.to_vec()).unwrap())
+    }
+
+    fn count(&self, collection: CollectionId) -> u64 {
+        self.state.view().stats.get(collection).count
     }
 
     fn versions(&self, id: &str) -> Vec<u64> {

@@ -29,7 +29,7 @@ fn run(replica: &mut Replica, modify: Modify) -> Result<Option<String>, Error> {
 
 /// A queue whose jobs have these priorities, and the command that claims one.
 fn queue(priorities: &[u64], is_descending: bool) -> (Replica, Modify) {
-    let mut replica = Replica::at_level(feature::MODIFY);
+    let mut replica = Replica::at_level(8);
     let definition = Box::new(IndexDefinition::parse(br#"{"field":"p"}"#).unwrap());
     replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
     while let Some((collection, index)) = replica.state.builds().first().copied() {
@@ -57,7 +57,7 @@ fn claim_all(replica: &mut Replica, claim: &Modify) -> Vec<String> {
 
 #[test]
 fn an_upsert_inserts_once_and_then_updates() {
-    let mut replica = Replica::at_level(feature::MODIFY);
+    let mut replica = Replica::at_level(8);
     let increment = modify(r#"{"_id":"a"}"#, Access::Id("a".into()), r#"{"$inc":{"n":1}}"#);
     assert_eq!(run(&mut replica, increment.clone()).unwrap(), None);
     let upsert = Modify { upsert_id: Some(doc_id("unused")), ..increment };
@@ -122,7 +122,7 @@ const INCREMENT: &str = r#"{"$inc":{"n":1}}"#;
 
 #[test]
 fn a_retry_may_group_the_commands_of_a_sequence_differently() {
-    let mut replica = Replica::at_level(feature::SEQUENCES);
+    let mut replica = Replica::at_level(9);
     let commands = ["a", "b", "c", "d"].map(|id| upsert(id, id, INCREMENT));
     sequence(&mut replica, &commands[1..3]);
     assert!(replica.apply(&commands[2]).replayed);
@@ -134,7 +134,7 @@ fn a_retry_may_group_the_commands_of_a_sequence_differently() {
 
 #[test]
 fn a_sequence_ends_before_the_second_change_of_a_document() {
-    let mut replica = Replica::at_level(feature::SEQUENCES);
+    let mut replica = Replica::at_level(9);
     let commands = [("1", "a"), ("2", "b"), ("3", "a"), ("4", "c")].map(|(key, id)| upsert(key, id, INCREMENT));
     assert_eq!(sequence(&mut replica, &commands).len(), 2);
     assert_eq!(replica.body("db", "c", "c"), None);
@@ -145,7 +145,7 @@ fn a_sequence_ends_before_the_second_change_of_a_document() {
 
 #[test]
 fn a_deferred_sequence_leaves_no_trace() {
-    let replica = Replica::at_level(feature::SEQUENCES);
+    let replica = Replica::at_level(9);
     let commands = vec![upsert("1", "a", INCREMENT), upsert("2", "b", INCREMENT)];
     let bytes = Command::new(Op::Sequence { commands, is_ordered: true }).encode(replica.now_ms);
     let entry = LogEntry { index: replica.index + 1, position: b"position", payload: Payload::Command(&bytes) };

@@ -1,4 +1,4 @@
-//! The forms of `modify` that need [`feature::EXTENDED_MODIFY`].
+//! The forms of `modify` that have an extension.
 
 use super::*;
 use crate::document::IndexDefinition;
@@ -10,7 +10,7 @@ const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden");
 
 /// The documents `a` to `e`, of which `d` is deleted, with an index on `p`.
 fn fixture() -> Replica {
-    let mut replica = Replica::at_level(feature::EXTENDED_MODIFY);
+    let mut replica = Replica::at_level(replay::EXTENDED_MODIFY.level);
     let definition = Box::new(IndexDefinition::parse(br#"{"field":"p"}"#).unwrap());
     replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
     while let Some((collection, index)) = replica.state.builds().first().copied() {
@@ -57,7 +57,7 @@ fn searches_keep_their_results_and_steps() {
 #[test]
 fn walks_keep_their_results_and_steps_whatever_the_dead_entries() {
     for has_dead_entries in [false, true] {
-        let mut replica = Replica::at_level(feature::INDEX_WALKS);
+        let mut replica = Replica::at_level(11);
         let definition = Box::new(IndexDefinition::parse(br#"{"keys":[["p",1],["lock",1]]}"#).unwrap());
         replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
         while let Some((collection, index)) = replica.state.builds().first().copied() {
@@ -93,7 +93,7 @@ fn check_golden(replica: &Replica, file: &str) {
 
         let mut stage = Stage::new(replica.state.store(), &replica.state.view(), Vec::new());
         stage.begin(replica.index + 1, b"").unwrap();
-        stage.budget = StepBudget::at_level(feature::EXTENDED_MODIFY);
+        stage.budget = StepBudget::at_level(replay::EXTENDED_MODIFY.level);
         let outcome = crate::state::apply::entry(&mut stage, replica.index + 1, &Payload::Command(&entry)).unwrap();
         found += &format!("{case}\n  {} steps: {}\n", stage.budget.used(), summary(outcome));
     }

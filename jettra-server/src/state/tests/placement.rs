@@ -67,3 +67,20 @@ fn the_marks_of_a_swap_are_stored_and_a_recovery_clears_them() {
     assert!(placement(&reopened, 0).is_null());
     assert!(!reopened.state.members()[0].replica);
 }
+
+#[test]
+fn an_active_voter_that_loses_its_vote_counts_as_replaced_below_level_12() {
+    for (level, mark) in [(replay::REBALANCING.before(), "replaced"), (replay::REBALANCING.level, "spare")] {
+        let mut replica = Replica::at_level(level);
+        set_voters(&mut replica, &[1, 2]);
+        replica
+            .run(Op::SetSettings([(Settings::AUTOPILOT_VOTERS.to_owned(), json!(3))].into_iter().collect()))
+            .unwrap();
+        let status = Some(jettra_client::wire::Status::Active);
+        let change = NodeChange { status, ..NodeChange::of(member(2, true).name) };
+        replica.run(Op::ClusterUpdateNode { nodes: vec![change] }).unwrap();
+
+        set_voters(&mut replica, &[1]);
+        assert_eq!(placement(&replica, 1), json!({ "priority": 0, mark: true }));
+    }
+}

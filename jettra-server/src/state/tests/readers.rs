@@ -96,7 +96,7 @@ proptest! {
 
     #[test]
     fn pins_taken_during_writes_and_maintenance_are_exact(
-        level in prop::sample::select(vec![feature::BULK, feature::LEVEL]),
+        level in prop::sample::select(vec![replay::BULK.level, feature::LEVEL]),
         max_versions in 0..2u32,
         writes in prop::collection::vec((0..4u8, prop::option::weighted(0.8, 0..3u8)), 300),
     ) {

@@ -63,7 +63,7 @@ fn every_backup_and_the_records_after_it_equal_every_later_backup() {
         Op::DeleteDatabase { name: database("db") },
         Op::History(HistoryOp::Purge { db: None, col: None }),
     ];
-    let mut replica = recording_at(feature::CONTINUOUS_BACKUP);
+    let mut replica = recording_at(replay::ARCHIVE_CHAIN.before());
     let start = restored(&replica.state);
     let mut copies = vec![restored(&replica.state)];
     for op in operations {
@@ -184,11 +184,11 @@ fn replicas_have_the_same_chain_whatever_they_batch_pin_or_reopen() {
 
 #[test]
 fn links_and_timelines_wait_for_their_feature_level() {
-    for level in [feature::CONTINUOUS_BACKUP, feature::ARCHIVE_CHAIN] {
+    for level in [replay::ARCHIVE_CHAIN.before(), replay::ARCHIVE_CHAIN.level] {
         let mut replica = recording_at(level);
         replica.run(Op::ClusterEvent(NewEvent::new(EventKind::Alarm, "fork").with(NEW_TIMELINE, 7))).unwrap();
 
-        let is_on = level == feature::ARCHIVE_CHAIN;
+        let is_on = level == replay::ARCHIVE_CHAIN.level;
         assert_eq!(backlog(&replica, 0)[0].is_chained(), is_on);
         assert_eq!(restored(&replica.state).chain().timeline == 7, is_on);
         assert_eq!(replica.state.view().meta.encode()[0] == 3, !is_on);
@@ -200,7 +200,7 @@ fn records_contain_no_secrets() {
     let mut replica = recording();
     let user = NewUser::new("ada".into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "secret".into());
     replica.run(Op::SetUser { user, only_if_no_admin: false, expected: None }).unwrap();
-    let (settings, feature_level) = (Settings::clone(&replica.state.settings()), feature::CONTINUOUS_BACKUP);
+    let (settings, feature_level) = (Settings::clone(&replica.state.settings()), replay::ARCHIVE_CHAIN.before());
     replica
         .run(Op::ClusterInit {
             cluster_id: "secret".into(),

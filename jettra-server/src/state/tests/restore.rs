@@ -9,7 +9,7 @@ const STAGING: &str = "restoring.1.0123456789abcdef";
 
 #[test]
 fn an_undo_never_replaces_a_database() {
-    let mut replica = Replica::at_level(feature::HISTORY);
+    let mut replica = Replica::at_level(replay::HISTORY.level);
     replica.save(STAGING, "c", "a", "{}");
     replica.save("live", "c", "old", "{}");
     for (to, code) in [("live", Some(ErrorCode::Conflict)), ("free", None)] {
@@ -37,7 +37,7 @@ fn a_restore_is_not_finished_if_its_staging_database_changed_after_the_verificat
         None,
     ];
     for change in changes {
-        let mut replica = Replica::at_level(feature::VERIFIED_RESTORES);
+        let mut replica = Replica::at_level(replay::VERIFIED_RESTORES.level);
         replica.save("live", "c", "old", "{}");
         replica.run(index(r#"{"field":"at","expireAfterSeconds":0}"#)).unwrap();
         replica.save(STAGING, "c", "a", r#"{"at":"2020-01-01T00:00:00Z"}"#);

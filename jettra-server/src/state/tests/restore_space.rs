@@ -37,7 +37,7 @@ fn table_bytes(dir: &Path) -> u64 {
 
 #[test]
 fn a_restored_history_is_as_small_as_the_original_at_every_level() {
-    for level in feature::HISTORY - 1..=feature::LEVEL {
+    for level in replay::HISTORY.before()..=feature::LEVEL {
         let original = updated(level);
         let copy = original.through_backup(&original.state.pin());
         assert!(copy.records(keys::HISTORY).1 <= original.records(keys::HISTORY).1 * 11 / 10, "{level}");
@@ -48,12 +48,8 @@ fn a_restored_history_is_as_small_as_the_original_at_every_level() {
 }
 
 #[test]
-fn a_backup_has_deltas_once_no_member_needs_full_versions() {
-    let older = backup(&updated(feature::HISTORY));
-    let mut versions = older.iter().filter(|(key, _)| key[0] == keys::HISTORY);
-    assert!(versions.all(|(_, value)| crate::state::model::Envelope::decode(value).is_ok()));
-
-    let replica = updated(feature::BACKUP_DELTAS);
+fn a_backup_has_the_stored_deltas() {
+    let replica = updated(feature::LEVEL);
     let mut records = backup(&replica);
     records.retain(|(key, _)| key[0] == keys::HISTORY);
     let bytes = records.iter().map(|(key, value)| key.len() + value.len()).sum();

@@ -84,7 +84,7 @@ fn change_stream_ms_outlasts_every_other_setting_and_then_ends() {
         json!({"maxChangeRevisions": 100}),
     ];
     for changes in lowered {
-        let mut replica = Replica::at_level(feature::STREAM_RETENTION);
+        let mut replica = Replica::at_level(feature::OLDEST_SERVED);
         replica.run(settings(changes.clone())).unwrap();
         replica.run(settings(json!({"changeStreamMs": 24 * HOUR_MS}))).unwrap();
         let before = replica.rewrite(171);
@@ -107,8 +107,8 @@ fn change_stream_ms_outlasts_every_other_setting_and_then_ends() {
 }
 
 #[test]
-fn change_stream_ms_needs_its_level_and_returns_no_expired_version() {
-    let mut replica = Replica::at_level(feature::STREAM_RETENTION);
+fn change_stream_ms_returns_no_expired_version() {
+    let mut replica = Replica::at_level(feature::OLDEST_SERVED);
     replica.run(settings(json!({"maxVersions": 2}))).unwrap();
     replica.rewrite(10);
     let retained = replica.versions("a");

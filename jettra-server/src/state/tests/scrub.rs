@@ -162,7 +162,7 @@ fn what_an_index_that_failed_has_left_is_no_damage() {
 
 #[test]
 fn long_names_are_no_damage() {
-    for level in [feature::BULK - 1, feature::BULK] {
+    for level in [replay::BULK.before(), replay::BULK.level] {
         let mut replica = Replica::at_level(level);
         replica.save(&"д".repeat(70), &"表".repeat(100), &"i".repeat(200), "{}");
         scrub(&replica.state).unwrap();

@@ -10,7 +10,7 @@ use crate::document::validation::rule::{RuleBudget, RuleCache, Rules};
 use crate::state::Edit;
 use crate::storage::keys;
 
-const LEGACY: u64 = feature::SIZE_LIMITS - 1;
+const LEGACY: u64 = replay::SIZE_LIMITS.before();
 
 /// Empties an object with a long name. Returns the stored description, and the bytes of all changes as retention counts them.
 fn empty_an_object(level: u64, fields: u64) -> (Value, u64) {
@@ -31,8 +31,8 @@ fn empty_an_object(level: u64, fields: u64) -> (Value, u64) {
 
 #[test]
 fn a_description_is_no_larger_than_its_documents() {
-    assert_eq!(empty_an_object(feature::SIZE_LIMITS, 2), empty_an_object(LEGACY, 2));
-    let (description, counted) = empty_an_object(feature::SIZE_LIMITS, 100);
+    assert_eq!(empty_an_object(replay::SIZE_LIMITS.level, 2), empty_an_object(LEGACY, 2));
+    let (description, counted) = empty_an_object(replay::SIZE_LIMITS.level, 100);
     let whole = json!({ "updatedFields": { "\u{1}".repeat(250): {} }, "removedFields": [], "truncatedArrays": [] });
     assert_eq!(description, whole);
     assert!(counted < 4_000, "{counted}");
@@ -43,7 +43,7 @@ fn an_oversized_update_of_level_8_is_replayed_in_short_form_and_counted_in_full(
     let (description, counted) = empty_an_object(LEGACY, 100);
     assert_eq!(description["removedFields"].as_array().unwrap().len(), 100);
     let per_field = description["removedFields"][0].to_string().len() as u64 + 1;
-    let short = empty_an_object(feature::SIZE_LIMITS, 100).0;
+    let short = empty_an_object(replay::SIZE_LIMITS.level, 100).0;
     assert_eq!(empty_an_object(LEGACY, 50_100), (short, counted + 50_000 * per_field));
 }
 
@@ -60,7 +60,7 @@ fn a_rule_that_left_the_cache_gives_the_same_results_and_steps() {
         for n in 0..3 {
             let check = |rules: &Rules, allowance| {
                 let mut budget = StepBudget::new(MAX_STEPS);
-                budget.restart(feature::APPLY_BUDGET, allowance);
+                budget.restart(replay::APPLY_BUDGET.level, allowance);
                 let mut work = RuleBudget::within(LEGACY, budget);
                 let result = rules.of("c")[n].check(document, &mut work);
                 (!work.steps.is_deferred()).then(|| (result, work.steps.used()))
@@ -85,7 +85,7 @@ fn index_definitions_have_a_total_limit() {
     for n in 0..34 {
         replica.run(create(n)).unwrap();
     }
-    replica.run(Op::RaiseFeatureLevel { level: feature::SIZE_LIMITS }).unwrap();
+    replica.run(Op::RaiseFeatureLevel { level: replay::SIZE_LIMITS.level }).unwrap();
     let mut replica = Replica::on(Arc::clone(replica.state.store()));
     replica.run(create(0)).unwrap();
     for name in ["c0", "c1"] {
@@ -97,7 +97,7 @@ fn index_definitions_have_a_total_limit() {
 
 #[test]
 fn a_build_step_ends_at_a_limit_on_its_entries() {
-    let mut replica = Replica::at_level(feature::SIZE_LIMITS);
+    let mut replica = Replica::at_level(replay::SIZE_LIMITS.level);
     let body = json!({ "a": "x".repeat(950), "l": (0..1_000).collect::<Vec<_>>() }).to_string();
     for n in 0..24 {
         replica.save("db", "c", &format!("{n:0500}"), &body);
@@ -122,13 +122,13 @@ fn violation(level: u64, rule: &Value, document: &Value) -> Error {
 fn errors_are_limited_in_length_and_in_memory() {
     let rule = json!({ "n": { "type": "min_value", "value": "9".repeat(100_000) } });
     let length = |level| violation(level, &rule, &json!({ "n": 1 })).message().len();
-    assert!(length(LEGACY) > 100_000 && length(feature::SIZE_LIMITS) < 33_000);
+    assert!(length(LEGACY) > 100_000 && length(replay::SIZE_LIMITS.level) < 33_000);
 
     // The error of each alternative would contain the name.
     let schema = json!({ "additionalProperties": { "anyOf": vec![json!({ "type": "object" }); 500] } });
     let rule = json!({ ".": { "type": "schema", "schema": schema } });
     for (length, is_summary) in [(10, false), (500_000, true)] {
-        let error = violation(feature::SIZE_LIMITS, &rule, &json!({ "A".repeat(length): 1 }));
+        let error = violation(replay::SIZE_LIMITS.level, &rule, &json!({ "A".repeat(length): 1 }));
         assert_eq!(error.message().contains("too many alternatives"), is_summary, "{error}");
     }
 }
@@ -141,7 +141,9 @@ fn a_schema_with_exponentially_many_paths_to_a_cycle_is_stopped() {
     parts.insert("50".to_owned(), json!({ "dependencies": { "x": link(50) } }));
     let rules = json!({ "c": [{ ".": { "type": "schema", "schema": { "$ref": "#/$defs/0", "$defs": parts } } }] });
     let rules = Rules::parse(rules.to_string().as_bytes()).unwrap();
-    for mut work in [RuleBudget::within(LEGACY, StepBudget::new(100_000)), RuleBudget::at_level(feature::SIZE_LIMITS)] {
+    for mut work in
+        [RuleBudget::within(LEGACY, StepBudget::new(100_000)), RuleBudget::at_level(replay::SIZE_LIMITS.level)]
+    {
         assert_eq!(rules.of("c")[0].check(b"{}", &mut work).unwrap_err().code(), ErrorCode::TooLarge);
     }
 }

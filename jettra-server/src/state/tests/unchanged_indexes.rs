@@ -85,10 +85,10 @@ fn unchanged_text_is_charged_only_below_level_10() {
     let same_text = json!({ "body": "word ".repeat(1_000), "views": 2 });
     let same_terms = json!({ "body": "WORD ".repeat(1_000), "views": 2 });
 
-    let analyzed = steps(feature::UNCHANGED_INDEXES - 1, &same_terms);
-    assert_eq!(steps(feature::UNCHANGED_INDEXES - 1, &same_text), analyzed);
-    assert_eq!(steps(feature::UNCHANGED_INDEXES, &same_terms), analyzed);
-    assert!(steps(feature::UNCHANGED_INDEXES, &same_text) < analyzed / 10);
+    let analyzed = steps(replay::UNCHANGED_INDEXES.before(), &same_terms);
+    assert_eq!(steps(replay::UNCHANGED_INDEXES.before(), &same_text), analyzed);
+    assert_eq!(steps(replay::UNCHANGED_INDEXES.level, &same_terms), analyzed);
+    assert!(steps(replay::UNCHANGED_INDEXES.level, &same_text) < analyzed / 10);
 }
 
 #[test]

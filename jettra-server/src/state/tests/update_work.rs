@@ -1,4 +1,4 @@
-//! The steps of updates on large documents, before and from [`feature::UPDATE_WORK`].
+//! The steps of updates on large documents, before and from [`crate::replay::UPDATE_WORK`].
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use crate::document::budget::steps::StepBudget;
 use crate::error::Cause;
 use crate::state::stage::Stage;
 
-const BEFORE: u64 = feature::UPDATE_WORK - 1;
+const BEFORE: u64 = replay::UPDATE_WORK.before();
 
 /// A replica whose document `a` has these `items`, followed by the counter `n`.
 fn with_items(level: u64, items: impl Iterator<Item = Value>) -> Replica {
@@ -66,7 +66,7 @@ fn a_copied_operand_is_charged_once_from_its_level_on() {
     };
 
     assert_eq!(of_level(BEFORE), [Some(1_337_306), Some(16_270_970), None]);
-    assert_eq!(of_level(feature::UPDATE_WORK), [Some(1_008_709), Some(1_073_059), Some(1_268_059)]);
+    assert_eq!(of_level(replay::UPDATE_WORK.level), [Some(1_008_709), Some(1_073_059), Some(1_268_059)]);
 }
 
 /// These figures are replicated logic, like those of `operators.txt`, whose documents are too short to be narrowed.
@@ -81,12 +81,12 @@ fn filters_and_expressions_pay_only_for_the_fields_that_they_read() {
     };
 
     assert_eq!(of_level(BEFORE), [Some(1_503_922), Some(5_581_589)]);
-    assert_eq!(of_level(feature::UPDATE_WORK), [Some(315_299), Some(2_446_615)]);
+    assert_eq!(of_level(replay::UPDATE_WORK.level), [Some(315_299), Some(2_446_615)]);
 }
 
 #[test]
 fn linear_work_on_the_shortest_elements_is_applied() {
-    let replica = with_items(feature::UPDATE_WORK, (0..1_000_000).map(|n| json!(n % 10)));
+    let replica = with_items(replay::UPDATE_WORK.level, (0..1_000_000).map(|n| json!(n % 10)));
 
     for update in [json!({ "$inc": { "items.$[]": 1 } }), json!({ "$addToSet": { "items": 10 } })] {
         assert!(steps(&replica, &json!({}), plain(&update)).is_some(), "{update}");
@@ -95,7 +95,7 @@ fn linear_work_on_the_shortest_elements_is_applied() {
 
 #[test]
 fn quadratic_work_is_declined() {
-    let replica = with_items(feature::UPDATE_WORK, (0..20_000).map(item));
+    let replica = with_items(replay::UPDATE_WORK.level, (0..20_000).map(item));
     let declines = |edit| steps(&replica, &json!({}), edit).is_none();
 
     // Each array filter, each branch of a condition and each `$rename` passes the whole array.
@@ -120,7 +120,7 @@ fn quadratic_work_is_declined() {
 
 #[test]
 fn the_limit_stops_growing_with_the_document() {
-    let replica = with_items(feature::UPDATE_WORK, std::iter::once(json!("x".repeat(8 << 20))));
+    let replica = with_items(replay::UPDATE_WORK.level, std::iter::once(json!("x".repeat(8 << 20))));
     let renames = |count: usize| {
         let names: Value = (0..count).map(|n| (format!("a{n}"), format!("b{n}"))).collect();
         steps(&replica, &json!({}), plain(&json!({ "$rename": names, "$inc": { "n": 1 } })))
@@ -134,7 +134,7 @@ fn the_limit_stops_growing_with_the_document() {
 #[test]
 fn results_do_not_depend_on_the_level() {
     let mixed = json!([2, "b", 1.0, { "k": 2 }, [1, 2], null, 1, true, "a", { "k": 1 }, -3e5, [], false]);
-    let mut replicas = [BEFORE, feature::UPDATE_WORK].map(|level| with_items(level, (0..100).map(item)));
+    let mut replicas = [BEFORE, replay::UPDATE_WORK.level].map(|level| with_items(level, (0..100).map(item)));
     let pipeline = json!([
         { "$set": { "first": { "$first": "$items.k" }, "o.sum": { "$add": ["$n", 2] }, "gone": "$absent" } },
         { "$unset": "n" },

@@ -302,7 +302,7 @@ fn a_drop_frees_whole_files_and_is_completed_after_a_crash() {
 
 #[test]
 fn the_leader_limits_the_steps_of_builds_and_expiry() {
-    let mut replica = Replica::at_level(feature::SIZED_STEPS);
+    let mut replica = Replica::at_level(10);
     let id = fill(&mut replica, "db", 50, |_| r#"{"at":"2020-01-01T00:00:00Z"}"#.to_owned());
     create_index(&mut replica, r#"{"field":"at","expireAfterSeconds":1}"#);
 

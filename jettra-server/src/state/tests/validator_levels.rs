@@ -21,8 +21,8 @@ fn set_again() -> Op {
 }
 
 #[test]
-fn the_level_is_neither_proposed_nor_stored_in_a_cluster_with_older_members() {
-    for (level, is_stored) in [(feature::COLLECTION_OPTIONS, false), (feature::VALIDATOR_LEVELS, true)] {
+fn an_entry_of_level_9_stores_no_level() {
+    for (level, is_stored) in [(replay::VALIDATOR_LEVELS.before(), false), (replay::VALIDATOR_LEVELS.level, true)] {
         let mut replica = Replica::at_level(level);
         replica.run(create("c", None)).unwrap();
         assert_eq!(replica.run(set_again()).unwrap(), CommandResult::Done { changed: is_stored });
@@ -35,7 +35,7 @@ fn the_level_is_neither_proposed_nor_stored_in_a_cluster_with_older_members() {
 #[test]
 fn a_copy_does_not_replace_a_collection_whose_validator_was_set_again_meanwhile() {
     for (is_conversion, is_set_again) in [(false, false), (false, true), (true, false), (true, true)] {
-        let mut replica = Replica::at_level(feature::VALIDATOR_LEVELS);
+        let mut replica = Replica::at_level(replay::VALIDATOR_LEVELS.level);
         replica.run(create("c", None)).unwrap();
         replica.run(create("copy", None)).unwrap();
 
@@ -59,7 +59,7 @@ fn a_copy_does_not_replace_a_collection_whose_validator_was_set_again_meanwhile(
 fn a_snapshot_keeps_the_level_of_each_validator() {
     let mut replica = Replica::at_level(feature::LEVEL);
     replica.run(create("early", None)).unwrap();
-    replica.run(create("late", Some(feature::TEXT_CONVERSIONS))).unwrap();
+    replica.run(create("late", Some(replay::TEXT_CONVERSIONS.level))).unwrap();
 
     let store = Arc::new(Store::in_memory());
     let mut importer = Importer::new(store.clone()).unwrap();

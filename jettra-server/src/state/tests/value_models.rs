@@ -5,7 +5,7 @@ use crate::document::ValueModel;
 
 #[test]
 fn a_write_with_a_json_id_is_rejected_by_a_bson_database() {
-    let mut replica = Replica::at_level(feature::BSON);
+    let mut replica = Replica::at_level(replay::BSON.level);
     replica.run(Op::CreateDatabase { name: database("db"), engine: None, model: ValueModel::Bson }).unwrap();
 
     let document = Document::parse(&Bytes::from_static(br#"{"_id":"a"}"#), 1 << 20, ValueModel::Bson).unwrap();

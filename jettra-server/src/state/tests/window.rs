@@ -28,7 +28,7 @@ fn filled(level: u64) -> Replica {
 
 #[test]
 fn the_steps_of_a_bulk_write_count_as_one_command() {
-    for (level, expected) in [(feature::HISTORY, None), (feature::EXTENDED_WINDOW, Some(4 * STEPS))] {
+    for (level, expected) in [(replay::HISTORY.level, None), (replay::EXTENDED_WINDOW.level, Some(4 * STEPS))] {
         for action in [delete, overwrite] {
             let mut replica = filled(level);
             let before = replica.index;
@@ -45,7 +45,7 @@ fn the_steps_of_a_bulk_write_count_as_one_command() {
 
 #[test]
 fn repeated_bulk_writes_still_shorten_the_window() {
-    let mut replica = filled(feature::EXTENDED_WINDOW);
+    let mut replica = filled(replay::EXTENDED_WINDOW.level);
     let before = replica.index;
     for n in (0..STEPS).cycle().take(5 * STEPS) {
         replica.run(step(n, overwrite)).unwrap();
@@ -58,7 +58,7 @@ fn repeated_bulk_writes_still_shorten_the_window() {
 #[test]
 fn the_history_of_the_catalog_ends_with_deleted_documents_or_a_purge() {
     for is_purged in [false, true] {
-        let mut replica = Replica::at_level(feature::EXTENDED_WINDOW);
+        let mut replica = Replica::at_level(replay::EXTENDED_WINDOW.level);
         let definition = Box::new(crate::document::IndexDefinition::parse(br#"{"field":"FORMER"}"#).unwrap());
         replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
         replica.run(drop_collection()).unwrap();

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use super::scrub::{SCRUB_STEP, Scrub, Scrubbed};
 use crate::document::validation::rule::RuleCache;
-use crate::feature;
 use crate::state::machine::State;
 use crate::state::model::{Halt, Meta, staging_name, system};
 use crate::state::view::{Core, View};
@@ -53,8 +52,7 @@ impl State {
         let view = reopened.view();
         let core = &view.core;
 
-        // At older levels, expiry waits for as long as cluster time is ahead.
-        let has_overdue = core.feature_level >= feature::CLOCK_ERRORS && reopened.has_overdue(now_ms)?;
+        let has_overdue = reopened.has_overdue(now_ms)?;
         let passwords = core.users.values().filter_map(|user| user.retained.as_ref());
         let mut names = Vec::new();
         for (name, database) in core.catalog.databases() {

@@ -52,7 +52,7 @@ use crate::document::parsing::table::Entry;
 use crate::document::path::Path;
 use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 use operands::Strict;
 
 /// An SQL operator or function.
@@ -132,7 +132,7 @@ impl Term {
             prepared,
             coercion: Coercion::None,
             // `apply` runs some SQL operators, and no later level has changed one.
-            semantics: Semantics::Level(feature::SQL_MODIFY),
+            semantics: Semantics::Level(replay::FIRST_EXPRESSIONS),
         })))
     }
 

@@ -18,7 +18,7 @@ use crate::document::path::Path;
 use crate::document::sort::SortPart;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
-use crate::feature;
+use crate::replay;
 
 #[derive(Debug)]
 pub struct GeoIndex {
@@ -113,7 +113,7 @@ impl GeoIndex {
         let is_typed_point = || value.member("type").is_some_and(|kind| kind.text() == "Point");
         let (fault, expected) = match point {
             Some(point) if self.grid.contains(point) => return Ok(point),
-            None if self.is_spherical && level >= feature::STORED_SHAPES && !is_typed_point() => {
+            None if self.is_spherical && replay::STORED_SHAPES.is_on(level) && !is_typed_point() => {
                 (IndexFault::InvalidGeometry, "a coordinate pair or a GeoJSON geometry of a known type")
             }
             _ if self.is_spherical => (IndexFault::InvalidGeometry, "a point with a valid longitude and latitude"),
@@ -125,7 +125,7 @@ impl GeoIndex {
 }
 
 fn checked_shape(kind: &str, path: &Path, value: Value<'_>, level: u64) -> Result<Geometry> {
-    if level < feature::STORED_SHAPES {
+    if !replay::STORED_SHAPES.is_on(level) {
         let message = format!("a stored {kind} is not supported: geospatial indexes and queries work on points only");
         return Err(IndexFault::InvalidGeometry.error(message));
     }

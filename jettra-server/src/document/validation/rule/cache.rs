@@ -1,6 +1,6 @@
 //! Limits the memory of compiled rules on one node.
 //!
-//! Rules that were stored before [`SIZE_LIMITS`](crate::feature::SIZE_LIMITS), or restored from a backup, may exceed the limit on
+//! Rules that were stored before [`SIZE_LIMITS`](crate::replay::SIZE_LIMITS), or restored from a backup, may exceed the limit on
 //! all rules. The oldest compiled forms are then dropped and compiled again on use. That charges no steps, so the contents of
 //! the cache never affect a result.
 

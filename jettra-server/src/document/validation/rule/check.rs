@@ -12,7 +12,7 @@ use crate::document::number::Number;
 use crate::document::validation::schema::Schema;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
-use crate::feature;
+use crate::replay;
 
 /// The cost per byte of a document for a simple rule.
 pub const SIMPLE: u64 = 64;
@@ -58,7 +58,7 @@ impl Rule {
                 let found = self.path.values(ValueModel::Json.value(document));
                 // If the path leads through an array, every element must have the field.
                 let lacks_one =
-                    work.has(feature::RULES_HOLD) && self.path.is_missing_somewhere(ValueModel::Json.value(document));
+                    work.has(replay::RULES_HOLD) && self.path.is_missing_somewhere(ValueModel::Json.value(document));
                 if lacks_one || found.is_empty() || found.iter().any(|value| *value == b"null") {
                     return wrong("cannot be null".to_owned());
                 }

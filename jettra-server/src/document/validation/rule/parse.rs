@@ -13,6 +13,7 @@ use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
 use crate::feature;
+use crate::replay;
 
 /// The maximum number of rules in one document of `_rules`.
 const MAX_RULES: usize = 1_000;
@@ -144,7 +145,7 @@ impl Rules {
 
     /// Parses one of the documents in the store, which share `cache`. No limit on the work applies.
     pub fn load(document: &[u8], cache: &RuleCache) -> Result<Rules> {
-        Rules::parse_within(document, Origin::Stored, feature::RULES, &StepBudget::new(u64::MAX), cache)
+        Rules::parse_within(document, Origin::Stored, replay::RULES.level, &StepBudget::new(u64::MAX), cache)
     }
 
     /// Parses a checked document as `apply` does at a feature level, charging the compilation to `budget` and the compiled

@@ -37,6 +37,7 @@ use crate::document::json::check_for_tree;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::feature;
+use crate::replay;
 
 /// The maximum length of a schema, in bytes.
 pub const MAX_SCHEMA_BYTES: usize = 64 << 10;
@@ -213,7 +214,7 @@ impl Schema {
     /// `validation_failed` with the detail `pointer`; `too_large`; below [`feature::PRIVATE_KEYS`], `bad_request` for
     /// serde_json's private key.
     pub fn check(&self, document: &[u8], shape: Shape, work: &RuleBudget) -> Result<()> {
-        let has_memory_limit = work.has(feature::FAN_OUT);
+        let has_memory_limit = work.has(replay::FAN_OUT);
         let Some(compiled) = self.compiled.as_deref().filter(|_| !(self.is_boundless && has_memory_limit)) else {
             return Err(Error::too_large(
                 "the schema of this collection could take all memory: give it fewer references beside unevaluatedProperties or \
@@ -223,7 +224,7 @@ impl Schema {
         if has_memory_limit && !work.has(feature::PRIVATE_KEYS) {
             check_for_tree(document).map_err(|e| Error::bad_request(format!("a document under a schema: {e}")))?;
         }
-        if self.may_hide_cycle && work.has(feature::SIZE_LIMITS) {
+        if self.may_hide_cycle && work.has(replay::SIZE_LIMITS) {
             return Err(Error::too_large(
                 "the schema of this collection could take unlimited time: give it fewer references, or remove dependencies, \
                  $dynamicRef and $recursiveRef",
@@ -250,7 +251,7 @@ impl Schema {
         // The library collects the errors of all alternatives, so omit the details if there could be too many. Messages are
         // replicated state, so each limit applies only from its feature level.
         let are_large = || {
-            work.has(feature::SIZE_LIMITS)
+            work.has(replay::SIZE_LIMITS)
                 && self.expanded_tests.saturating_mul(memory::errors_bytes(document, self.error_bytes))
                     > MAX_ERROR_BYTES
         };
@@ -262,7 +263,7 @@ impl Schema {
                 "Validation Error: the document does not fit the schema, which has too many alternatives to say where";
             Err(Error::new(ErrorCode::ValidationFailed, message).with("pointer", ""))
         };
-        if (work.has(feature::RULES_HOLD) && !self.tells) || (work.has(feature::FAN_OUT) && are_many()) {
+        if (work.has(replay::RULES_HOLD) && !self.tells) || (work.has(replay::FAN_OUT) && are_many()) {
             return if validator.is_valid(Metered(document)) { Ok(()) } else { without_details() };
         }
 

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use crate::feature;
+use crate::replay;
 use crate::state::model::{ApplyError, Change, ChangeRecord, Changed};
 use crate::state::stage::Stage;
 use crate::storage::{ChunkLimit, keys};
@@ -29,7 +29,7 @@ pub(in crate::state::apply) fn visit_changes_since(
     }
     let mut from = Bound::Excluded(keys::change(since, u32::MAX));
     let end = keys::change(stage.rev, 0);
-    let may_skip = stage.core.feature_level >= feature::OBSERVED_READS;
+    let may_skip = stage.core.has(replay::OBSERVED_READS);
     let mut looked_at = 0;
     let mut skipped = 0;
 

@@ -2,14 +2,10 @@
 
 use super::collection;
 use crate::error::Error;
-use crate::feature;
 use crate::state::command::Reads;
 use crate::state::stage::Stage;
 
 pub(super) fn check(stage: &Stage<'_>, reads: &[Reads]) -> Result<(), Error> {
-    if stage.core.feature_level < feature::DEFINITION_READS {
-        return Ok(());
-    }
     let Some(Reads { db, col, .. }) = reads.iter().find(|read| has_changed(stage, read)) else { return Ok(()) };
 
     let message = format!(

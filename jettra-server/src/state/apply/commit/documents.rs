@@ -6,8 +6,8 @@ use crate::document::budget::steps::Shape;
 use crate::document::path::set::PathSet;
 use crate::document::{Value, ValueModel};
 use crate::error::Error;
-use crate::feature;
 use crate::planted::inject;
+use crate::replay;
 use crate::state::apply::charge_read;
 use crate::state::command::Reads;
 use crate::state::model::{ApplyError, Envelope, id_text, named_at, system};
@@ -46,7 +46,7 @@ fn report<'a>(
     changed: &mut Vec<ChangedDocument<'a>>,
 ) -> Result<(), ApplyError> {
     changed.push(ChangedDocument { db: read.db.as_str(), col: read.col.as_str(), id, rev });
-    if changed.len() == MAX_REPORTED || stage.core.feature_level < feature::OBSERVED_READS {
+    if changed.len() == MAX_REPORTED || !stage.core.has(replay::OBSERVED_READS) {
         return Err(changed[0].conflict(stage).into());
     }
     Ok(())
@@ -119,7 +119,7 @@ fn has_digest(stage: &Stage<'_>, document: Value<'_>, paths: &PathSet, digest: &
 /// Fails if another collection has taken the name since the snapshot: its documents may have the same revisions.
 fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), ApplyError> {
     let has_read = read.seen.documents.iter().any(|(_, rev)| *rev > 0) || !read.seen.values.is_empty();
-    if !has_read || stage.core.feature_level < feature::RENAMES {
+    if !has_read || !stage.core.has(replay::RENAMES) {
         return Ok(());
     }
     let (db, col) = (read.db.as_str(), read.col.as_str());
@@ -129,11 +129,7 @@ fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), Ap
         let Some(rev) = record.as_ref().map(named_at).transpose()?.filter(|rev| *rev > since) else {
             continue;
         };
-        let message = conflict_message(
-            stage,
-            &format!("{db}/{col} was replaced or renamed after the transaction read it"),
-            &format!("{db}/{col} is another collection since the transaction read it"),
-        );
+        let message = conflict_message(&format!("{db}/{col} was replaced or renamed after the transaction read it"));
         let lost_to = serde_json::json!({ "db": db, "col": col, "rev": rev });
         return Err(Error::conflict(message).with("lost_to", lost_to).into());
     }

@@ -10,8 +10,8 @@ use super::queries::Queries;
 use super::{collection, has_changed};
 use crate::document::ValueModel;
 use crate::document::budget::steps::Shape;
-use crate::feature;
 use crate::planted::inject;
+use crate::replay;
 use crate::state::apply::charge_read;
 use crate::state::command::{Ranges, Reads};
 use crate::state::model::{ApplyError, Change, created_revision};
@@ -29,18 +29,14 @@ pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<()
 
 fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), ApplyError> {
     let now = || collection(stage, read).map_or(0, |collection| stage.stats(collection).count);
-    if read.seen.count.is_none_or(|count| count == now()) {
-        Ok(())
-    } else {
-        Err(range_conflict(stage, read, stage.rev))
-    }
+    if read.seen.count.is_none_or(|count| count == now()) { Ok(()) } else { Err(range_conflict(read, stage.rev)) }
 }
 
 /// No path that a query plan assumed to be single-key has become multikey: a document with an array can match the query
 /// without having a key in the ranges that were read.
 fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), ApplyError> {
     let Some(collection) = collection(stage, read) else { return Ok(()) };
-    if stage.core.feature_level < feature::MULTIKEY_CONFLICTS || stage.stats(collection).mark() == read.seen.mark {
+    if !stage.core.has(replay::MULTIKEY_CONFLICTS) || stage.stats(collection).mark() == read.seen.mark {
         return Ok(());
     }
     let is_single_key = |number: &u64| {
@@ -48,7 +44,7 @@ fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), Appl
             !index.multikey.is_set() || index.multikey.changed_at().is_some_and(|rev| rev <= since)
         })
     };
-    if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(range_conflict(stage, read, stage.rev)) }
+    if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(range_conflict(read, stage.rev)) }
 }
 
 /// Fails if a change since the snapshot falls into a scanned range or matches a query.
@@ -78,10 +74,10 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), App
                 _ => None,
             },
         };
-        met.map_or(Ok(()), |n| Err(range_conflict(stage, changed[*n].read, record.first.rev)))
+        met.map_or(Ok(()), |n| Err(range_conflict(changed[*n].read, record.first.rev)))
     })?;
     // An unexamined change could be a phantom. Aborting is always safe, because the client can retry.
-    if is_complete { Ok(()) } else { Err(range_conflict(stage, first.read, stage.rev)) }
+    if is_complete { Ok(()) } else { Err(range_conflict(first.read, stage.rev)) }
 }
 
 /// The scans of one collection.
@@ -96,7 +92,7 @@ struct Scans<'a> {
 
 impl<'a> Scans<'a> {
     fn of(stage: &Stage<'_>, since: u64, read: &'a Reads) -> Result<Self, ApplyError> {
-        let conflict = || range_conflict(stage, read, stage.rev);
+        let conflict = || range_conflict(read, stage.rev);
         let catalog = &stage.core.catalog;
         let model = catalog.model(read.db.as_str()).unwrap_or(ValueModel::Json);
 

@@ -207,7 +207,7 @@ mod tests {
     use super::*;
     use crate::document::Environment;
     use crate::document::filter::LoggedFilter;
-    use crate::feature;
+    use crate::replay;
 
     const OBJECT: &str = r#"\{"_id":(1|"1"|"x")(,"a":(0|1|1\.0|"x"|"\\u0078"|\[1\]))?\}"#;
 
@@ -226,7 +226,7 @@ mod tests {
                 };
                 let seen = ReadSet { queries: filters.iter().map(query).collect(), ..ReadSet::default() };
                 let budget = StepBudget::new(u64::MAX);
-                let queries = Queries::parse(&seen, feature::OBSERVED_READS, model, &budget).unwrap();
+                let queries = Queries::parse(&seen, replay::OBSERVED_READS.level, model, &budget).unwrap();
 
                 let mut outcomes = Vec::new();
                 for json in documents.iter().map(String::as_bytes) {

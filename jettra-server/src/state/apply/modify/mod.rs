@@ -28,7 +28,7 @@ type Result<T> = std::result::Result<T, ApplyError>;
 
 /// The steps that searching and updating may take, whatever the size of the documents.
 const BASE_STEPS: u64 = 1 << 25;
-/// Further steps for each byte of the largest document that is read, from [`crate::feature::UPDATE_WORK`] on. They cover
+/// Further steps for each byte of the largest document that is read, from [`crate::replay::UPDATE_WORK`] on. They cover
 /// a few operations on each value. Declining those would not spare the log: it would have to carry the whole document.
 const STEPS_PER_BYTE: u64 = 256;
 /// The limit for documents of any size.

@@ -24,6 +24,7 @@ use crate::document::value::{private_keys, zero_names};
 use crate::document::{Document, DocumentId, Environment, Filter, IdentifiedDocument, ValueModel};
 use crate::error::Result;
 use crate::feature;
+use crate::replay;
 use crate::state::command::{Action, Edit, Extension, Modify};
 
 impl Edit {
@@ -149,7 +150,7 @@ impl<'a> Program<'a> {
     }
 
     pub fn matches(&self, document: &Bytes) -> Result<bool> {
-        if self.level >= feature::UPDATE_WORK {
+        if replay::UPDATE_WORK.is_on(self.level) {
             self.budget.raise_limit(step_limit(document.len()));
         }
         let inputs = self.narrowed(document, || {

@@ -1,8 +1,7 @@
 //! The roles of a user.
 //!
-//! A *uniform* user has one of JettraDB's roles on a list of databases, which is all that clients and members before
-//! [`crate::feature::DATABASE_ROLES`] know. Any other user has a list of grants. The role and the databases are then a
-//! summary that never overstates the grants.
+//! A *uniform* user has one of JettraDB's roles on a list of databases, and is stored in that form. Any other user
+//! has a list of grants. The role and the databases are then a summary that never overstates the grants.
 
 use std::collections::BTreeMap;
 

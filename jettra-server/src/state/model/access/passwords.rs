@@ -59,7 +59,7 @@ pub struct ScramKeys {
 
 /// A document of `_verifiers`. A server sends one salt before it knows the client's password, so all keys share it.
 ///
-/// Below [`crate::feature::RETAINED_PASSWORDS`] it has exactly the fields of a [`ScramVerifier`].
+/// Below [`crate::replay::RETAINED_PASSWORDS`] it has exactly the fields of a [`ScramVerifier`].
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScramVerifiers {
     pub salt: String,

@@ -116,19 +116,19 @@ pub struct UserDoc {
     pub role: UserRole,
     pub password_hash: String,
     pub databases: Vec<String>,
-    /// Absent if the user was created below [`crate::feature::REQUESTS`].
+    /// Absent if the user was created below [`crate::replay::REQUESTS`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created: Option<u64>,
-    /// Recorded from [`crate::feature::REVOKED_ACCESS`] on.
+    /// Recorded from [`crate::replay::REVOKED_ACCESS`] on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revoked: Vec<u64>,
-    /// Recorded from [`crate::feature::ROLES_AFTER_DROPS`] on.
+    /// Recorded from [`crate::replay::ROLES_AFTER_DROPS`] on.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub outlasted: BTreeSet<String>,
     /// [`User::changed`], if only `outlasted` or the use of `retained` was written since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_rev: Option<u64>,
-    /// See [`Roles::grants`]. This and the following fields exist from [`crate::feature::DATABASE_ROLES`] on.
+    /// See [`Roles::grants`]. Old records lack this and the following fields.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RoleGrant>,
     /// [`User::rev`], if it is older than the document.
@@ -136,7 +136,7 @@ pub struct UserDoc {
     pub login_rev: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_password_id: Option<String>,
-    /// This and the following field exist from [`crate::feature::RETAINED_PASSWORDS`] on.
+    /// This and the following field exist from [`crate::replay::RETAINED_PASSWORDS`] on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retained: Option<RetainedPassword>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -164,7 +164,7 @@ impl UserDoc {
     }
 }
 
-/// A user in a backup. Earlier releases ignore `scram`.
+/// A user in a backup.
 #[derive(Serialize, Deserialize)]
 pub struct BackupUser {
     #[serde(flatten)]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The detail of a cluster event that sets [`Chain::timeline`].
 pub const NEW_TIMELINE: &str = "newTimeline";
 
-/// The replicated position of the continuous backup, from [`crate::feature::ARCHIVE_CHAIN`].
+/// The replicated position of the continuous backup, from [`crate::replay::ARCHIVE_CHAIN`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Chain {
     /// The hash of the last revision's redo record, which covers the earlier ones; 0 if it has no chained record.

@@ -8,7 +8,7 @@
 //! effect  u8 kind, u64 collection or index, u16 length, u32 length, document id, data
 //! ```
 //!
-//! From [`crate::feature::ARCHIVE_CHAIN`], the first effect is a link to the previous record.
+//! From [`crate::replay::ARCHIVE_CHAIN`], the first effect is a link to the previous record.
 
 use std::collections::BTreeSet;
 

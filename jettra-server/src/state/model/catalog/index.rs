@@ -23,7 +23,7 @@ pub struct Index {
     pub definition: Arc<IndexDefinition>,
     pub state: IndexState,
     pub multikey: Multikey,
-    /// The values that any document has had at its paths; `None` if it predates [`crate::feature::INDEX_CONTENTS`].
+    /// The values that any document has had at its paths; `None` if it predates [`crate::replay::INDEX_CONTENTS`].
     pub contents: Option<Contents>,
     /// For a TTL index, the id of its expiry index, which orders documents by their deadline.
     pub due: Option<CollectionId>,

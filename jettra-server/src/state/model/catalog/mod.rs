@@ -34,8 +34,8 @@ use crate::document::index::multikey::{ArrayPaths, Multikey};
 use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
-use crate::feature;
 use crate::planted::inject;
+use crate::replay;
 use crate::storage::keys::CollectionId;
 
 /// The default engine name of a database. It is only stored and reported, and does not select a storage engine.
@@ -361,7 +361,7 @@ impl Catalog {
     /// The expiry indexes, ordered by the names of their collections. Staging areas are omitted once restores are
     /// verified, because their documents must not change.
     pub fn expiry_indexes(&self, feature_level: u64) -> Vec<ExpiryIndex> {
-        let is_paused = |name: &str| feature_level >= feature::VERIFIED_RESTORES && staging_name(name).is_some();
+        let is_paused = |name: &str| replay::VERIFIED_RESTORES.is_on(feature_level) && staging_name(name).is_some();
 
         let mut all = Vec::new();
         for (db, database) in self.databases().filter(|(db, _)| !is_paused(db.as_str())) {

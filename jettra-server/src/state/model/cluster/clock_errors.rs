@@ -8,7 +8,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::document::date::Moment;
-use crate::feature;
+use crate::replay;
 use crate::state::model::history::point::RestorePoint;
 
 /// The id of the [`ClockDoc`] among the settings.
@@ -41,7 +41,7 @@ impl ClockReading {
 
     /// The present time for a command that is applied at a feature level.
     pub fn present_ms_at(self, level: u64) -> u64 {
-        if level >= feature::CLOCK_ERRORS { self.present_ms() } else { self.cluster_ms }
+        if replay::CLOCK_ERRORS.is_on(level) { self.present_ms() } else { self.cluster_ms }
     }
 }
 
@@ -72,7 +72,7 @@ pub struct Neighbours {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockErrors(Vec<Period>);
 
-/// The stored form of [`ClockErrors`], from [`feature::CLOCK_ERRORS`] on.
+/// The stored form of [`ClockErrors`], from [`replay::CLOCK_ERRORS`] on.
 #[derive(Serialize, Deserialize)]
 pub struct ClockDoc {
     #[serde(rename = "_id")]

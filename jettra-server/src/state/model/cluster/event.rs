@@ -26,7 +26,7 @@ impl NewEvent {
         NewEvent { kind, node: None, by: None, message: message.into(), details: Map::new() }
     }
 
-    /// A decision of the autopilot about `node`. It has no kind of its own, because released clients reject unknown kinds.
+    /// A decision of the autopilot about `node`. It has no kind of its own, because the client of 0.7.0 rejects unknown kinds.
     pub fn autopilot(action: &str, node: &str, reason: &str) -> Self {
         let event = NewEvent::new(EventKind::Asked, format!("the autopilot decided to {reason}"));
         event.node(node).with("call", action).with("autopilot", action)

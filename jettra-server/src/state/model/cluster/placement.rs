@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// It stays empty, and is not stored, below [`crate::feature::AUTOPILOT`].
+/// It stays empty, and is not stored, below [`crate::replay::AUTOPILOT`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Placement {

@@ -223,9 +223,9 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("autopilotRebalance", 0, 1),
 ];
 
-/// The setting that came with [`crate::feature::SCRAM`].
+/// The name of [`Settings::scram_verifiers`].
 pub const SCRAM_VERIFIERS: &str = "scramVerifiers";
-/// The name of the backup interval setting, which needs [`crate::feature::SCHEDULE`].
+/// The name of [`Settings::backup_every_ms`].
 pub const BACKUP_EVERY: &str = "backupEveryMs";
 /// The name of [`Settings::backup_keep`].
 pub const BACKUP_KEEP: &str = "backupKeep";

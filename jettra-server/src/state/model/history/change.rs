@@ -10,7 +10,7 @@
 //! In a `bson` database, 8 is added to the operations of a saved, deleted or expired document (11, 12, 15). The rest is its id,
 //! written as a name, and then the JSON of [`Changed::detail`].
 //!
-//! From [`crate::feature::SCHEMA_EVENTS`] on, a `bson` database also has operation 17, with an empty id and a detail.
+//! From [`crate::replay::SCHEMA_EVENTS`] on, a `bson` database also has operation 17, with an empty id and a detail.
 //!
 //! A purge redacts a record: it becomes the deletion of an empty id, with only the time as its detail.
 //!

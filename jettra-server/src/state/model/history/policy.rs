@@ -70,7 +70,7 @@ pub struct Policy {
     pub dropped: Option<Dropped>,
     /// The revision that last changed the policy or the cluster's limits.
     pub changed: u64,
-    /// See [`crate::feature::INHERITED_HISTORY`].
+    /// See [`crate::replay::INHERITED_HISTORY`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inherited: Option<InheritedLimits>,
     /// The revision of the last erasure of single documents, whose bytes the store's files must lose.

@@ -1,4 +1,4 @@
-//! The part of the recovery window that rewrites of large documents take, from [`crate::feature::BUSY_DOCUMENTS`] on.
+//! The part of the recovery window that rewrites of large documents take, from [`crate::replay::BUSY_DOCUMENTS`] on.
 //!
 //! Each rewrite counts with the whole document, so one busy document can fill the window within minutes. Its collection then
 //! gives up its oldest history, and the other collections keep theirs.

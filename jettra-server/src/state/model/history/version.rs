@@ -1,6 +1,6 @@
 //! A previous version of a document in the `HISTORY` key space.
 //!
-//! Below [`crate::feature::HISTORY`], in backups and for tombstones it is an [`Envelope`]. Otherwise it is, in LEB128 numbers:
+//! Below [`crate::replay::HISTORY`], in backups and for tombstones it is an [`Envelope`]. Otherwise it is, in LEB128 numbers:
 //!
 //! ```text
 //! format u8 = 2 | rev | time ms | created rev | kept count | kept bytes | oldest rev | body length | base rev | body or delta

@@ -51,7 +51,7 @@ pub struct Window {
     rewrites: Arc<Rewrites>,
 }
 
-/// The part of the window that exists from [`crate::feature::EXTENDED_WINDOW`] on.
+/// The part of the window that exists from [`crate::replay::EXTENDED_WINDOW`] on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Extension {
     /// The revision of the floor when the cluster reached that level.
@@ -65,7 +65,7 @@ impl Window {
         Window { floor, opened: floor, ..Window::default() }
     }
 
-    /// Starts the behaviour of [`crate::feature::EXTENDED_WINDOW`], unless it has started.
+    /// Starts the behaviour of [`crate::replay::EXTENDED_WINDOW`], unless it has started.
     pub fn extend(&mut self) {
         self.extension.get_or_insert(Extension { first_floor: self.floor.rev, bulk_writes: BulkWrites::default() });
     }
@@ -127,7 +127,7 @@ impl Window {
         }
 
         if let [version] = replaced
-            && level >= crate::feature::BUSY_DOCUMENTS
+            && crate::replay::BUSY_DOCUMENTS.is_on(level)
             && version.bytes >= MIN_DOCUMENT_BYTES
             && bytes > 1
             && Arc::make_mut(&mut self.rewrites).add(
