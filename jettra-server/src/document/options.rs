@@ -327,8 +327,8 @@ impl CollectionOptions {
     }
 
     /// The options in a `create` command, where `insertionOrder: false` overrides the default.
-    pub fn json_to_create(&self, feature_level: u64) -> String {
-        if self.insertion_order == Some(false) && feature_level >= feature::INSERTION_ORDER {
+    pub fn json_to_create(&self) -> String {
+        if self.insertion_order == Some(false) {
             return self.json_with_order(false);
         }
         self.json.clone()

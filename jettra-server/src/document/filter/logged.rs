@@ -12,7 +12,6 @@ use crate::document::parsing::limits::ParseLimits;
 use crate::document::path::Path;
 use crate::document::{Collation, Environment, Value, ValueModel, json};
 use crate::error::Result;
-use crate::feature;
 
 /// Equalities of this length are within all limits of the parser.
 const MAX_LOOKUP_BYTES: usize = 2 << 10;
@@ -160,6 +159,7 @@ mod tests {
     use super::*;
     use crate::document::Collate;
     use crate::document::filter::Operand;
+    use crate::feature;
 
     const MODEL: ValueModel = ValueModel::Json;
 

@@ -228,10 +228,9 @@ impl Filter {
 
     /// The conjuncts that a command can carry without an environment; see also [`Filter::logged`]. The result matches
     /// every document that this filter matches.
-    pub fn replicable(&self, level: u64) -> Filter {
+    pub fn replicable(&self) -> Filter {
         let parts = self.conjuncts().into_iter().map(|test| Filter::new(test.clone(), self.model));
         let parts = parts.filter(|part| !part.has_local_condition() && !part.has_expression());
-        let parts = parts.filter(|part| crate::replay::DATES.is_on(level) || !part.has_date());
         Filter::new(Test::All(parts.map(|part| part.test).collect()), self.model)
     }
 }

@@ -185,5 +185,5 @@ fn apply_accepts_no_expression_and_no_newer_syntax_at_level_7() {
     let filter =
         Filter::parse(br#"{"a":{"$exists":1},"b":{"$nin":[1,{"$regex":"x"}]},"$expr":"$$NOW"}"#, ValueModel::Json)
             .unwrap();
-    assert_eq!(filter.replicable(7).to_json(), br#"{"a":{"$exists":true}}"#);
+    assert_eq!(filter.replicable().to_json(), br#"{"a":{"$exists":true}}"#);
 }

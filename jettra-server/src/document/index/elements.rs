@@ -27,11 +27,11 @@ type Row = Vec<usize>;
 type Rows = BTreeSet<Row>;
 
 impl IndexDefinition {
-    /// The version that a new index gets at a feature level.
-    pub(crate) fn newest_key_version(&self, level: u64) -> KeyVersion {
+    /// The version that a new index gets.
+    pub(crate) fn newest_key_version(&self) -> KeyVersion {
         let mut first_names = BTreeSet::new();
         let may_share_array = self.ordinary_parts().iter().any(|part| !first_names.insert(part.path.prefix(1)));
-        if may_share_array && replay::ELEMENT_KEYS.is_on(level) { KeyVersion::PerElement } else { KeyVersion::PerPath }
+        if may_share_array { KeyVersion::PerElement } else { KeyVersion::PerPath }
     }
 
     /// Whether its keys for missing fields may differ from the values that filters and sorts see.
@@ -52,8 +52,9 @@ impl IndexDefinition {
 
     /// Replaces the error for a document that the index would accept if it were rebuilt.
     pub(in crate::document) fn advise_rebuild(&self, error: Error, document: &[u8], level: u64) -> Error {
-        let key_version = self.newest_key_version(level);
-        if self.key_version == KeyVersion::PerElement || key_version == KeyVersion::PerPath {
+        let key_version = self.newest_key_version();
+        let is_outdated = self.key_version == KeyVersion::PerPath && key_version == KeyVersion::PerElement;
+        if !is_outdated || !replay::ELEMENT_KEYS.is_on(level) {
             return error;
         }
 

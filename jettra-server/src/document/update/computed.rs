@@ -38,17 +38,12 @@ impl Update {
         })
     }
 
-    /// The form of computed assignments in the log, from feature level 9 on. `None` for other updates, and for
+    /// The form of computed assignments in the log. `None` for other updates, and for
     /// assignments that are not replicable.
     pub fn encode_computed(&self) -> Option<Vec<u8>> {
         let pairs = self.assignments.iter().map(|(path, value)| value.encode().map(|form| json!([path.text(), form])));
         let pairs = pairs.collect::<Option<Vec<_>>>().filter(|pairs| !pairs.is_empty())?;
         Some(Json::Array(pairs).to_string().into_bytes())
-    }
-
-    /// Whether every member at this feature level can decode [`Update::encode_computed`].
-    pub fn is_encodable_at(&self, level: u64) -> bool {
-        self.assignments.iter().all(|(_, value)| value.encoded_level() <= level)
     }
 
     /// The inverse of [`Update::encode_computed`]. It is for log entries, never for the input of a client.

@@ -18,6 +18,7 @@ use crate::document::json::push_string;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
+use crate::limits;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::{Fields, missing};
@@ -25,7 +26,6 @@ use crate::mongo::request::{Reply, Request, find_collection};
 use crate::service::catalog::indexes::{self, CreationStatus};
 use crate::service::{Context, Namespace, Service, access, catalog, documents};
 use crate::state::IndexBy;
-use crate::{feature, limits};
 
 const PRIMARY: &str = "_id_";
 /// Every build runs in the background, `v` and `ns` come from dumps, and the last two cannot change a result.
@@ -291,8 +291,7 @@ async fn explain_failure(
         return error;
     }
     let (model, ids) = (definition.model, error.detail("ids").and_then(Value::as_array).cloned().unwrap_or_default());
-    let definition =
-        IndexDefinition { key_version: definition.newest_key_version(feature::LEVEL), ..definition.clone() };
+    let definition = IndexDefinition { key_version: definition.newest_key_version(), ..definition.clone() };
     let read = |n: usize| {
         let id = ids.get(n).and_then(Value::as_str).and_then(|id| DocumentId::of_text(id, model).ok());
         async move { documents::get(request.service, context, namespace.clone(), id?).await.ok()?.document }

@@ -5,7 +5,6 @@ use super::candidates::{Planner, find_small};
 use super::walk::WalkPlanner;
 use crate::document::projection::metadata::Meta;
 use crate::document::sort::NaturalOrder;
-use crate::feature;
 use crate::query::logical::Scan;
 use crate::query::source::{Entry, Source};
 use crate::state::{self, Stats};
@@ -145,7 +144,7 @@ impl<'a> Search<'a> {
     /// Whether an index begins with many documents that do not match, such as the finished jobs of a queue. Blocks.
     fn starts_far_from_match(&self, path: &Access) -> bool {
         // Expressions and patterns could take any time.
-        let filter = self.scan.filter.replicable(feature::LEVEL);
+        let filter = self.scan.filter.replicable();
         let is_skipped = |entry: &Entry| match self.source.document(&entry.id) {
             Ok(Some(document)) => filter.matches(&document).is_ok_and(|matches| !matches),
             _ => false,

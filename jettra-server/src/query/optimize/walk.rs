@@ -34,7 +34,7 @@ pub(super) struct WalkPlanner<'a> {
 impl<'a> WalkPlanner<'a> {
     pub fn new(source: &'a dyn Source, scan: &'a Scan) -> Self {
         // Expressions and patterns could take any time.
-        let filter = scan.filter.replicable(crate::feature::LEVEL);
+        let filter = scan.filter.replicable();
         WalkPlanner { source, scan, filter, cost: 0, condition_bytes: 0, has_match: false }
     }
 

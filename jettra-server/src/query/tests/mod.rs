@@ -51,7 +51,7 @@ impl Memory {
         let definitions: Vec<_> = indexes
             .iter()
             .map(|index| IndexDefinition::asked(model.value(index.as_bytes())).unwrap().unwrap())
-            .map(|index| IndexDefinition { key_version: index.newest_key_version(LEVEL), ..index })
+            .map(|index| IndexDefinition { key_version: index.newest_key_version(), ..index })
             .collect();
         // A document that an index rejects is not written.
         let is_taken =

@@ -219,7 +219,7 @@ pub(in crate::service) async fn build(
 ) -> Result<(CreationStatus, u64)> {
     private_keys::check(&definition.to_json())?;
     let name = definition.name.clone();
-    let key_version = definition.newest_key_version(service.cluster.state()?.feature_level());
+    let key_version = definition.newest_key_version();
     let definition = IndexDefinition { key_version, ..definition };
     let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
     let done = service.cluster.write(call, &Command { request: key, op }).await?;

@@ -60,7 +60,7 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
     let options =
         checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), state.feature_level()))?;
 
-    let json = options.json_to_create(state.feature_level());
+    let json = options.json_to_create();
     if json == "{}" && state.collection_options(&db, name.as_str()).is_none() {
         return catalog::create_collection(service, context, db, name).await;
     }

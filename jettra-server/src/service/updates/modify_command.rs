@@ -187,7 +187,7 @@ impl UpdateSpec {
 
         match change {
             Change::Assignments(_) => {
-                let json = update.encode_computed().filter(|_| update.is_encodable_at(level))?;
+                let json = update.encode_computed()?;
                 // `apply` does not check field names for zero bytes.
                 (!json.windows(6).any(|escape| escape == br"\u0000")).then(|| Edit::Computed(json.into()))
             }

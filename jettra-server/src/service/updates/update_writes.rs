@@ -266,7 +266,7 @@ impl UpdateSpec {
         }
         let filter = self.modification.condition.filter();
         // `$text` and `$near` need their index.
-        let without_search = filter.has_search().then(|| filter.replicable(state.feature_level()));
+        let without_search = filter.has_search().then(|| filter.replicable());
         let may_match = |body: &Bytes| without_search.as_ref().unwrap_or(filter).matches(body).unwrap_or(true);
         let known: HashSet<&str> = gathered.writes.iter().map(|write| write.action.id().as_str()).collect();
         let (mut position, upto) = (Position::after(rev), state.applied().rev);

@@ -24,7 +24,7 @@ pub(in crate::state) const MAX_DEFINITION_BYTES: u64 = 128 << 20;
 const MAX_ERROR_BYTES: usize = 32 << 10;
 /// Below [`replay::SIZE_LIMITS`], the bytes of one command's descriptions that are larger than their documents. It is nearly
 /// the largest record that version 0.2 can receive in a snapshot.
-pub(super) const LEGACY_DESCRIPTION_BYTES: u64 = 63 << 20;
+const LEGACY_DESCRIPTION_BYTES: u64 = 63 << 20;
 
 /// The estimated memory of the rules of each database.
 pub(in crate::state) type RuleSizes<'a> = BTreeMap<&'a str, u64>;

@@ -297,7 +297,7 @@ impl Search {
     /// Like [`Search::new`], with as many conjuncts of the filter as `apply` can evaluate at a feature level.
     pub fn at_level(since: u64, filter: &Filter, level: u64) -> Search {
         if !filter.has_local_condition() && !filter.has_expression() {
-            return Search::new(since, &filter.replicable(level));
+            return Search::new(since, &filter.replicable());
         }
 
         let (logged, _) = filter.logged(level);

@@ -429,7 +429,7 @@ fn every_command_is_read_back_and_each_line_is_json() {
 }
 
 #[test]
-fn a_change_of_a_vector_index_keeps_its_encoding_and_needs_its_level() {
+fn a_change_of_a_vector_index_keeps_its_encoding() {
     let json =
         r#"{"alter":{"changes":"{}","index":{"name":"v","expire_after":null,"hidden":null,"vector_fields":"[]"}}}"#;
     let action: super::CollectionAction = serde_json::from_str(json).unwrap();

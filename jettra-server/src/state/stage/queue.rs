@@ -3,7 +3,7 @@
 //! Each record has one entry in the order. If the record was used since it was queued, its entry moves from the front
 //! to the back instead of being evicted. Using a record therefore costs only one write.
 //!
-//! All users share these queues. From [`feature::FAIR_EVICTION`] on, only tokens use one.
+//! All users share these queues. From [`crate::feature::FAIR_EVICTION`] on, only tokens use one.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

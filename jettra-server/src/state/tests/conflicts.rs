@@ -30,10 +30,7 @@ fn a_multi_document_update_conflicts_with_new_matches() {
         returned: None,
         matched: 1,
         writes: vec![write_if(Condition::Rev(rev), write("shop", "orders", save("a", r#"{"open":true}"#)))],
-        search: Some(Search::new(
-            since,
-            &Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap().replicable(feature::LEVEL),
-        )),
+        search: Some(Search::new(since, &Filter::parse(filter.as_bytes(), ValueModel::Json).unwrap().replicable())),
     };
     let lost = |replica: &mut Replica, filter: &str, since: u64| {
         let error = replica.run(close(filter, since)).unwrap_err();

@@ -43,8 +43,7 @@ fn entries_from_before_the_upgrade_do_not_expire_a_document() {
 fn date_literals_reach_apply_only_at_the_level() {
     let json = br#"{"k":1,"t":{"$lt":{"$date":"2024-05-01T00:00:00.000Z"}}}"#;
     let filter = Filter::parse(json, ValueModel::Json).unwrap();
-    assert_eq!(filter.replicable(replay::DATES.level).to_json(), json);
-    assert_eq!(filter.replicable(replay::DATES.before()).to_json(), br#"{"k":1}"#);
+    assert_eq!(filter.replicable().to_json(), json);
     assert!(Filter::parse_replicated(json, replay::DATES.before(), ValueModel::Json).is_err());
     assert!(
         !Filter::parse_replicated(br#"{"_id":2}"#, replay::DATES.level, ValueModel::Json)

@@ -28,7 +28,7 @@ fn placement(replica: &Replica, position: usize) -> serde_json::Value {
 }
 
 #[test]
-fn a_placement_keeps_its_encoding_and_needs_its_level() {
+fn a_placement_keeps_its_encoding() {
     let line = concat!(
         r#"{"v":1,"op":"cluster_update_node","nodes":[{"id":"n3","replica":true,"#,
         r#""placement":{"zone":"a","priority":2,"spare":true}}]}"#

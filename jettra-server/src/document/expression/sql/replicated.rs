@@ -18,7 +18,6 @@ use crate::document::json::compact;
 use crate::document::parsing::table;
 use crate::document::path::Path;
 use crate::error::Result;
-use crate::feature;
 
 /// The deepest nesting of operators.
 const MAX_DEPTH: usize = 32;
@@ -64,11 +63,6 @@ impl Expression {
         encode(&self.node, MAX_DEPTH, self.model)
     }
 
-    /// The feature level that its form in the log needs.
-    pub(in crate::document) fn encoded_level(&self) -> u64 {
-        if has_exact_node(&self.node, self.model) { feature::EXACT_SQL_MODIFY } else { feature::SQL_MODIFY }
-    }
-
     /// The inverse of [`Expression::encode`]; `None` for malformed input.
     pub(crate) fn decode(form: &Json, model: ValueModel) -> Option<Expression> {
         Some(decode(form, MAX_DEPTH, model)?.into_expression(model))
@@ -100,17 +94,6 @@ fn definition(name: &str) -> Option<&'static Definition> {
         return table::find(FUNCTIONS, name).map(|function| &function.value);
     }
     OPERATORS.iter().copied().find(|definition| definition.operator.name == name)
-}
-
-fn has_exact_node(node: &Node, model: ValueModel) -> bool {
-    match node {
-        Node::Literal(json) => needs_digits(json, model),
-        Node::Sql(call) => {
-            matches!(call.parameter(), Parameter::Exact(_))
-                || call.arguments.iter().flatten().any(|operand| has_exact_node(operand, model))
-        }
-        _ => false,
-    }
 }
 
 /// Whether the literal is a number that decoding as a `value` would change, such as `1.50` in a `bson` database.

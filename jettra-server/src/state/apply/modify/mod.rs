@@ -47,7 +47,7 @@ fn declined() -> Error {
 type Evaluation = (Option<Match>, Option<Action>);
 
 /// Finds the document and computes its change, without staging it.
-pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evaluation> {
+fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evaluation> {
     let model = stage.core.catalog.model(command.db.as_str()).unwrap_or(command.model);
     if model != command.model {
         return Err(model.mismatch(command.db.as_str()).into());
