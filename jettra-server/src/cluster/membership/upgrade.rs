@@ -8,7 +8,6 @@ use super::changes::Changes;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::changed_definitions;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::raft::Consensus;
 use crate::state::Op;
 
@@ -54,7 +53,7 @@ pub async fn upgrade(changes: &Changes, consensus: &Consensus, level: Option<u64
     let nodes: Vec<Value> = members.iter().map(Support::to_json).collect();
     if dry_run {
         let (allowed, then, reason) = match &decided {
-            Ok(then) => (true, *then, format!("every member supports feature level {then}{}", caveat(now, *then))),
+            Ok(then) => (true, *then, format!("every member supports feature level {then}")),
             Err(e) => (false, now, e.message().to_owned()),
         };
         let level = |level: u64| json!({"featureLevel": level});
@@ -70,18 +69,6 @@ pub async fn upgrade(changes: &Changes, consensus: &Consensus, level: Option<u64
     let level = decided?;
     changes.writer.propose(Op::RaiseFeatureLevel { level }).await?;
     Ok(json!({"status": "upgraded", "featureLevel": level, "nodes": nodes}))
-}
-
-/// The loss that a raise from `now` to `then` can cause, as the end of a sentence.
-fn caveat(now: u64, then: u64) -> String {
-    if now >= feature::HISTORY || !(feature::HISTORY..feature::INHERITED_HISTORY).contains(&then) {
-        return String::new();
-    }
-    format!(
-        ", but it discards the history that exceeds a lowered maxVersions, maxVersionBytes or tombstoneMs: to keep \
-         that history, go directly to level {}",
-        feature::INHERITED_HISTORY
-    )
 }
 
 async fn ask_support(local: &LocalNode, consensus: &Consensus) -> Result<Vec<Support>> {

@@ -5,7 +5,6 @@ use jettra_client::wire::ChangedDefinition;
 use crate::document::names::quote_truncated;
 use crate::document::options::CollectionOptions;
 use crate::error::{Error, Result};
-use crate::feature;
 use crate::state::State;
 use crate::sys::environment::Blocking;
 
@@ -27,11 +26,10 @@ fn describe(collection: String, options: &CollectionOptions) -> Option<ChangedDe
     let path = quote_truncated(&options.changed_path()?);
     let subject = if options.view.is_some() { "the view" } else { "the validator of" };
 
-    let level = feature::NUMERIC_FIELD_NAMES;
-    let meaning = if options.view.is_some() || options.validator_level().is_some_and(|own| own >= level) {
+    let meaning = if options.view.is_some() || options.validator_level().is_some() {
         "a field name; release 0.3.0 read it as a position in an array".to_owned()
     } else {
-        format!("a position in an array; from feature level {level}, setting the validator again makes it a field name")
+        "a position in an array; setting the validator again makes it a field name".to_owned()
     };
 
     let what = format!("{subject} {collection} has the path {path}, in which a number is {meaning}");

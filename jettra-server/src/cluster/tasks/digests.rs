@@ -20,7 +20,6 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::status::alarms::{AlarmKey, DIGEST_MISMATCH, concerns, open_alarms};
 use crate::cluster::status::events::recent_events;
 use crate::error::Result;
-use crate::feature;
 use crate::probes::probe;
 use crate::raft::{Consensus, Envelope, ServerState};
 use crate::state::{
@@ -294,7 +293,7 @@ async fn update_quarantine(
     replicas: &[(String, Vec<CheckedCollection>)],
 ) {
     let state = consensus.state();
-    if state.feature_level() < feature::QUARANTINE || consensus.check_leading().is_err() {
+    if consensus.check_leading().is_err() {
         return;
     }
 

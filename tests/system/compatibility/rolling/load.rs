@@ -56,7 +56,7 @@ impl Load {
         let all = [Workload::Saves, Workload::Rules, Workload::Indexes, Workload::Transactions, Workload::Restores];
         let mongo = (!nodes.mongo.is_empty()).then_some(Workload::Mongo);
         let level = cluster.nodes[0].get("/api/cluster").await.ok()["featureLevel"].as_u64().unwrap();
-        let validators = (level >= jettra_server::feature::COLLECTION_OPTIONS).then_some(Workload::Validators);
+        let validators = (level >= 9).then_some(Workload::Validators);
         let workers = all.into_iter().chain(mongo).chain(validators).map(|workload| {
             let iterations = Arc::new(AtomicU64::new(0));
             let task = tokio::spawn(nodes.clone().run(workload, iterations.clone(), stop.clone()));

@@ -9,7 +9,6 @@ mod passwords;
 use std::path::PathBuf;
 
 use futures_util::future::join_all;
-use jettra_server::feature::{BSON, CONTINUOUS_BACKUP};
 use serde_json::{Value, json};
 
 use self::load::Load;
@@ -33,7 +32,7 @@ async fn released_nodes(release: &'static Release) -> Cluster {
     .await;
     for node in &mut cluster.nodes {
         node.run_program(Some(server.clone()));
-        if release.level >= BSON {
+        if release.level >= 8 {
             node.configure("MongoPort", free_ports(1));
         }
     }
@@ -87,7 +86,7 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     cluster.nodes.iter_mut().for_each(|node| site.bucket.admit(node));
     start(&mut cluster).await;
 
-    let has_archive = release.level >= CONTINUOUS_BACKUP;
+    let has_archive = release.level >= 9;
     if has_archive {
         let schedule = json!({ "every": "1h", "to": URL, "continuous": true });
         cluster.nodes[0].put("/api/backup/schedule", schedule).await.ok();
