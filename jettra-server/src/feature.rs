@@ -25,6 +25,8 @@ pub const SCHEMA_DIALECT: u64 = 14;
 pub const PRIVATE_KEYS: u64 = 14;
 /// From this level on, the limits on stored results drop large bodies first, and evict from the user who has the most.
 pub const FAIR_EVICTION: u64 = 14;
+/// From this level on, a view from level 9 is stored with that level, and keeps its semantics.
+pub const VIEW_LEVELS: u64 = 14;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

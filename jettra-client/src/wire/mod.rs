@@ -67,7 +67,7 @@ pub use resume_point::ResumePoint;
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
 pub use undo::{PastPoint, RestoreReport, Undo};
-pub use upgrade::{ChangedDefinition, FeatureLevel, MemberVersion, UpgradePlan};
+pub use upgrade::{FeatureLevel, MemberVersion, UpgradePlan};
 pub use user::{Account, RetainedPassword, RoleGrant, UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 

@@ -18,9 +18,6 @@ pub struct UpgradePlan {
     pub reason: String,
     /// What each member supports.
     pub nodes: Vec<MemberVersion>,
-    /// The views and validators to review.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub changed_definitions: Vec<ChangedDefinition>,
 }
 
 /// A feature level.
@@ -53,25 +50,4 @@ pub struct MemberVersion {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemars", schemars(with = "String"))]
     pub error: Option<String>,
-}
-
-/// A stored view or validator whose meaning differs between releases.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
-#[non_exhaustive]
-pub struct ChangedDefinition {
-    /// The view or collection, as `database/collection`.
-    pub collection: String,
-    /// The affected part of the definition, and its meanings.
-    pub what: String,
-    /// How to give it the same meaning in every release.
-    pub next: String,
-}
-
-impl ChangedDefinition {
-    /// Creates an entry from its fields.
-    pub fn new(collection: String, what: String, next: String) -> Self {
-        ChangedDefinition { collection, what, next }
-    }
 }

@@ -5,6 +5,7 @@ use super::collation::Collation;
 use super::model::ValueModel;
 use super::names::{CollectionName, quote_truncated};
 use super::parsing::context::quoted;
+use super::parsing::semantics::Semantics;
 use super::sort::NaturalOrder;
 use super::validation::validator::Validator;
 use super::value::compose::ObjectWriter;
@@ -71,6 +72,16 @@ pub struct ViewDefinition {
     pub source: CollectionName,
     /// The stages as JSON. Only queries parse them.
     pub pipeline: Box<[u8]>,
+    /// Those of this release, unless the view is [outdated](ViewDefinition::is_outdated).
+    pub(crate) semantics: Semantics,
+}
+
+impl ViewDefinition {
+    /// Whether the views of a state at `level` would return other rows with the semantics of this release. For example,
+    /// `"$a.0"` was the first element of an array. Later levels have only corrected wrong results.
+    pub(crate) fn is_outdated(level: u64) -> bool {
+        level >= replay::FIRST_EXPRESSIONS && !replay::NUMERIC_FIELD_NAMES.is_on(level)
+    }
 }
 
 /// Which writes are validated.
@@ -181,15 +192,40 @@ impl CollectionOptions {
         Ok(options)
     }
 
-    /// Parses the [`Self::json`] and the [`Self::validator_level`] of a command or of the catalog.
-    pub fn parse_stored(json: Value<'_>, validator_level: Option<u64>) -> Result<CollectionOptions> {
-        Self::parse(json, validator_level.unwrap_or(replay::FIRST_EXPRESSIONS))
+    /// Parses the [`Self::json`] and the [`Self::stored_level`] of a command or of the catalog.
+    pub fn parse_stored(json: Value<'_>, level: Option<u64>) -> Result<CollectionOptions> {
+        let mut options = Self::parse(json, level.unwrap_or(replay::FIRST_EXPRESSIONS))?;
+        if let (Some(view), Some(level)) = (&mut options.view, level)
+            && ViewDefinition::is_outdated(level)
+        {
+            view.semantics = Semantics::Level(level);
+        }
+        Ok(options)
     }
 
-    /// The feature level of the validator, which every copy of the options must carry. `None` without a validator, and
-    /// below [`replay::VALIDATOR_LEVELS`], where the formats have no such field.
-    pub fn validator_level(&self) -> Option<u64> {
+    /// The feature level of the validator or view, which every copy of the options must carry. `None` for a view with the
+    /// semantics of this release, and for a validator below [`replay::VALIDATOR_LEVELS`], where the formats have no such
+    /// field.
+    pub fn stored_level(&self) -> Option<u64> {
+        if let Some(ViewDefinition { semantics: Semantics::Level(level), .. }) = self.view {
+            return Some(level);
+        }
         self.validator.as_ref().map(|validator| validator.level).filter(|level| replay::VALIDATOR_LEVELS.is_on(*level))
+    }
+
+    /// The level that a cluster needs to store these options with their [`Self::stored_level`]. Below it, an older member
+    /// would give them another meaning.
+    pub fn required_level(&self) -> Option<u64> {
+        let level = self.stored_level()?;
+        Some(if self.view.is_some() { feature::VIEW_LEVELS } else { level })
+    }
+
+    /// The form that keeps the meaning of options from a state at `level`; `None` if they keep it as they are.
+    pub fn carried_over(&self, level: u64) -> Result<Option<CollectionOptions>> {
+        if self.view.is_none() || !ViewDefinition::is_outdated(level) {
+            return Ok(None);
+        }
+        Self::parse_stored(self.value(), Some(level)).map(Some)
     }
 
     /// Applies one option, in the order of [`NAMES`]. Returns its stored form, unless it has no effect.
@@ -233,8 +269,8 @@ impl CollectionOptions {
                 _ => return Err(one_of("error or warn")),
             },
             ("viewOn", Kind::String) => {
-                self.view =
-                    Some(ViewDefinition { source: CollectionName::parse(&value.text())?, pipeline: (*b"[]").into() });
+                let source = CollectionName::parse(&value.text())?;
+                self.view = Some(ViewDefinition { source, pipeline: (*b"[]").into(), semantics: Semantics::Latest });
             }
             ("pipeline", Kind::Array) => {
                 self.view.as_mut().ok_or_else(|| invalid("pipeline requires viewOn"))?.pipeline = value.into();
@@ -288,10 +324,16 @@ impl CollectionOptions {
             object_of(|name| Ok(change(name).or_else(|| current?.value().member(name)).or_else(|| default(name))))?;
 
         let retained = current.and_then(|current| current.validator.as_ref()).filter(|_| change("validator").is_none());
-        CollectionOptions::parse(
-            model.value(json.as_bytes()),
-            retained.map_or(feature_level, |validator| validator.level),
-        )
+        let level = retained.map_or(feature_level, |validator| validator.level);
+        let mut options = CollectionOptions::parse(model.value(json.as_bytes()), level)?;
+
+        // Programs define their views again at every start, which must not change the rows.
+        if let (Some(new), Some(old)) = (&mut options.view, current.and_then(|current| current.view.as_ref()))
+            && new.pipeline == old.pipeline
+        {
+            new.semantics = old.semantics;
+        }
+        Ok(options)
     }
 
     /// For a capped collection: these options without its limits, and the change that sets the limits again.

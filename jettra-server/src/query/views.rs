@@ -65,7 +65,7 @@ impl WithViews {
         let model = scan.filter.model();
         let time = *self.time.get_or_init(|| scan.time.unwrap_or_else(CommandTime::now));
         let json = Variables::built_in(time, model).bind_pipeline(view.pipeline.to_vec())?;
-        let pipeline = Pipeline::parse_view(&json, model)?;
+        let pipeline = Pipeline::parse_view(&json, model, view.semantics)?;
         budget.take(Plan::aggregate(view.source.as_str(), pipeline.clone()).memory(), "the definition of a view")?;
         parsed.insert(scan.collection.clone(), pipeline.clone());
         Ok(pipeline)
@@ -113,7 +113,7 @@ impl Collections for WithViews {
         }
 
         // The view's own conditions narrow every search alike, so only the part of `filter` that reaches the source counts.
-        let mut pipeline = Pipeline::parse_view(&view.pipeline, filter.model())?;
+        let mut pipeline = Pipeline::parse_view(&view.pipeline, filter.model(), view.semantics)?;
         pipeline.stages.retain(|stage| !matches!(stage.operator, Operator::Match(_)));
         let mut plan = expand(&Scan::new(collection, filter.clone()), view, pipeline)?;
         optimize(&mut plan);
@@ -233,7 +233,7 @@ fn too_deep(name: &str) -> Error {
 /// reads have its collation. The options of a collection always pass.
 pub fn check_view(name: &str, options: &CollectionOptions, options_of: &OptionsOf) -> Result<()> {
     let (Some(view), model) = (&options.view, options.model) else { return Ok(()) };
-    Pipeline::parse_view(&view.pipeline, model)?;
+    Pipeline::parse_view(&view.pipeline, model, view.semantics)?;
     let mut level = dependencies(view, model).collections;
     let conflicts = |other: Arc<CollectionOptions>| other.view.is_some() && other.collation != options.collation;
     if let Some(other) = level.iter().find(|source| options_of(source).is_some_and(conflicts)) {

@@ -256,7 +256,6 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Cluster events in one response", Count(size(limits::EVENTS))),
         ("Audit entries in one response", Count(Private("service/admin/audit.rs", "MAX_LIMIT"))),
         ("Logins in one response", Count(Private("limits.rs", "LOGINS"))),
-        ("Changed views and validators that the doctor or the dry run of an upgrade names", Count(Private("cluster/status/changed_definitions.rs", "MAX_DEFINITIONS"))),
         ("Wait for a registration or promotion before it continues in the background", time(limits::JOIN)),
         ("Opening a connection to another node", time(limits::PEER_CONNECT)),
         ("Wait for the first response of a node during a registration or bootstrap", time(limits::PEER_FIRST_CONTACT)),

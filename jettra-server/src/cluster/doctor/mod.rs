@@ -37,7 +37,6 @@ use serde_json::json;
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
 use self::input::{HealthInput, MemberHealth, NodePhase};
-use self::notices::DefinitionNotices;
 use super::local::clock::ClusterClock;
 use super::local::lifecycle::Repair;
 use super::local::node::LocalNode;
@@ -60,7 +59,6 @@ pub struct Doctor {
     reports: Arc<Reports>,
     first_seen: Mutex<FirstSeen>,
     notices_first_seen: Mutex<FirstSeen>,
-    definitions: DefinitionNotices,
 }
 
 impl Doctor {
@@ -71,7 +69,6 @@ impl Doctor {
             reports: reports.clone(),
             first_seen: Mutex::default(),
             notices_first_seen: Mutex::default(),
-            definitions: DefinitionNotices::default(),
         })
     }
 
@@ -110,7 +107,6 @@ impl Doctor {
         if let Some(consensus) = self.local.lifecycle.running() {
             notices.extend(notices::all(&consensus, environment.clock.now_ms()).await);
             notices.extend(zones::notice(&self.local, &consensus).await);
-            notices.extend(self.definitions.current(&consensus.state(), environment).await);
         }
         notices
     }

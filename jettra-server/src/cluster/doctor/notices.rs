@@ -1,21 +1,17 @@
 //! Notices: conditions that may be intended, and so do not make a cluster unhealthy.
 
-use std::collections::BTreeMap;
-
 use jettra_client::wire::{ClusterEvent, Finding};
 use jiff::SignedDuration;
-use parking_lot::Mutex;
 
 use super::input::MemberHealth;
 use super::text::gib;
 use crate::backup::file::moment;
 use crate::cluster::status::events::recent_events;
+use crate::cluster::status::remaining_roles;
 use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::type_losses::{self, TypeLoss};
-use crate::cluster::status::{changed_definitions, remaining_roles};
 use crate::raft::Consensus;
 use crate::state::{Settings, State};
-use crate::sys::environment::Environment;
 
 /// The notices in this node's copy of the replicated state.
 pub(super) async fn all(consensus: &Consensus, now_ms: u64) -> Vec<Finding> {
@@ -127,37 +123,4 @@ pub(super) fn cluster_time_ahead(state: &State, clock_ms: u64) -> Option<Finding
         next: "check that the clocks are right now, and restore by revision until they reach cluster time".to_owned(),
         collection: None,
     })
-}
-
-/// The notices about views and validators whose meaning differs between releases.
-#[derive(Default)]
-pub(super) struct DefinitionNotices {
-    /// When this node first reported each collection. The catalog has no such time.
-    first_seen: Mutex<BTreeMap<String, u64>>,
-}
-
-impl DefinitionNotices {
-    pub async fn current(&self, state: &State, environment: &Environment) -> Vec<Finding> {
-        let definitions = changed_definitions::find(state, &environment.blocking).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "failed to check the definitions of views and validators");
-            Vec::new()
-        });
-
-        let mut first_seen = self.first_seen.lock();
-        let previous = std::mem::take(&mut *first_seen);
-        let mut notices = Vec::new();
-        for definition in definitions {
-            let since = previous.get(&definition.collection).copied().unwrap_or_else(|| environment.clock.now_ms());
-            first_seen.insert(definition.collection.clone(), since);
-            notices.push(Finding {
-                since,
-                what: definition.what,
-                works: "everything, if the path leads only through objects".to_owned(),
-                at_risk: "for arrays, a view returns other rows, and a validator accepts other documents".to_owned(),
-                next: definition.next,
-                collection: Some(definition.collection),
-            });
-        }
-        notices
-    }
 }

@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::changes::Changes;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::status::changed_definitions;
 use crate::error::{Error, Result};
 use crate::raft::Consensus;
 use crate::state::Op;
@@ -57,13 +56,8 @@ pub async fn upgrade(changes: &Changes, consensus: &Consensus, level: Option<u64
             Err(e) => (false, now, e.message().to_owned()),
         };
         let level = |level: u64| json!({"featureLevel": level});
-        let mut plan =
+        let plan =
             json!({"allowed": allowed, "before": level(now), "after": level(then), "reason": reason, "nodes": nodes});
-
-        let definitions = changed_definitions::find(&consensus.state(), &changes.local.environment.blocking).await?;
-        if !definitions.is_empty() {
-            plan["changedDefinitions"] = json!(definitions);
-        }
         return Ok(plan);
     }
     let level = decided?;

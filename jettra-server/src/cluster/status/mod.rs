@@ -10,12 +10,10 @@
 //! - `remaining_roles`: the users who keep access to the name of a dropped database
 //! - `audit`: the audit log
 //! - `limit_usage`: the cluster-wide limits that fill slowly
-//! - `changed_definitions`: the views and validators whose meaning differs between releases
 //! - `type_losses`: the `json` databases to which drivers have written typed values
 
 pub mod alarms;
 pub mod audit;
-pub mod changed_definitions;
 pub mod events;
 pub mod extra_backups;
 pub mod limit_usage;

@@ -238,11 +238,11 @@ impl Expression {
     ///
     /// # Errors
     /// `bad_request`, as [`super::path::Path::parse`].
-    pub fn of_path(text: &str, model: ValueModel) -> Result<Expression> {
+    pub(crate) fn of_path(text: &str, model: ValueModel, semantics: Semantics) -> Result<Expression> {
         let mut json = Vec::new();
         super::json::push_string(&mut json, &format!("${text}"));
         Ok(Expression {
-            node: Node::Path(FieldPath::parse(Start::Document, text, model, Semantics::Latest)?),
+            node: Node::Path(FieldPath::parse(Start::Document, text, model, semantics)?),
             json: json.into(),
             together: Arc::default(),
             collation: Collation::default(),

@@ -11,10 +11,9 @@ use crate::document::projection::metadata;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
-use crate::replay;
 
-/// A path with what it starts from. Over an array it collects what its elements yield that are objects. In a `json`
-/// database, and below [`replay::NUMERIC_FIELD_NAMES`], a number names the element at that position instead.
+/// A path with what it starts from. Over an array it collects what its elements yield that are objects. With
+/// [`Semantics::has_positions`], a number names the element at that position instead.
 #[derive(Debug, Clone)]
 pub(super) struct FieldPath {
     pub from: Start,
@@ -45,7 +44,7 @@ impl FieldPath {
 
     pub fn parse(from: Start, text: &str, model: ValueModel, semantics: Semantics) -> Result<FieldPath> {
         let path = Path::parse(text, model)?;
-        let has_positions = model.is_json() || !semantics.has(replay::NUMERIC_FIELD_NAMES);
+        let has_positions = semantics.has_positions(model);
 
         let names = path.names().map(|name| Name { text: name.into(), place: place(name).filter(|_| has_positions) });
         Ok(FieldPath { from, names: names.collect(), is_date: false })

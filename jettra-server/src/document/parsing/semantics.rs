@@ -1,6 +1,7 @@
 //! The version of the query language under which a filter, update, expression or pattern is parsed and evaluated.
 
-use crate::replay::Gate;
+use crate::document::model::ValueModel;
+use crate::replay::{self, Gate};
 
 /// Selects the operators that exist, and their results, errors and costs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,5 +19,10 @@ impl Semantics {
             Semantics::Latest => true,
             Semantics::Level(level) => gate.into().is_on(level),
         }
+    }
+
+    /// Whether a number in the path of an expression or of `$unwind` selects an element of an array.
+    pub fn has_positions(self, model: ValueModel) -> bool {
+        model.is_json() || !self.has(replay::NUMERIC_FIELD_NAMES)
     }
 }

@@ -2,12 +2,10 @@
 //!
 //! - [`set`]: the parts of a document that a transaction has used; [`field_set`]: the fields that a stage reads
 //! - `member_cache`: several paths in one pass; `field_positions`: the position of a field that is removed and set again
-//! - `numeric_paths`: the paths in a view or validator whose meaning depends on the feature level
 
 pub(crate) mod field_positions;
 pub mod field_set;
 pub(crate) mod member_cache;
-pub(super) mod numeric_paths;
 pub mod set;
 
 use std::collections::HashSet;

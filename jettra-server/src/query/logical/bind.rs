@@ -23,6 +23,19 @@ const MAX_BOUND_BYTES: usize = 32 << 20;
 /// The variables that `$map`, `$filter` and `$reduce` bind implicitly.
 const LOOP_VARIABLES: [&str; 2] = ["this", "value"];
 
+/// The variables that are visible in a part of a pipeline.
+struct Scope<'a> {
+    variables: Vec<Variable<'a>>,
+    /// Those of the pipeline, which apply to a path after a variable.
+    semantics: Semantics,
+}
+
+impl<'a> Scope<'a> {
+    fn without(&self, is_hidden: impl Fn(&str) -> bool) -> Scope<'a> {
+        Scope { variables: self.variables.iter().filter(|(name, _)| !is_hidden(name)).copied().collect(), ..*self }
+    }
+}
+
 /// Rejects a variable name that is malformed or reserved for loops.
 pub(super) fn check_name(name: &str) -> Result<()> {
     if is_variable(name, Semantics::Latest) && !LOOP_VARIABLES.contains(&name) {
@@ -36,9 +49,9 @@ pub(super) fn check_name(name: &str) -> Result<()> {
 ///
 /// # Errors
 /// `too_large` as soon as the result exceeds [`MAX_BOUND_BYTES`].
-pub(super) fn pipeline(json: Value<'_>, variables: &[Variable<'_>]) -> Result<Vec<u8>> {
+pub(super) fn pipeline(json: Value<'_>, variables: &[Variable<'_>], semantics: Semantics) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(json.len() + 64);
-    stages(json, variables, &mut out).map(|()| out)
+    stages(json, &Scope { variables: variables.to_vec(), semantics }, &mut out).map(|()| out)
 }
 
 /// The size of [`pipeline`]'s result if every reference stands for the largest variable.
@@ -58,27 +71,27 @@ fn check_size(bytes: usize) -> Result<()> {
 }
 
 /// Recursion is limited by the depth of the JSON, which was checked.
-fn stages(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
-    if variables.is_empty() || json.kind() != Kind::Array {
+fn stages(json: Value<'_>, scope: &Scope<'_>, out: &mut Vec<u8>) -> Result<()> {
+    if scope.variables.is_empty() || json.kind() != Kind::Array {
         return append(out, &json);
     }
     let mut array = ArrayWriter::new(out);
     for stage in json.elements() {
         members(stage, array.element(), |name, operand, out| match name {
-            "$match" => filter(operand, variables, out),
-            "$merge" => merge(operand, variables, out),
-            "$facet" => members(operand, out, |_, inner, out| stages(inner, variables, out)),
+            "$match" => filter(operand, scope, out),
+            "$merge" => merge(operand, scope, out),
+            "$facet" => members(operand, out, |_, inner, out| stages(inner, scope, out)),
             "$graphLookup" => members(operand, out, |name, argument, out| match name {
-                "startWith" => expression(argument, variables, out),
-                "restrictSearchWithMatch" => filter(argument, variables, out),
+                "startWith" => expression(argument, scope, out),
+                "restrictSearchWithMatch" => filter(argument, scope, out),
                 _ => append(out, &argument),
             }),
             "$geoNear" | "$vectorSearch" => members(operand, out, |name, argument, out| match name {
-                "query" | "filter" => filter(argument, variables, out),
-                _ => expression(argument, variables, out),
+                "query" | "filter" => filter(argument, scope, out),
+                _ => expression(argument, scope, out),
             }),
-            "$lookup" | "$unionWith" => lookup(operand, variables, out),
-            _ => expression(operand, variables, out),
+            "$lookup" | "$unionWith" => lookup(operand, scope, out),
+            _ => expression(operand, scope, out),
         })?;
     }
     array.end();
@@ -108,13 +121,13 @@ fn members(
 }
 
 /// Substitutes variables in a filter, where they are visible only inside `$expr`.
-fn filter(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+fn filter(json: Value<'_>, scope: &Scope<'_>, out: &mut Vec<u8>) -> Result<()> {
     members(json, out, |name, operand, out| match name {
-        "$expr" => expression(operand, variables, out),
+        "$expr" => expression(operand, scope, out),
         "$and" | "$or" | "$nor" if operand.kind() == Kind::Array => {
             let mut filters = ArrayWriter::new(out);
             for inner in operand.elements() {
-                filter(inner, variables, filters.element())?;
+                filter(inner, scope, filters.element())?;
             }
             filters.end();
             Ok(())
@@ -124,38 +137,33 @@ fn filter(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
 }
 
 /// Substitutes variables in a nested `$lookup`, whose own variables shadow those of the same name.
-fn lookup(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+fn lookup(json: Value<'_>, scope: &Scope<'_>, out: &mut Vec<u8>) -> Result<()> {
     let inner = json.member("let").unwrap_or(json.model().value(b"{}"));
-    let seen = without(variables, |name| inner.member(name).is_some());
+    let seen = scope.without(|name| inner.member(name).is_some());
     members(json, out, |name, operand, out| match name {
-        "let" => expression(operand, variables, out),
+        "let" => expression(operand, scope, out),
         "pipeline" => stages(operand, &seen, out),
         _ => append(out, &operand),
     })
 }
 
 /// The variables of `$merge` hide those of the command.
-fn merge(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
-    let seen =
-        without(variables, |name| name == "new" || json.member("let").is_some_and(|own| own.member(name).is_some()));
+fn merge(json: Value<'_>, scope: &Scope<'_>, out: &mut Vec<u8>) -> Result<()> {
+    let seen = scope.without(|name| name == "new" || json.member("let").is_some_and(|own| own.member(name).is_some()));
     members(json, out, |name, operand, out| match name {
-        "let" => expression(operand, variables, out),
+        "let" => expression(operand, scope, out),
         "whenMatched" => stages(operand, &seen, out),
         _ => append(out, &operand),
     })
 }
 
-fn without<'a>(variables: &[Variable<'a>], is_hidden: impl Fn(&str) -> bool) -> Vec<Variable<'a>> {
-    variables.iter().filter(|(name, _)| !is_hidden(name)).copied().collect()
-}
-
-fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+fn expression(json: Value<'_>, scope: &Scope<'_>, out: &mut Vec<u8>) -> Result<()> {
     match json.kind() {
-        Kind::String => reference(json, variables, out),
+        Kind::String => reference(json, scope, out),
         Kind::Array => {
             let mut array = ArrayWriter::new(out);
             for element in json.elements() {
-                expression(element, variables, array.element())?;
+                expression(element, scope, array.element())?;
             }
             array.end();
             Ok(())
@@ -165,12 +173,12 @@ fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) ->
             members(json, out, |name, operand, out| match (name, &renamed) {
                 ("$literal" | "$const" | "$elemMatch", _) => append(out, &operand),
                 // The variable of a loop shadows an outer one of the same name.
-                ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
+                ("in" | "cond", Some(own)) => expression(operand, &scope.without(|name| name == own), out),
                 ("in", None) if json.member("vars").is_some() => {
                     let own = json.member("vars").unwrap_or(json.model().value(b""));
-                    expression(operand, &without(variables, |name| own.member(name).is_some()), out)
+                    expression(operand, &scope.without(|name| own.member(name).is_some()), out)
                 }
-                _ => expression(operand, variables, out),
+                _ => expression(operand, scope, out),
             })
         }
         _ => append(out, &json),
@@ -178,12 +186,12 @@ fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) ->
 }
 
 /// `"$$name"` or `"$$name.path"`.
-fn reference(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Result<()> {
+fn reference(json: Value<'_>, scope: &Scope<'_>, out: &mut Vec<u8>) -> Result<()> {
     let text = json.text();
     let Some(reference) = text.strip_prefix("$$") else { return append(out, &json) };
     let (name, path) = reference.split_once('.').map_or((reference, None), |(name, path)| (name, Some(path)));
-    let Some((_, value)) = variables.iter().find(|(known, _)| *known == name) else { return append(out, &json) };
-    let path = path.map(|path| Expression::of_path(path, json.model())).transpose()?;
+    let Some((_, value)) = scope.variables.iter().find(|(known, _)| *known == name) else { return append(out, &json) };
+    let path = path.map(|path| Expression::of_path(path, json.model(), scope.semantics)).transpose()?;
     let value = match (value, &path) {
         (Some(value), Some(path)) => path.evaluate(value)?,
         (value, _) => value.map(Into::into),
@@ -279,7 +287,7 @@ impl Variables {
     fn bind(
         &self,
         json: Vec<u8>,
-        write: impl Fn(Value<'_>, &[Variable<'_>], &mut Vec<u8>) -> Result<()>,
+        write: impl Fn(Value<'_>, &Scope<'_>, &mut Vec<u8>) -> Result<()>,
     ) -> Result<Vec<u8>> {
         if self.values.is_empty() && !json.windows(3).any(|bytes| bytes == b"$$N" || bytes == b"$$C") {
             return Ok(json);
@@ -293,6 +301,6 @@ impl Variables {
         variables.extend(cluster_time.as_deref().map(|time| ("CLUSTER_TIME", Some(time))));
 
         let mut out = Vec::with_capacity(json.len());
-        write(self.model.value(&json), &variables, &mut out).map(|()| out)
+        write(self.model.value(&json), &Scope { variables, semantics: Semantics::Latest }, &mut out).map(|()| out)
     }
 }

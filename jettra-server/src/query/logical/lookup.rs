@@ -97,7 +97,7 @@ impl LookupOperands {
         }
         let first_stage = template.as_ref().and_then(|inner| at.model.value(&inner.json).elements().next());
         let equality =
-            first_stage.and_then(|stage| Equality::find(stage.member("$match")?.member("$expr")?, &variables));
+            first_stage.and_then(|stage| Equality::find(stage.member("$match")?.member("$expr")?, &variables, at));
         let path = path("as", &into)?;
         Ok(LookupOperands {
             from: from.map(Into::into),
@@ -146,9 +146,9 @@ impl On {
 
 impl Equality {
     /// Finds an equality that an expression requires, alone or inside `$and`.
-    fn find(expression: Value<'_>, variables: &[(Box<str>, Expression)]) -> Option<Equality> {
+    fn find(expression: Value<'_>, variables: &[(Box<str>, Expression)], at: &ParseContext) -> Option<Equality> {
         if let Some(parts) = expression.member("$and") {
-            return parts.elements().find_map(|part| Equality::find(part, variables));
+            return parts.elements().find_map(|part| Equality::find(part, variables, at));
         }
         let sides: Vec<_> = expression.member("$eq")?.elements().map(Value::text).collect();
         let [a, b] = &sides[..] else { return None };
@@ -156,10 +156,10 @@ impl Equality {
             let (field, reference) = (field.strip_prefix('$')?, reference.strip_prefix("$$")?);
             let (name, path) = reference.split_once('.').map_or((reference, None), |(name, path)| (name, Some(path)));
             Some(Equality {
-                foreign: Expression::of_path(field, expression.model()).ok()?,
+                foreign: Expression::of_path(field, at.model, at.semantics).ok()?,
                 is_foreign_id: field == "_id",
                 variable: variables.iter().position(|(known, _)| **known == *name)?,
-                path: path.map(|path| Expression::of_path(path, expression.model())).transpose().ok()?,
+                path: path.map(|path| Expression::of_path(path, at.model, at.semantics)).transpose().ok()?,
             })
         })
     }

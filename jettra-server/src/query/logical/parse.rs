@@ -184,22 +184,22 @@ impl Pipeline {
     /// As [`Pipeline::parse`]. Places count from `first`.
     pub fn parse_from(text: &[u8], first: usize, model: ValueModel) -> Result<Pipeline> {
         private_keys::check(text)?;
-        Pipeline::parse_stored(text, first, model)
+        Pipeline::parse_stored(text, first, model, Semantics::Latest)
     }
 
     /// Like [`Pipeline::parse_from`], but accepts private keys.
-    fn parse_stored(text: &[u8], first: usize, model: ValueModel) -> Result<Pipeline> {
+    fn parse_stored(text: &[u8], first: usize, model: ValueModel, semantics: Semantics) -> Result<Pipeline> {
         if text.len() > MAX_BYTES {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
         let json = json::compact_data(text, model, Semantics::Latest)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        stages_from(model.value(&json), first, &ParseContext::query(model))
+        stages_from(model.value(&json), first, &ParseContext { semantics, ..ParseContext::query(model) })
     }
 
     /// Parses the checked, compact stages of a view.
-    pub fn parse_view(json: &[u8], model: ValueModel) -> Result<Pipeline> {
-        let mut pipeline = Pipeline::parse_stored(json, 0, model)?;
+    pub(crate) fn parse_view(json: &[u8], model: ValueModel, semantics: Semantics) -> Result<Pipeline> {
+        let mut pipeline = Pipeline::parse_stored(json, 0, model, semantics)?;
         if pipeline.target.is_some() {
             return Err(CollectionFault::ViewStage.error("a view cannot contain $out or $merge"));
         }
@@ -311,7 +311,7 @@ fn check_search(stage: &str, operators: &[Operator], is_first: bool) -> Result<(
 
 /// Parses the pipeline of a `$lookup` with the values of its variables.
 pub fn bound_pipeline(template: &Template, variables: &[Variable<'_>], at: &ParseContext) -> Result<Pipeline> {
-    pipeline(at.model.value(&bind::pipeline(at.model.value(&template.json), variables)?), at)
+    pipeline(at.model.value(&bind::pipeline(at.model.value(&template.json), variables, at.semantics)?), at)
 }
 
 fn always(_: Value<'_>) -> bool {

@@ -4,6 +4,7 @@ use super::bind::{self, Variable};
 use crate::document::expression::Expression;
 use crate::document::names::quote_truncated;
 use crate::document::parsing::context::{ParseContext, quoted};
+use crate::document::parsing::semantics::Semantics;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, CollectionName, DatabaseName, ValueModel, sort};
@@ -165,6 +166,6 @@ impl MergeUpdate {
         let values = values.collect::<Result<Vec<_>>>()?;
         let own = self.variables.iter().zip(&values).map(|((name, _), value)| (name.as_str(), value.as_deref()));
         let variables: Vec<Variable<'_>> = own.chain([("new", Some(result.bytes()))]).collect();
-        bind::pipeline(result.model().value(&self.stages), &variables)
+        bind::pipeline(result.model().value(&self.stages), &variables, Semantics::Latest)
     }
 }

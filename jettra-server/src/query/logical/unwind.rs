@@ -21,13 +21,15 @@ pub struct Unwind {
     /// The fields that this stage and the later ones read.
     pub needed: FieldSet,
     pub model: ValueModel,
+    /// Whether a number in `path` selects an element of an array, as in an expression.
+    has_positions: bool,
 }
 
 impl Unwind {
-    /// The value to unwind. As in an expression, a number in the path is a position only in a `json` database.
+    /// The value to unwind.
     pub fn value<'a>(&self, document: &'a [u8]) -> Option<Value<'a>> {
         let document = self.model.value(document);
-        if self.model.is_bson() && self.path.has_position() {
+        if !self.has_positions && self.path.has_position() {
             return self.path.names().try_fold(document, Value::member);
         }
         self.path.value(document)
@@ -38,6 +40,7 @@ impl Unwind {
             Some(path) => Path::parse(path, at.model).map_err(|error| at.error(error.message())),
             None => Err(at.error(format!("$unwind takes a path such as \"$lines\", not {}", quoted(json)))),
         };
+        let has_positions = at.semantics.has_positions(at.model);
         if json.kind() != Kind::Object {
             let path = path_of(json, at)?;
             return Ok(Unwind {
@@ -47,6 +50,7 @@ impl Unwind {
                 keeps_empty: false,
                 needed: FieldSet::ALL,
                 model: at.model,
+                has_positions,
             });
         }
         let (mut path, mut place, mut keeps_empty) = (None, None, false);
@@ -80,6 +84,7 @@ impl Unwind {
             keeps_empty,
             needed: FieldSet::ALL,
             model: at.model,
+            has_positions,
         })
     }
 }

@@ -7,6 +7,7 @@ mod plans;
 mod search;
 mod shapes;
 mod vector_search;
+mod views;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -64,7 +64,7 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
     if json == "{}" && state.collection_options(&db, name.as_str()).is_none() {
         return catalog::create_collection(service, context, db, name).await;
     }
-    let action = CollectionAction::Create { options: json, validator_level: options.validator_level() };
+    let action = CollectionAction::Create { options: json, validator_level: options.stored_level() };
     catalog::change(service, context, Op::Collection { db, name, action }).await
 }
 

@@ -50,7 +50,7 @@ pub(super) fn swap_in(
 ) -> Result<()> {
     let (db, name) = writer.namespace.clone();
     let staging = CollectionName::parse(&writer.staging_name)?;
-    let validator_level = target.options().and_then(|options| options.validator_level());
+    let validator_level = target.options().and_then(|options| options.stored_level());
     let create = Op::Collection {
         db: db.clone(),
         name: staging.clone(),

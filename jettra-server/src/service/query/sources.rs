@@ -37,7 +37,7 @@ pub fn resolve(at: &Pin, db: &DatabaseName, mut names: Vec<String>) -> Option<Re
             if !ParseCost::of_json([&view.pipeline]).is_small() {
                 return None;
             }
-            let pipeline = Pipeline::parse_view(&view.pipeline, options.model).ok()?;
+            let pipeline = Pipeline::parse_view(&view.pipeline, options.model, view.semantics).ok()?;
             names.extend(pipeline.sources(view.source.as_str())?);
         }
 

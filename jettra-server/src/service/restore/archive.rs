@@ -52,7 +52,7 @@ impl Job<'_> {
         let cluster = backup.manifest.cluster.clone();
         extractor.extract(&mut backup, &recovery, &wanted, |past| {
             let mut records = past.backup(&past.pin(), Some(&from)).map_err(unreadable)?;
-            self.copy(SourceCatalog::default(), from.as_str(), &cluster, |take| {
+            self.copy(SourceCatalog::default(), from.as_str(), &cluster, past.feature_level(), |take| {
                 records
                     .try_for_each(|record| record.map_err(|e| e.to_string()).and_then(|(key, value)| take(key, value)))
             })

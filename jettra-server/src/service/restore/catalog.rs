@@ -60,6 +60,9 @@ pub(super) struct SourceCatalog {
     collections: BTreeMap<CollectionId, Collection>,
     indexes: BTreeMap<u64, Index>,
     options: BTreeMap<CollectionId, Options>,
+    /// The feature level of the views that were stored before the revision `views_until`.
+    view_level: u64,
+    views_until: u64,
     retention: BTreeMap<CollectionId, Retention>,
     /// The last erasure in each collection that the source reflects.
     erasures: BTreeMap<CollectionId, u64>,
@@ -103,6 +106,10 @@ impl SourceCatalog {
             }
             Saved::Options { collection, options, changed_at, .. } => {
                 self.options.insert(collection, Options { options, changed_at });
+            }
+            Saved::ViewLevel { level, until } => {
+                self.view_level = level;
+                self.views_until = until;
             }
             Saved::Retention { collection, retention, erased } => {
                 self.erasures.insert(collection, erased);
@@ -242,6 +249,17 @@ impl SourceCatalog {
         Ok(selected)
     }
 
+    /// The options that give the copy of a collection the meaning of the source.
+    fn options_of(&self, collection: CollectionId) -> Result<Option<Arc<CollectionOptions>>> {
+        let Some(own) = self.options.get(&collection) else { return Ok(None) };
+        if own.changed_at < self.views_until
+            && let Some(carried) = own.options.carried_over(self.view_level)?
+        {
+            return Ok(Some(Arc::new(carried)));
+        }
+        Ok(Some(own.options.clone()))
+    }
+
     fn create_collections(
         &mut self,
         target: &mut Target,
@@ -251,12 +269,11 @@ impl SourceCatalog {
 
         let mut changed = Vec::new();
         for (id, col) in selected {
-            let options = self.options.get(id);
-            match options {
-                Some(own) => target.collection_with(col, &own.options)?,
+            match self.options_of(*id)? {
+                Some(options) => target.collection_with(col, &options)?,
                 None => target.collection(col)?,
             }
-            if options.is_some_and(|own| self.is_later(own.changed_at)) {
+            if self.options.get(id).is_some_and(|own| self.is_later(own.changed_at)) {
                 changed.push(quote_truncated(col.as_str()));
             }
             if let Some(retention) = self.retention.get(id) {
@@ -333,5 +350,27 @@ fn listed(items: &[String]) -> String {
     match items.len() {
         0..=MAX_NAMES => items.join(", "),
         count => format!("{} and {} more", items[..MAX_NAMES].join(", "), count - MAX_NAMES),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The level that a view of revision 5 is restored with.
+    fn restored_level(level: u64, until: u64) -> Option<u64> {
+        let options = CollectionOptions::parse_stored(ValueModel::Bson.value(br#"{"viewOn":"c"}"#), None).unwrap();
+        let collection = CollectionId(1);
+
+        let mut catalog = SourceCatalog::default();
+        catalog.take(Saved::Options { id: CollectionId(2), collection, changed_at: 5, options: options.into() }, "db");
+        catalog.take(Saved::ViewLevel { level, until }, "db");
+        catalog.options_of(collection).unwrap().unwrap().stored_level()
+    }
+
+    #[test]
+    fn only_a_view_that_was_stored_at_level_9_is_restored_with_that_level() {
+        assert_eq!([9, 10, 14].map(|level| restored_level(level, u64::MAX)), [Some(9), None, None]);
+        assert_eq!([6, 4].map(|raised_at| restored_level(9, raised_at)), [Some(9), None]);
     }
 }

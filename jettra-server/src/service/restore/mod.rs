@@ -130,15 +130,16 @@ impl Job<'_> {
         }
 
         let cluster = backup.manifest.cluster.clone();
+        let level = backup.manifest.feature_level;
         let Some(when) = options.at else {
-            return self.copy(SourceCatalog::default(), &from, &cluster, |take| backup.read_verified(take));
+            return self.copy(SourceCatalog::default(), &from, &cluster, level, |take| backup.read_verified(take));
         };
         let state = self.service.cluster.state()?;
         let may_read = DatabaseName::parse(&from).is_ok_and(|db| redaction::may_read(&state, self.call, &db));
         drop(state);
 
         let (mut past, catalog) = earlier(&mut backup, when, options, &from, may_read)?;
-        self.copy(catalog, &from, &cluster, |take| {
+        self.copy(catalog, &from, &cluster, level, |take| {
             backup.read_verified(|key, value| match past.show(key, value).map_err(|e| e.to_string())? {
                 Some((key, value)) => take(key, value),
                 None => Ok(()),
@@ -146,15 +147,18 @@ impl Job<'_> {
         })
     }
 
-    /// Restores the database `from` of `cluster` from the records that `read` supplies. If that fails, even at its end,
-    /// the staging area is dropped.
+    /// Restores the database `from` of `cluster` from the records that `read` supplies, which were stored at
+    /// `feature_level`. If that fails, even at its end, the staging area is dropped.
     fn copy(
         &self,
         mut catalog: SourceCatalog,
         from: &str,
         cluster: &str,
+        feature_level: u64,
         read: impl FnOnce(RecordSink<'_>) -> Result<(), String>,
     ) -> Result<Restored> {
+        // A source that was raised from an outdated level has a record that replaces this one.
+        catalog.take(Saved::ViewLevel { level: feature_level, until: u64::MAX }, from);
         let begin = |catalog: &mut SourceCatalog| {
             catalog.begin(self.service, self.call, self.options, from, self.is_cancelled.clone())
         };

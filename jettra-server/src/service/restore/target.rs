@@ -228,8 +228,8 @@ impl Target {
     /// Creates a collection with options.
     #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     pub fn collection_with(&mut self, col: &CollectionName, options: &CollectionOptions) -> Result<()> {
-        // The backup may be ahead of a cluster that is being upgraded, and a validator keeps the semantics of its level.
-        if let Some(level) = options.validator_level() {
+        // The backup may be ahead of a cluster that is being upgraded, and a validator or view keeps its semantics.
+        if let Some(level) = options.required_level() {
             Handle::current().block_on(self.service.cluster.routing.writer.check_feature_level(&self.call, level))?;
         }
 
@@ -244,7 +244,7 @@ impl Target {
             self.ordered_documents.get_or_insert_with(|| OrderedDocuments::new(&self.service.query_memory));
         }
         self.expected.add_collection(&name);
-        let action = CollectionAction::Create { options: json, validator_level: options.validator_level() };
+        let action = CollectionAction::Create { options: json, validator_level: options.stored_level() };
         let create = Op::Collection { db: db.clone(), name: name.clone(), action };
         if self.staging.collection().is_none() {
             return self.run(create);

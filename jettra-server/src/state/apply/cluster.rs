@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use serde_json::{Map, Value};
 
-use super::{history, journal, json, rule_changes, users};
+use super::{history, journal, json, rule_changes, users, view_levels};
 use crate::error::Error;
 use crate::feature;
 use crate::replay;
@@ -102,6 +102,9 @@ fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, ApplyErr
     }
     if !replay::HISTORY.is_on(before) && replay::INHERITED_HISTORY.is_on(level) {
         history::inherit(stage)?;
+    }
+    if level >= feature::VIEW_LEVELS {
+        view_levels::carry_over(stage, before)?;
     }
     Ok(true)
 }

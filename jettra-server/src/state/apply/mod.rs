@@ -41,6 +41,7 @@ mod skip;
 #[cfg(debug_assertions)]
 mod tripwire;
 mod users;
+mod view_levels;
 mod window_lock;
 
 use bytes::Bytes;

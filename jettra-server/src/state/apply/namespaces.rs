@@ -120,8 +120,8 @@ pub(super) fn options_json<'a>(stage: &'a Stage<'_>, collection: CollectionId) -
     stage.core.catalog.options(collection).map_or("{}", |stored| stored.options.json())
 }
 
-pub(super) fn validator_level(stage: &Stage<'_>, collection: CollectionId) -> Option<u64> {
-    stage.core.catalog.options(collection)?.options.validator_level()
+pub(super) fn stored_level(stage: &Stage<'_>, collection: CollectionId) -> Option<u64> {
+    stage.core.catalog.options(collection)?.options.stored_level()
 }
 
 /// Returns whether the options differ from the stored ones.
@@ -131,9 +131,7 @@ pub(super) fn store_options(
     collection: CollectionId,
     options: CollectionOptions,
 ) -> Result<bool> {
-    if options_json(stage, collection) == options.json()
-        && validator_level(stage, collection) == options.validator_level()
-    {
+    if options_json(stage, collection) == options.json() && stored_level(stage, collection) == options.stored_level() {
         return Ok(false);
     }
     let (id, old_bytes) = match stage.core.catalog.options(collection) {
@@ -145,7 +143,7 @@ pub(super) fn store_options(
         collection: id_text(collection.0),
         model: options.model,
         options: options.json().to_owned(),
-        validator_level: options.validator_level(),
+        validator_level: options.stored_level(),
     };
     save_doc(stage, id.0, &doc)?;
     Arc::make_mut(&mut stage.core.catalog).set_options(collection, StoredOptions { id, options: Arc::new(options) });

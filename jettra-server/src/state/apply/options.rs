@@ -1,6 +1,6 @@
 //! `collection`: creates a collection with options, alters it, or replaces it with another.
 
-use super::namespaces::{check_database, create_without_options, options_json, store_options, validator_level};
+use super::namespaces::{check_database, create_without_options, options_json, store_options, stored_level};
 use super::{catalog, index_changes, rules, schema_events, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel, json};
@@ -167,9 +167,8 @@ fn drop_copied(stage: &mut Stage<'_>, (db, name): Names<'_>, digest: &str) -> Re
 fn check_output(stage: &Stage<'_>, (db, name): Names<'_>, output: Option<CollectionId>) -> Result<()> {
     let conflict = |why: &str| Err(Error::conflict(format!("$out left {db}/{name} unchanged: {why}")).into());
     let Some(output) = output else { return conflict("its temporary collection was dropped; run the pipeline again") };
-    let settings = |collection| {
-        (options_json(stage, collection), validator_level(stage, collection), definitions(stage, collection))
-    };
+    let settings =
+        |collection| (options_json(stage, collection), stored_level(stage, collection), definitions(stage, collection));
     if find(stage, (db, name)).is_some_and(|target| settings(target) != settings(output)) {
         return conflict("its options or indexes changed in the meantime; run the pipeline again");
     }
@@ -190,7 +189,7 @@ fn check_copy(
     let is_current = find(stage, (db, name)).zip(copy).is_some_and(|(original, copy)| {
         stage.stats(original).mark() == digest
             && options_json(stage, original) == options
-            && validator_level(stage, original) == validator_level(stage, copy)
+            && stored_level(stage, original) == stored_level(stage, copy)
             && definitions(stage, original) == definitions(stage, copy)
     });
     if is_current {

@@ -9,7 +9,7 @@ pub enum CollectionAction {
     /// Creates the collection, unless it exists with the same options.
     Create {
         options: String,
-        /// The feature level whose semantics the validator has. It is absent for level 9.
+        /// See [`crate::document::options::CollectionOptions::stored_level`], which also covers views.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         validator_level: Option<u64>,
     },

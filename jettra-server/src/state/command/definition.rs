@@ -36,7 +36,7 @@ impl Definition {
             }
             (Self::Writing, Some(options)) if options.validator.is_some() => {
                 hasher.update(options.json().as_bytes());
-                hasher.update(&options.validator_level().unwrap_or(0).to_be_bytes());
+                hasher.update(&options.stored_level().unwrap_or(0).to_be_bytes());
             }
             (Self::Reading | Self::Writing, _) => {}
             (Self::EnforcedIndexes | Self::Indexes, _) => {

@@ -54,6 +54,7 @@ pub use cluster::settings::{
     BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS, Settings,
 };
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
+pub use cluster::{VIEW_LEVEL_DOC, ViewLevelDoc};
 pub use digest::{CheckedCollection, DigestCheck};
 pub use entry::{Applied, LogEntry, MemberInfo, Payload};
 pub use envelope::{Content, Envelope, HistorySummary};

@@ -10,7 +10,9 @@ use crate::document::extended::id::for_report;
 use crate::document::{DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::state::machine::State;
-use crate::state::model::{ApplyError, Content, Envelope, Halt, HistorySummary, RestorePoint, When, system};
+use crate::state::model::{
+    ApplyError, Content, Envelope, Halt, HistorySummary, RestorePoint, VIEW_LEVEL_DOC, When, system,
+};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -86,7 +88,15 @@ impl AsOf {
             Saved::Retention { collection, retention: policy.own, erased: policy.erased }
         };
         catalog.extend(policies.ids().into_iter().map(retention));
+        catalog.extend(self.view_level().map_err(|halt| failed(halt.into()))?);
         Ok(catalog)
+    }
+
+    /// The [`Saved::ViewLevel`] of the cluster, which never changes.
+    fn view_level(&self) -> std::result::Result<Option<Saved>, Halt> {
+        let key = keys::current(system::SETTINGS, VIEW_LEVEL_DOC);
+        let Some(record) = self.state.store().get(&key)? else { return Ok(None) };
+        Saved::of(&key.into(), &record).map(Some)
     }
 
     /// The present name of the database with this id; `None` if it was dropped.

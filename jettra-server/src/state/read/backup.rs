@@ -11,7 +11,7 @@ use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::{
     BackupUser, CatalogDoc, Envelope, Halt, IndexState, InsertPosition, Policy, SETTINGS_DOC, Settings, SettingsDoc,
-    Stats, UserDoc, created_revision, options_of_doc, parse_id, staging_name, system,
+    Stats, UserDoc, VIEW_LEVEL_DOC, ViewLevelDoc, created_revision, options_of_doc, parse_id, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -51,6 +51,8 @@ pub enum Saved {
         /// The options.
         options: Arc<CollectionOptions>,
     },
+    /// The views that were stored before the revision `until` come from the feature level `level`.
+    ViewLevel { level: u64, until: u64 },
     /// A collection had these limits on its history.
     Retention {
         collection: CollectionId,
@@ -236,6 +238,10 @@ impl Saved {
             let policy: Policy = system::parse(&body, "a retention policy")?;
             let collection = CollectionId(parse_id(id).ok_or_else(broken)?);
             return Ok(Saved::Retention { collection, retention: policy.own, erased: policy.erased });
+        }
+        if collection == system::SETTINGS && id == VIEW_LEVEL_DOC {
+            let doc: ViewLevelDoc = system::parse(&body, "the level of earlier views")?;
+            return Ok(Saved::ViewLevel { level: doc.level, until: state.rev });
         }
         if system::is_system(collection) {
             return Ok(Saved::Other);

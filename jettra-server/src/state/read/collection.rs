@@ -72,20 +72,6 @@ impl State {
         self.view().core.catalog.options_of(db.as_str(), col).cloned()
     }
 
-    /// The collections and views of all databases that have options.
-    pub(crate) fn all_collection_options(&self) -> Vec<(DatabaseName, CollectionName, Arc<CollectionOptions>)> {
-        let view = self.view();
-        let catalog = &view.core.catalog;
-
-        let mut all = Vec::new();
-        for (db, database) in catalog.databases() {
-            for (col, id) in database.collections.iter() {
-                all.extend(catalog.options(*id).map(|stored| (db.clone(), col.clone(), stored.options.clone())));
-            }
-        }
-        all
-    }
-
     /// The default of a database for `insertionOrder`, if it has its own.
     pub(crate) fn default_insertion_order(&self, db: &DatabaseName) -> Option<bool> {
         self.view().core.catalog.database(db.as_str())?.insertion_order

@@ -50,6 +50,7 @@ mod upkeep;
 mod validator_levels;
 mod value_models;
 mod vectors;
+mod view_levels;
 mod window;
 
 use std::sync::Arc;

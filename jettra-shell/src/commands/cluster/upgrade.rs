@@ -37,16 +37,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
 fn planned(plan: &UpgradePlan) -> Report {
     let verdict = if plan.allowed { "Allowed" } else { "Rejected" };
-    let mut lines = vec![
+    let lines = [
         format!("{verdict} (dry run): nothing was changed"),
         format!("before: feature level {}", plan.before.feature_level),
         format!("after:  feature level {}", plan.after.feature_level),
         format!("reason: {}", text::plain(&plan.reason)),
     ];
-
-    for definition in &plan.changed_definitions {
-        lines.push(format!("review: {}", text::plain(&definition.what)));
-        lines.push(format!("next:   {}", text::plain(&definition.next)));
-    }
     Report::Message(lines.join("\n"), json!(plan))
 }

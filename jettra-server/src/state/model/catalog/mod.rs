@@ -125,7 +125,7 @@ pub enum CatalogDoc {
         collection: String,
         model: ValueModel,
         options: String,
-        /// The feature level whose semantics the validator has. It is absent for level 9.
+        /// See [`CollectionOptions::stored_level`], which also covers views.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         validator_level: Option<u64>,
     },

@@ -19,6 +19,7 @@ use super::halt::Halt;
 pub const CLUSTER_DOC: &str = "cluster";
 pub const SETTINGS_DOC: &str = "settings";
 pub const FEATURE_DOC: &str = "feature";
+pub const VIEW_LEVEL_DOC: &str = "view_level";
 
 /// The identity that `cluster_init` sets. A key rotation or a recovery changes it.
 #[derive(Clone, PartialEq, Eq)]
@@ -66,6 +67,15 @@ pub struct SettingsDoc {
 /// The document `feature` in `_settings`, which stores the cluster's feature level.
 #[derive(Serialize, Deserialize)]
 pub struct FeatureDoc {
+    #[serde(rename = "_id")]
+    pub id: String,
+    pub level: u64,
+}
+
+/// The document `view_level` in `_settings`. The views that were stored before its revision have the semantics of `level`.
+/// Only a cluster that was raised from that level has it.
+#[derive(Serialize, Deserialize)]
+pub struct ViewLevelDoc {
     #[serde(rename = "_id")]
     pub id: String,
     pub level: u64,
