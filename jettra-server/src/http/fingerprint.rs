@@ -12,7 +12,6 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use crate::state::RequestKey;
-use crate::sys::random::to_hex;
 
 /// The parameters that may differ between the attempts of a request.
 const ATTEMPT_PARAMETERS: [&str; 3] = ["timeout", "forward", "here"];
@@ -53,7 +52,7 @@ impl Fingerprint<'_> {
         let mut hasher = Sha256::new();
         hasher.update(self.head());
         hasher.update(self.body);
-        to_hex(&hasher.finalize()[..16])
+        hex::encode(&hasher.finalize()[..16])
     }
 
     /// The hash for a `Jettra-Session`. It is cheaper and shorter, because a client library numbers every write.
@@ -63,7 +62,7 @@ impl Fingerprint<'_> {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.head());
         hasher.update(&self.body_without_password());
-        to_hex(&hasher.finalize().as_bytes()[..8])
+        hex::encode(&hasher.finalize().as_bytes()[..8])
     }
 
     /// The input of a hash before the body.

@@ -38,7 +38,7 @@ fn format_value(value: Value<'_>) -> String {
             Some(Typed::Date(ms)) => format!("new Date({ms})"),
             Some(Typed::Binary { subtype, bytes }) => match uuid::Uuid::from_slice(&bytes) {
                 Ok(id) if subtype == 4 => format!("UUID(\"{id}\")"),
-                _ => format!("BinData({subtype}, {})", crate::sys::random::to_hex(&bytes).to_uppercase()),
+                _ => format!("BinData({subtype}, {})", hex::encode_upper(bytes)),
             },
             _ => String::from_utf8_lossy(&value).into_owned(),
         },

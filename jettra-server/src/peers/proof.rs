@@ -78,13 +78,13 @@ impl<'a> Handshake<'a> {
 
     /// The caller's proof.
     pub fn caller_proof(&self, secret: &Secret) -> String {
-        crate::sys::random::to_hex(&self.hmac(secret, "jettra caller", &[]))
+        hex::encode(self.hmac(secret, "jettra caller", &[]))
     }
 
     /// The called node's proof. It also covers that node's identity, and the caller's removal if there is one.
     pub fn called_proof(&self, secret: &Secret, node: &str, removed: Option<u64>) -> String {
         let removed = removed.map_or_else(Vec::new, |index| index.to_be_bytes().to_vec());
-        crate::sys::random::to_hex(&self.hmac(secret, "jettra called", &[node.as_bytes(), &removed]))
+        hex::encode(self.hmac(secret, "jettra called", &[node.as_bytes(), &removed]))
     }
 
     /// The session's key.

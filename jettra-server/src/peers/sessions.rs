@@ -241,7 +241,7 @@ impl Nonces {
     fn with(&self, caller: &str, time: u64, random: u64) -> Nonce {
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         hasher.update(&time.to_be_bytes()).update(&random.to_be_bytes()).update(caller.as_bytes());
-        let mac = crate::sys::random::to_hex(&hasher.finalize().as_bytes()[..16]);
+        let mac = hex::encode(&hasher.finalize().as_bytes()[..16]);
         // The result has 64 hex digits, the maximum length of a nonce.
         Nonce::from_hex(format!("{time:016x}{random:016x}{mac}"))
     }

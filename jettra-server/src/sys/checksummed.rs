@@ -19,7 +19,7 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The first 8 bytes of the BLAKE3 hash, in hexadecimal.
 fn checksum(content: &[u8]) -> String {
-    crate::sys::random::to_hex(&blake3::hash(content).as_bytes()[..8])
+    hex::encode(&blake3::hash(content).as_bytes()[..8])
 }
 
 /// Formats `content` as a line that ends with its checksum. `content` must not contain a line break.

@@ -18,19 +18,7 @@ pub fn bytes<const N: usize>() -> [u8; N] {
 
 /// `N` random bytes as hex.
 pub fn hex<const N: usize>() -> String {
-    to_hex(&bytes::<N>())
-}
-
-/// Bytes as hex.
-pub fn to_hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
-}
-
-/// The bytes of hexadecimal text; `None` if it is not that.
-pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    text.as_bytes().chunks(2).map(|pair| Some((digit(&pair[0])? << 4 | digit(pair.get(1)?)?) as u8)).collect()
+    hex::encode(bytes::<N>())
 }
 
 /// A starting state for [`next_random`].
@@ -39,6 +27,8 @@ pub fn fresh_seed() -> u64 {
 }
 
 /// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014). Not for secrets.
+///
+/// The seed of `$sample` selects the same documents in every release, so this sequence must not change.
 pub fn next_random(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let mut value = *state;

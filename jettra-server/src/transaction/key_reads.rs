@@ -14,7 +14,6 @@ use super::session::{Session, failed};
 use super::writes::Transition;
 use crate::error::Result;
 use crate::state::{CollectionView, Definition, Index};
-use crate::sys::random::to_hex;
 
 impl Session {
     /// Records the reads for a successful statement, whose writes follow the first `count`.
@@ -61,7 +60,7 @@ impl Session {
         }
 
         for key in released {
-            let from = to_hex(&key);
+            let from = hex::encode(&key);
             let to = format!("{from}00");
             let read = Read::Keys(index.id.0, (from, Some(to)));
             self.work.lock().record(&write.place, || snapshot.mark(), |reads| reads.read_in_scan(read))?;

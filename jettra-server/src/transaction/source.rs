@@ -26,7 +26,6 @@ use crate::query::source::{Entry, Found, Index, Items, Observable, Source};
 use crate::query::{Database, MemoryCollection, Pinned};
 use crate::state::{Definition, InsertPosition, VectorReader};
 use crate::storage::Order;
-use crate::sys::random::to_hex;
 
 impl Session {
     /// A database as the transaction sees it now. It records what is read, and does not show later writes, so a cursor
@@ -296,7 +295,7 @@ impl Source for TransactionSource {
                 Order::Ascending => to = behind.as_deref().or(to),
                 Order::Descending => from = last.map_or(from, |entry| &entry.key[..]),
             }
-            Read::Keys(index, (to_hex(from), to.map(to_hex)))
+            Read::Keys(index, (hex::encode(from), to.map(hex::encode)))
         };
         let stored = self.recorded(self.stored.entries(index, from, to, order), read);
         let hidden = Arc::clone(&self.own);

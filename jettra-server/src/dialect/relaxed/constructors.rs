@@ -206,7 +206,7 @@ fn bson_value(name: &str, arguments: &[Value<'_>]) -> Option<Vec<u8>> {
     let base64 =
         |text, subtype: u8| wrap("$binary", format!(r#"{{"base64":{},"subType":"{subtype:02x}"}}"#, source(text)));
     let hex = |text: &Value<'_>, subtype| {
-        let bytes = random::from_hex(&unquote(text)?.to_ascii_lowercase())?;
+        let bytes = hex::decode(unquote(text)?.as_bytes()).ok()?;
         Some(Typed::Binary { subtype, bytes: bytes.into() }.to_json())
     };
     match (name, arguments) {

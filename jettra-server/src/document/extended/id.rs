@@ -18,7 +18,6 @@ use crate::document::value::Kind;
 use crate::document::value::order_key;
 use crate::error::{Error, Result, ValueFault};
 use crate::sys::environment::Random;
-use crate::sys::random;
 
 /// The first character of the keys of a type.
 pub(crate) fn class(kind: Kind) -> char {
@@ -37,7 +36,7 @@ pub(crate) fn key(json: &[u8]) -> String {
     let mut key = String::from(class(kind));
     match kind {
         Kind::String => key.push_str(&json.text()),
-        _ => key.push_str(&random::to_hex(&json.order_key()[1..])),
+        _ => key.push_str(&hex::encode(&json.order_key()[1..])),
     }
     key
 }
@@ -68,7 +67,7 @@ pub(crate) fn value_of(key: &str) -> Option<Vec<u8>> {
         push_string(&mut json, rest);
         return Some(json);
     }
-    let bytes = random::from_hex(rest)?;
+    let bytes = hex::decode(rest).ok()?;
     let typed = match &bytes[..] {
         bytes if is(Kind::ObjectId) => Typed::ObjectId(ObjectId::from_bytes(bytes.try_into().ok()?)),
         [_, _, _, _, subtype, bytes @ ..] if is(Kind::Binary) => {

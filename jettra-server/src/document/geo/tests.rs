@@ -14,7 +14,6 @@ use super::sphere::{AXIS, Vector};
 use super::sweep::find_crossing;
 use crate::document::{IndexDefinition, ValueModel};
 use crate::replay::STORED_SHAPES;
-use crate::sys::random::to_hex;
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/shapes.txt");
 
@@ -44,7 +43,7 @@ fn the_keys_and_errors_of_shapes_do_not_change() {
         found += &format!("{line}\n");
         if line.starts_with('{') {
             match index.keys_at(format!(r#"{{"a":{line}}}"#).as_bytes(), STORED_SHAPES.level) {
-                Ok(keys) => found.extend(keys.iter().map(|key| format!("  {}\n", to_hex(key)))),
+                Ok(keys) => found.extend(keys.iter().map(|key| format!("  {}\n", hex::encode(key)))),
                 Err(error) => found += &format!("  {}\n", error.message()),
             }
         }

@@ -13,7 +13,6 @@ use crate::document::expression::Expression;
 use crate::document::filter::Test;
 use crate::document::json::Fields;
 use crate::document::value::Value;
-use crate::sys::random::to_hex;
 
 /// A longer path stands for its ancestor at this depth.
 pub(in crate::document) const MAX_DEPTH: usize = 8;
@@ -165,7 +164,7 @@ impl PathSet {
     pub fn digest(&self, document: Value<'_>) -> String {
         let mut hasher = blake3::Hasher::new();
         self.hash(document, &mut hasher);
-        to_hex(&hasher.finalize().as_bytes()[..DIGEST_BYTES])
+        hex::encode(&hasher.finalize().as_bytes()[..DIGEST_BYTES])
     }
 
     fn hash(&self, value: Value<'_>, hasher: &mut blake3::Hasher) {

@@ -250,14 +250,7 @@ mod tests {
 
     #[test]
     fn the_bytes_are_those_on_disk() {
-        let hex = |value: &str| {
-            ValueModel::Json
-                .value(value.as_bytes())
-                .order_key()
-                .iter()
-                .map(|byte| format!("{byte:02x}"))
-                .collect::<String>()
-        };
+        let hex = |value: &str| hex::encode(ValueModel::Json.value(value.as_bytes()).order_key());
         for (value, want) in [
             ("null", "02"),
             ("0", "0302"),

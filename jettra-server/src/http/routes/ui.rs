@@ -46,7 +46,7 @@ async fn file(_: &Arc<App>, request: &Request) -> Result<Response> {
         std::borrow::Cow::Borrowed(bytes) => Bytes::from_static(bytes),
         std::borrow::Cow::Owned(bytes) => bytes.into(),
     };
-    let tag = crate::sys::random::to_hex(&found.metadata.sha256_hash()[..8]);
+    let tag = hex::encode(&found.metadata.sha256_hash()[..8]);
     answer(request, content_type, body, &tag)
 }
 

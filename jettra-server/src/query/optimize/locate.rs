@@ -9,7 +9,6 @@ use crate::query::logical::Scan;
 use crate::query::source::{Entry, Source};
 use crate::state::{self, Stats};
 use crate::storage::Order;
-use crate::sys::random::to_hex;
 
 /// Ranges and ids that one command may name.
 const MAX_RANGES: usize = 64;
@@ -200,7 +199,7 @@ impl<'a> Search<'a> {
     ) -> Option<()> {
         let stream = |ranges: &[KeyRange], direction: Order| state::Access::Index {
             index: access.index.id,
-            ranges: ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
+            ranges: ranges.iter().map(|(from, to)| (hex::encode(from), to.as_deref().map(hex::encode))).collect(),
             is_descending: direction == Order::Descending,
             is_multikey: access.index.multikey.is_set(),
             arrays_at: access.index.multikey.changed_at(),

@@ -11,7 +11,6 @@ use crate::query::logical::Scan;
 use crate::query::source::{Entry, Items, Source};
 use crate::state;
 use crate::storage::Order;
-use crate::sys::random::to_hex;
 
 /// Costs are counted in sequentially read entries. The step budget of `apply` allows about three times this.
 const MAX_COST: usize = 8_000;
@@ -92,7 +91,7 @@ fn conditions_of(access: &IndexAccess) -> KeyConditions {
 }
 
 fn encode((position, ranges): &KeyCondition) -> KeyCondition<String> {
-    (*position, ranges.iter().map(|(from, to)| (to_hex(from), to_hex(to))).collect())
+    (*position, ranges.iter().map(|(from, to)| (hex::encode(from), hex::encode(to))).collect())
 }
 
 /// The walk is too long, meets a truncated key or fails. The proposer's own search reports any error.

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::options::CollectionOptions;
 use crate::state::model::Index;
-use crate::sys::random::to_hex;
 
 /// A part of the definition of a collection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,6 +45,6 @@ impl Definition {
                 }
             }
         }
-        if hasher.count() == 0 { String::new() } else { to_hex(&hasher.finalize().as_bytes()[..16]) }
+        if hasher.count() == 0 { String::new() } else { hex::encode(&hasher.finalize().as_bytes()[..16]) }
     }
 }

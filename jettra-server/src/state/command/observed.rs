@@ -9,7 +9,6 @@ use crate::document::sort::SortPart;
 use crate::document::{Collation, Sort, ValueModel};
 use crate::error::Result;
 use crate::state::model::InsertPosition;
-use crate::sys::random::to_hex;
 
 /// A scan that stopped at a longer sort key is validated as if it had not stopped.
 const MAX_KEY_BYTES: usize = 1 << 10;
@@ -67,7 +66,7 @@ impl ScanPosition {
         (key.len() <= MAX_KEY_BYTES).then(|| ScanPosition {
             sort: parts.map(|part| (part.path.text().to_owned(), part.is_descending)).collect(),
             collation: (!sort.collation.is_simple() && !key.is_empty()).then(|| sort.collation.json().to_owned()),
-            key: to_hex(&key),
+            key: hex::encode(&key),
             id: id.to_owned(),
             ids_descend: id_part.is_some_and(|part| part.is_descending),
             inserted: None,
@@ -86,7 +85,7 @@ impl ScanPosition {
     /// Whether the document with this order key, position and id comes later.
     pub(in crate::state) fn precedes(&self, key: &[u8], inserted: InsertPosition, id: &str) -> bool {
         let tie = (self.inserted.unwrap_or(inserted), self.id.as_str()).cmp(&(inserted, id));
-        self.key.cmp(&to_hex(key)).then(if self.ids_descend { tie.reverse() } else { tie }).is_lt()
+        self.key.cmp(&hex::encode(key)).then(if self.ids_descend { tie.reverse() } else { tie }).is_lt()
     }
 }
 

@@ -51,7 +51,7 @@ impl Random {
 
     /// `N` random bytes in hexadecimal.
     pub fn hex<const N: usize>(&self) -> String {
-        random::to_hex(&self.bytes::<N>())
+        hex::encode(self.bytes::<N>())
     }
 
     /// A uniformly distributed number.

@@ -82,5 +82,5 @@ async fn hash_documents(
 }
 
 fn hex(hasher: Md5) -> String {
-    format!("{:032x}", u128::from_be_bytes(hasher.finalize().into()))
+    hex::encode(hasher.finalize())
 }

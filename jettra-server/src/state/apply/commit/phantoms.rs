@@ -150,7 +150,7 @@ impl<'a> Scans<'a> {
                 }
                 // A document that cannot be indexed has no entries.
                 let keys = index.definition.keys_of(body).unwrap_or_default();
-                keys.iter().any(|key| ranges.contains(&crate::sys::random::to_hex(key)))
+                keys.iter().any(|key| ranges.contains(&hex::encode(key)))
             })
         }))
     }

@@ -16,7 +16,6 @@ use crate::state::model::{ApplyError, Envelope, Index, InsertPosition};
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
-use crate::sys::random::from_hex;
 
 /// Steps to seek the next entry of an index.
 const SEEK_STEPS: u64 = 16 * LOOKUP_STEPS;
@@ -242,8 +241,8 @@ impl Search<'_> {
 /// The storage keys between which the entries of a range lie.
 fn places(index: CollectionId, (from, to): &Range<String>) -> Option<(Vec<u8>, Vec<u8>)> {
     let end = match to {
-        Some(to) => keys::entry(index, &from_hex(to)?, ""),
+        Some(to) => keys::entry(index, &hex::decode(to).ok()?, ""),
         None => keys::entry(CollectionId(index.0.checked_add(1)?), &[], ""),
     };
-    Some((keys::entry(index, &from_hex(from)?, ""), end))
+    Some((keys::entry(index, &hex::decode(from).ok()?, ""), end))
 }

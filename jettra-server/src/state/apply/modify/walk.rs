@@ -10,7 +10,6 @@ use crate::state::model::ApplyError;
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
-use crate::sys::random::from_hex;
 
 /// Steps to read one entry, in addition to one for each byte of its key and each condition.
 const ENTRY_STEPS: u64 = 1_000;
@@ -47,11 +46,11 @@ impl Search<'_> {
 }
 
 fn decode_range((from, to): &Range<String>) -> Option<(Vec<u8>, Vec<u8>)> {
-    Some((from_hex(from)?, to.as_deref().map_or(Some(END.to_vec()), from_hex)?))
+    Some((hex::decode(from).ok()?, to.as_deref().map_or(Ok(END.to_vec()), hex::decode).ok()?))
 }
 
 fn decode_condition((position, ranges): &KeyCondition<String>) -> Option<KeyCondition> {
-    let ranges = ranges.iter().map(|(from, to)| from_hex(from).zip(from_hex(to)));
+    let ranges = ranges.iter().map(|(from, to)| hex::decode(from).ok().zip(hex::decode(to).ok()));
     Some((*position, ranges.collect::<Option<_>>()?))
 }
 

@@ -65,7 +65,7 @@ impl Stats {
 
     /// A hexadecimal fingerprint of the live documents and their revisions.
     pub fn mark(&self) -> String {
-        crate::sys::random::to_hex(&self.encode())
+        hex::encode(self.encode())
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Stats> {
