@@ -3,7 +3,6 @@
 //! This module depends neither on the shell nor on the measured database. The program in the repository's `bench/` uses
 //! the same files to measure etcd, so that the results are comparable.
 
-mod histogram;
 mod progress;
 mod tally;
 
