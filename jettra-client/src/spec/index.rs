@@ -51,16 +51,24 @@ impl IndexSpec {
         Self::empty().then_descending(path)
     }
 
-    /// Describes an index whose keys are given as text, such as `email` or `city,born:desc`.
+    /// Describes an index whose keys are given as text, such as `email`, `city,born:desc` or `title:text`. The other
+    /// kinds of key are `2dsphere`, `2d` and `hashed`.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if `paths` is empty.
+    /// [`Error::InvalidInput`] if `paths` is empty, or is written as an object or a list.
     pub fn from_paths(paths: &str, options: &IndexOptions) -> Result<Self> {
+        if paths.trim_start().starts_with(['{', '[']) {
+            return Err(Error::invalid(format!(
+                "write the keys of an index without brackets, such as city,born:desc or title:text, not {paths}"
+            )));
+        }
+
         let mut index = Self { options: options.clone(), ..Self::empty() };
         for part in paths.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             index = match part.rsplit_once(':') {
                 Some((path, "desc" | "-1")) => index.then_descending(path),
                 Some((path, "asc" | "1")) => index.then_ascending(path),
+                Some((path, kind @ ("text" | "2dsphere" | "2d" | "hashed"))) => index.then_typed(path, kind),
                 // Any other colon is part of the field name, as in `xml:lang`.
                 _ => index.then_ascending(part),
             };
@@ -205,5 +213,20 @@ mod tests {
         let index = IndexSpec::from_paths("city, address.zip:desc,xml:lang", &IndexOptions::new()).unwrap();
         assert_eq!(json!(index.keys), json!([["city", 1], ["address.zip", -1], ["xml:lang", 1]]));
         assert!(IndexSpec::from_paths(" , ", &IndexOptions::new()).is_err());
+    }
+
+    #[test]
+    fn a_kind_is_not_part_of_the_path() {
+        let index = IndexSpec::from_paths("a:text,b:2dsphere,c:2d,d:hashed,e:text:asc", &IndexOptions::new()).unwrap();
+        let expected = json!([["a", "text"], ["b", "2dsphere"], ["c", "2d"], ["d", "hashed"], ["e:text", 1]]);
+        assert_eq!(json!(index.keys), expected);
+    }
+
+    #[test]
+    fn a_key_pattern_is_rejected_with_the_right_form() {
+        for paths in ["{q:1,r:-1}", r#" {"q": 1}"#, r#"["q"]"#] {
+            let error = IndexSpec::from_paths(paths, &IndexOptions::new()).unwrap_err();
+            assert!(error.to_string().contains("such as city,born:desc"), "{error}");
+        }
     }
 }

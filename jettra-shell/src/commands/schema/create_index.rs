@@ -19,8 +19,8 @@ pub const COMMAND: Command = Command {
     name: "create index",
     aliases: &[],
     usage: "create index <col> <paths> [--unique] [--sparse] [--name N] [--expire SECONDS] [--filter F]",
-    help: "create an index on fields such as email or city,born:desc; --expire creates a TTL index, which deletes \
-           each document that many seconds after the time in the field",
+    help: "create an index on fields such as email, city,born:desc or title:text; --expire creates a TTL index, which \
+           deletes each document that many seconds after the time in the field",
     arguments: &[
         Argument::Collection,
         Argument::Field,
