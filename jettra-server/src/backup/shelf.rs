@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 use super::names::SCHEDULED;
 use super::space::Space;
 use super::status::Observed;
-use super::write::{self, Progress};
+use super::write::{self, WriteProgress};
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
 use crate::document::names::quote_truncated;
@@ -188,7 +188,7 @@ impl BackupDirectory {
             let job = shelf.scheduler.start(JobKind::Backup, &file);
             let mut rested = Instant::now();
             let mut code = ErrorCode::Internal;
-            let check_canceled = |progress: Progress| {
+            let check_canceled = |progress: WriteProgress| {
                 if progress.next_bytes > 0
                     && let Err(full) = shelf.space.check(progress.next_bytes as u64)
                 {

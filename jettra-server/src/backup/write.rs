@@ -20,7 +20,7 @@ use crate::sys::age_key::{EncryptingWriter, Recipients};
 
 /// The progress of [`write`].
 #[derive(Debug, Clone, Copy)]
-pub struct Progress {
+pub struct WriteProgress {
     pub records: u64,
     pub expected_records: u64,
     /// The bytes that are written next.
@@ -37,7 +37,7 @@ pub fn write(
     state: &State,
     cluster: &str,
     db: Option<&DatabaseName>,
-    mut check_canceled: impl FnMut(Progress) -> Result<()>,
+    mut check_canceled: impl FnMut(WriteProgress) -> Result<()>,
 ) -> Result<(Manifest, String)> {
     let failed = failed(path);
     let mut file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
@@ -59,7 +59,8 @@ pub fn write(
 
     let export = state.backup(&pin, db).map_err(|e| e.to_string())?;
     let expected_records = export.expected_records();
-    let mut check_canceled = |records, next_bytes| check_canceled(Progress { records, expected_records, next_bytes });
+    let mut check_canceled =
+        |records, next_bytes| check_canceled(WriteProgress { records, expected_records, next_bytes });
     for (record, count) in export.zip(1..) {
         records.push(&record.map_err(|e| e.to_string())?, |chunk| {
             check_canceled(count, chunk.len()).and_then(|()| emit(chunk))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::budgets::write_queue::{Progress, Submitter};
+use super::budgets::write_queue::{LastApplied, Submitter};
 use super::sessions::SessionId;
 use crate::auth::Principal;
 use crate::cluster::{Call, Consistency};
@@ -32,7 +32,7 @@ pub struct Context {
     /// with the deadline of `call`.
     pub work_deadline: Option<Instant>,
     /// Set if the write has waited in the queue while the cluster committed nothing. That counts towards its default timeout.
-    pub stall: Option<Progress>,
+    pub stall: Option<LastApplied>,
     /// The id of the transaction that the operation belongs to.
     pub transaction: Option<String>,
     /// The driver's session, with which the operation and its cursor can be killed.

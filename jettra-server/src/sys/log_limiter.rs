@@ -13,7 +13,7 @@ pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(10);
 /// occurrences since the previous line. A timer logs the last ones even if the event does not recur.
 ///
 /// ```text
-/// wrong_logins.tell(|times| tracing::warn!(times, "wrong passwords"));
+/// wrong_logins.log(|times| tracing::warn!(times, "wrong passwords"));
 /// ```
 #[derive(Debug, Clone)]
 pub struct LogLimiter {

@@ -102,8 +102,9 @@ impl Reservation {
         Allowance::Reserved { bytes, is_final: bytes >= nearly_all(capacity) }
     }
 
-    /// Asks `members` concurrently, and lets each wait for `wait`. Returns those that must be asked again: the first busy
-    /// one, and the later ones that respond.
+    /// Asks `members` concurrently for a reservation, for which each may wait up to `wait`. Returns the members to ask
+    /// again: the busy ones, and those after the first busy one. The latter are released, because waiting for a member
+    /// while holding one with a higher id could deadlock.
     async fn ask(&mut self, members: &[u64], call: &Call, wait: Duration) -> Result<Vec<u64>> {
         let left_ms = call.left().as_millis() as u64;
         let wait_ms = wait.as_millis() as u64;

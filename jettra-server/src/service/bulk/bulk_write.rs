@@ -25,7 +25,7 @@ use crate::service::budgets::parsing::off_runtime;
 use crate::service::job::StepSize;
 use crate::service::updates::update_many;
 use crate::service::updates::update_parts;
-use crate::service::updates::update_sequence::{Progress, UpdateSequence};
+use crate::service::updates::update_sequence::{SequenceOutcome, UpdateSequence};
 use crate::service::updates::update_spec::{UpdateResult, UpdateSpec};
 use crate::service::{Context, Namespace, Service, access};
 use crate::state::is_operation_error;
@@ -351,8 +351,8 @@ impl Bulk {
         let statements = std::mem::take(&mut pending.statements);
         let mut next = statements.first().ok_or_else(|| Error::internal("no update is pending"))?.0;
         match pending.updates.propose(service, context, self.is_ordered).await? {
-            Progress::Stalled { is_declined } => pending.stalled = Some(is_declined),
-            Progress::Applied(results) => {
+            SequenceOutcome::Stalled { is_declined } => pending.stalled = Some(is_declined),
+            SequenceOutcome::Applied(results) => {
                 for ((n, is_delete), done) in statements.into_iter().zip(results) {
                     match done {
                         Ok(done) => result.summary.add(n, is_delete, done),

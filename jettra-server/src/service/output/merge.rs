@@ -31,7 +31,7 @@ pub(super) struct Attempt<'a> {
 }
 
 /// The result of trying to write a batch.
-enum Progress {
+enum BatchOutcome {
     /// This attempt or an earlier one has written `count` results.
     Written {
         count: usize,
@@ -103,10 +103,10 @@ impl Attempt<'_> {
             self.writer.end_turn();
 
             match progress? {
-                Progress::Written { count, digest } => return Ok(Some((count, digest))),
-                Progress::Complete => return Ok(None),
-                Progress::Retry => {}
-                Progress::Conflict => {
+                BatchOutcome::Written { count, digest } => return Ok(Some((count, digest))),
+                BatchOutcome::Complete => return Ok(None),
+                BatchOutcome::Retry => {}
+                BatchOutcome::Conflict => {
                     conflicts += 1;
                     let has_lease = self.writer.wait_for_turn(conflicts, started.elapsed(), self.budget)?;
                     // A smaller batch is less likely to conflict, or to outlast its lease.
@@ -119,12 +119,12 @@ impl Attempt<'_> {
     }
 
     /// Computes and proposes one batch.
-    fn write_batch(&mut self, rows: &[Bytes], done: usize, size: &mut StepSize) -> Result<Progress> {
+    fn write_batch(&mut self, rows: &[Bytes], done: usize, size: &mut StepSize) -> Result<BatchOutcome> {
         self.budget.check()?;
         let (state, pin) = self.writer.snapshot()?;
         // A concurrent attempt may have overtaken this one.
         if self.writer.is_complete(&state)? {
-            return Ok(Progress::Complete);
+            return Ok(BatchOutcome::Complete);
         }
 
         let (key, earlier) = self.batch_key(&state, done)?;
@@ -134,10 +134,10 @@ impl Attempt<'_> {
 
         let (count, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
         if count == 0 {
-            return Ok(Progress::Complete);
+            return Ok(BatchOutcome::Complete);
         }
         if writes.is_empty() && key.is_none() {
-            return Ok(Progress::Written { count, digest: None });
+            return Ok(BatchOutcome::Written { count, digest: None });
         }
 
         let rows = &rows[..count];
@@ -149,9 +149,9 @@ impl Attempt<'_> {
 
         match outcome.and_then(written) {
             // The failure is that of a concurrent attempt's batch.
-            Err(error) if is_replayed && is_recoverable(&error) => Ok(Progress::Retry),
-            Err(error) if size.shrink_at_limit(count, &error) => Ok(Progress::Retry),
-            Err(error) if self.is_race(&error, rows, inserts)? => Ok(Progress::Conflict),
+            Err(error) if is_replayed && is_recoverable(&error) => Ok(BatchOutcome::Retry),
+            Err(error) if size.shrink_at_limit(count, &error) => Ok(BatchOutcome::Retry),
+            Err(error) if self.is_race(&error, rows, inserts)? => Ok(BatchOutcome::Conflict),
             result => result,
         }
     }
@@ -203,10 +203,10 @@ impl Attempt<'_> {
     }
 }
 
-fn written(outcome: Outcome) -> Result<Progress> {
+fn written(outcome: Outcome) -> Result<BatchOutcome> {
     match outcome.into_result()? {
         CommandResult::Amended { matched, document, .. } => {
-            Ok(Progress::Written { count: matched as usize, digest: document })
+            Ok(BatchOutcome::Written { count: matched as usize, digest: document })
         }
         _ => Err(internal("a batch of $merge returned a result of the wrong kind")),
     }

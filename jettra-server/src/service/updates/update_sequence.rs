@@ -30,7 +30,7 @@ pub(in crate::service) struct UpdateSequence {
 }
 
 /// The result of proposing an [`UpdateSequence`].
-pub(in crate::service) enum Progress {
+pub(in crate::service) enum SequenceOutcome {
     /// The results of the first statements, at least one. The others had no effect.
     Applied(Vec<Result<UpdateResult>>),
     /// Nothing was written, and the first statement must run by itself; see [`UpdateSpec::is_declined`].
@@ -75,26 +75,28 @@ impl UpdateSequence {
     }
 
     /// Proposes the statements, and leaves the sequence empty.
-    pub async fn propose(&mut self, service: &Service, context: &Context, is_ordered: bool) -> Result<Progress> {
+    pub async fn propose(&mut self, service: &Service, context: &Context, is_ordered: bool) -> Result<SequenceOutcome> {
         let commands = std::mem::take(&mut self.commands);
         // Each statement has its own key.
         let context = Context { idempotency_key: Ok(None), ..context.renewed(service) };
         let count = commands.len();
         let progress = match service.propose(&context, Op::Sequence { commands, is_ordered }).await {
             Ok(committed) => match committed.outcome.into_result()? {
-                CommandResult::Sequence(outcomes) if outcomes.is_empty() => Progress::Stalled { is_declined: true },
-                CommandResult::Sequence(outcomes) => Progress::Applied(
+                CommandResult::Sequence(outcomes) if outcomes.is_empty() => {
+                    SequenceOutcome::Stalled { is_declined: true }
+                }
+                CommandResult::Sequence(outcomes) => SequenceOutcome::Applied(
                     outcomes.into_iter().map(|outcome| UpdateResult::of_outcome(outcome, committed.index)).collect(),
                 ),
                 _ => return Err(unexpected_result(false)),
             },
             // One statement may still be accepted: it is smaller, or a delete, or has the result of an earlier attempt.
             Err(e) if is_operation_error(&e) || matches!(e.code(), ErrorCode::Busy | ErrorCode::StorageFull) => {
-                Progress::Stalled { is_declined: false }
+                SequenceOutcome::Stalled { is_declined: false }
             }
             Err(e) => return Err(e),
         };
-        let applied = if let Progress::Applied(results) = &progress { results.len() } else { 0 };
+        let applied = if let SequenceOutcome::Applied(results) = &progress { results.len() } else { 0 };
         let least = if applied == count { self.limit } else { count.div_ceil(2) };
         (self.bytes, self.limit) = (0, least.max(2 * applied).min(MAX_STATEMENTS));
         Ok(progress)

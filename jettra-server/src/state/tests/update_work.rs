@@ -126,7 +126,7 @@ fn the_limit_stops_growing_with_the_document() {
         steps(&replica, &json!({}), plain(&json!({ "$rename": names, "$inc": { "n": 1 } })))
     };
 
-    // This is half of the work that a document of 2 MB allows for each byte.
+    // The limit grows with the size of a document only up to 2 MB. Without that cap, 64 renames would fit in it.
     assert_eq!(renames(64), None);
     assert!(renames(1).is_some());
 }

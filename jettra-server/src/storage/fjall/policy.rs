@@ -69,7 +69,8 @@ impl Shape {
         Shape { runs, level_bytes, table_bytes, last_capacity }
     }
 
-    /// Lowers the capacities of the `previous` version only until some level has one table too many.
+    /// Lets the capacities of the `previous` version shrink gradually. A drop can empty the last level, and the levels
+    /// above it would then be far over capacity, which slows writes. Here they exceed it by about one table at a time.
     pub fn after(self, previous: Option<Shape>) -> Shape {
         let needed_by = |level: usize| {
             self.level_bytes[level].saturating_sub(self.table_bytes).saturating_mul(capacity_divisor(level))

@@ -1,4 +1,4 @@
-//! The functions that read other rows than their own, and the arguments of their calls.
+//! The names of SQL's aggregate, window and table functions, and the parts of a call to one.
 
 use jettra_client::nearest;
 use sqlparser::ast::{DuplicateTreatment, Expr, FunctionArgumentList, OrderByExpr};

@@ -29,7 +29,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::order::{Class, MAX_WEIGHT, MemoryState, Order, STANDING, Verdict, Write};
-pub use self::wait::Progress;
+pub use self::wait::LastApplied;
 use super::permit::Permit;
 use super::work::{COMMAND_COPIES, SMALL_WORK_BYTES};
 use crate::cluster::{Call, missed_deadline};

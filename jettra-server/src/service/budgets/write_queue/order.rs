@@ -67,8 +67,9 @@ pub(super) struct Waiter<T> {
     pub write: Write,
     /// Hashes of its connection and its session. It does not pass a write that shares one.
     pub sources: [Option<u64>; 2],
-    /// When it entered the queue, and when its client began to wait, which is earlier if its body has waited for memory.
+    /// When it entered the queue.
     pub since: Instant,
+    /// When its client began to wait. That is before `since` if the request's body had to wait for memory.
     pub arrival: Instant,
     /// How long it can afford to wait for the end of an abandoned write.
     pub max_hold: Duration,
@@ -77,7 +78,7 @@ pub(super) struct Waiter<T> {
 
 /// A command of a bulk write that has just ended.
 #[derive(Clone, Copy)]
-pub(super) struct Step {
+pub(super) struct BulkStep {
     pub weight: usize,
     pub write_started: Instant,
     pub started: Instant,
@@ -274,7 +275,7 @@ impl<T> Order<T> {
 
     /// Adapts the window of bulk writes to the latency of a step. By Little's law, the window that meets `target`
     /// is in proportion to their ratio. Each step corrects its write's part, and at most doubles it.
-    pub fn end_step(&mut self, step: Step, target: Duration, now: Instant) {
+    pub fn end_step(&mut self, step: BulkStep, target: Duration, now: Instant) {
         self.commands -= 1;
         self.idle_since = now;
 

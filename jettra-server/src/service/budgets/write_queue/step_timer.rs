@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::order::{Class, Step};
+use super::order::{BulkStep, Class};
 use crate::error::Result;
 use crate::raft::Committed;
 use crate::service::{Context, Service};
@@ -14,7 +14,7 @@ pub(in crate::service) struct StepTimer<'a> {
     service: &'a Service,
     context: &'a Context,
     /// `None` unless the command belongs to a bulk write.
-    step: Option<Step>,
+    step: Option<BulkStep>,
 }
 
 impl Service {
@@ -26,7 +26,7 @@ impl Service {
             && write.class != Class::Ordered
         {
             self.write_queue.order.lock().begin_step();
-            step = Some(Step { weight: write.weight, write_started, started: Instant::now(), is_given_up: false });
+            step = Some(BulkStep { weight: write.weight, write_started, started: Instant::now(), is_given_up: false });
         }
         StepTimer { service: self, context, step }
     }
@@ -50,6 +50,6 @@ impl Drop for StepTimer<'_> {
         let has_left = context.submitter.as_ref().is_some_and(|submitter| submitter.departure.is_cancelled());
         let is_given_up = has_left || (context.has_timeout && context.call.left().is_zero());
         let target = self.service.target_latency();
-        self.service.change_order(|order| order.end_step(Step { is_given_up, ..step }, target, Instant::now()));
+        self.service.change_order(|order| order.end_step(BulkStep { is_given_up, ..step }, target, Instant::now()));
     }
 }

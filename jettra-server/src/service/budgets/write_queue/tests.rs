@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use tokio::time::Instant;
 
 use super::order::{
-    Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, MemoryState, Order, STANDING,
-    Step, Verdict, Waiter, Write,
+    BulkStep, Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, MemoryState, Order,
+    STANDING, Verdict, Waiter, Write,
 };
 use super::{REJECTIONS_PER_ROUND, WriteQueue};
 
@@ -113,7 +113,7 @@ impl Node {
         }
     }
 
-    fn step(&mut self, step: Step, end: Instant) {
+    fn step(&mut self, step: BulkStep, end: Instant) {
         self.order.begin_step();
         self.order.end_step(step, STANDING, end);
     }
@@ -295,7 +295,7 @@ fn writes_that_leave_the_log_unused_do_not_fill_the_window() {
     node.wait(10 * IDLE_AFTER);
     assert!(node.started.is_empty());
 
-    let step = Step { weight: 0, write_started: node.now, started: node.now, is_given_up: false };
+    let step = BulkStep { weight: 0, write_started: node.now, started: node.now, is_given_up: false };
     node.order.end_step(step, STANDING, node.now);
     node.wait(IDLE_AFTER);
     assert_eq!(node.started, [2, 3]);
@@ -350,7 +350,8 @@ fn the_window_follows_the_latency_of_commands() {
         node.send_many(write, 300);
         for _ in 0..1_000 {
             let latency = Duration::from_millis(round_trip_ms.max(cost_ms * node.running.len() as u64));
-            let step = Step { weight: write.weight, write_started: node.now, started: node.now, is_given_up: false };
+            let step =
+                BulkStep { weight: write.weight, write_started: node.now, started: node.now, is_given_up: false };
             node.step(step, node.now + latency);
             node.finish(1);
             node.send(write);
@@ -366,7 +367,8 @@ fn the_window_follows_whole_writes_only_while_clients_give_up() {
     let mut running_after_steps = |is_given_up| {
         for _ in 0..20 {
             let now = node.now + 30 * STANDING;
-            let step = Step { weight: BULK.weight, write_started: node.now, started: now - STANDING / 2, is_given_up };
+            let step =
+                BulkStep { weight: BULK.weight, write_started: node.now, started: now - STANDING / 2, is_given_up };
             node.step(step, now);
             node.finish(1);
             node.send(BULK);

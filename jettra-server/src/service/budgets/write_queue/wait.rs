@@ -28,14 +28,14 @@ const MAX_REJECTION_DELAY: Duration = Duration::from_secs(1);
 ///
 /// The default timeout limits the wait for a leader or a majority. It does not limit the wait behind writes that proceed.
 #[derive(Debug, Clone, Copy)]
-pub struct Progress {
+pub struct LastApplied {
     applied: Option<u64>,
     seen: Instant,
 }
 
-impl Progress {
+impl LastApplied {
     fn new(service: &Service) -> Self {
-        Progress { applied: Self::applied_index(service), seen: Instant::now() }
+        LastApplied { applied: Self::applied_index(service), seen: Instant::now() }
     }
 
     fn applied_index(service: &Service) -> Option<u64> {
@@ -44,7 +44,7 @@ impl Progress {
 
     fn update(&mut self, service: &Service) {
         if Self::applied_index(service) > self.applied {
-            *self = Progress::new(service);
+            *self = LastApplied::new(service);
         }
     }
 
@@ -106,7 +106,7 @@ impl Service {
             self.change_order(|order| order.abandon(number, Instant::now()));
             std::future::pending().await
         };
-        let mut progress = Progress::new(self);
+        let mut progress = LastApplied::new(self);
         let started = tokio::select! {
             biased;
             started = start => started,
@@ -136,7 +136,7 @@ impl Service {
     }
 
     /// Completes when a write that takes `duration` should wait no longer.
-    async fn end_of_patience(&self, context: &Context, duration: Duration, progress: &mut Progress) -> Error {
+    async fn end_of_patience(&self, context: &Context, duration: Duration, progress: &mut LastApplied) -> Error {
         let left = context.call.left();
         let patience =
             if context.has_timeout { left - (2 * duration).min(left / 2) } else { self.max_queue_wait(context) };

@@ -70,8 +70,9 @@ impl Window {
         self.extension.get_or_insert(Extension { first_floor: self.floor.rev, bulk_writes: BulkWrites::default() });
     }
 
-    /// Versions of the catalog that were replaced after both this revision and this time outlast the window, like
-    /// deleted documents. A purge ends that, because the progress of an index build names document ids.
+    /// The point from which the history of the catalog is complete, even beyond the window: a version is kept if it was
+    /// replaced after both the revision and the time of this point. The time is the one from which deleted documents are
+    /// kept. A purge advances the revision, because the progress of an index build names document ids.
     pub fn catalog_floor(&self) -> Option<RestorePoint> {
         let first = self.extension.as_ref()?.first_floor;
         Some(RestorePoint { rev: first.max(self.purged.rev), time_ms: self.deleted_ms })
