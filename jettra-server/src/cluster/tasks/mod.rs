@@ -11,11 +11,7 @@
 //! - `cleanup`: deletes garbage, expired history and purged data, and frees their space
 //! - `file_cleanup`: removes erased data from the log and other files on request, and reports that
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
-//! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
-//! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
-//! - `transfer`: retries an upload; `idle`: slows the requests to the bucket while there are no writes
-//! - `forks`: keeps the backups of a copied or rolled-back data directory apart
-//! - `schedule`: the backup schedule and history, which the backup tasks share; `backup_view`: their confirmed state
+//! - `backup`: scheduled backups, their upload, and the continuous backup
 //! - `rules`: raises an alarm for rules that lack their index; `retained_passwords`: discards those that have expired
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: probes them at all times
 //! - `health_monitor`: detects faults and moves leadership away from them; `disk_probe`: syncs an idle log
@@ -34,16 +30,11 @@
 //! `local::maintenance` is not a periodic task, because failures of the log and the store wake it.
 
 mod addresses;
-mod archive_audit;
-mod archiver;
 mod autopilot;
-mod backup_health;
-mod backup_view;
-mod backups;
+pub mod backup;
 mod capacity;
 mod cleanup;
 pub mod context;
-mod copies;
 mod copy_alarm;
 pub mod digests;
 mod disk_probe;
@@ -51,13 +42,10 @@ mod elections;
 mod expiry;
 mod failure_detector;
 mod file_cleanup;
-mod forks;
 mod health_check;
 mod health_monitor;
 mod history;
-mod idle;
 mod indexes;
-pub mod missing_backups;
 mod other_clusters;
 mod progress;
 mod promotion;
@@ -69,10 +57,8 @@ mod round_trips;
 mod rules;
 mod runner;
 pub mod sampler;
-pub mod schedule;
 mod scrub;
 mod store_job;
-mod transfer;
 mod vectors;
 
 use std::sync::Arc;
@@ -104,12 +90,12 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, expiry::Expiry::default());
     runner::spawn(cx, consensus, retained_passwords::PasswordExpiry);
     runner::spawn(cx, consensus, history::WindowKeeper::default());
-    runner::spawn(cx, consensus, backups::Backups::default());
+    runner::spawn(cx, consensus, backup::Backups::default());
     runner::spawn(cx, consensus, rules::UnenforcedRules::default());
-    runner::spawn(cx, consensus, copies::Copies::default());
-    runner::spawn(cx, consensus, archiver::Archiver::default());
-    runner::spawn(cx, consensus, forks::ForkMonitor::default());
-    runner::spawn(cx, consensus, backup_health::BackupHealth::default());
+    runner::spawn(cx, consensus, backup::Copies::default());
+    runner::spawn(cx, consensus, backup::Archiver::default());
+    runner::spawn(cx, consensus, backup::ForkMonitor::default());
+    runner::spawn(cx, consensus, backup::BackupHealth::default());
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());
     runner::spawn(cx, consensus, repairs::RepairReport::default());

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use jettra_client::wire::ClusterEvent;
 
-use super::context::TaskContext;
 use super::missing_backups;
 use super::schedule::{CATCH_UP, Logged, keep, logged, timeline};
 use crate::backup::retention::{Policy, Retention};
@@ -15,6 +14,7 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::schedule_changes::{Reduction, reductions};
+use crate::cluster::tasks::context::TaskContext;
 use crate::raft::Consensus;
 use crate::state::Settings;
 

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::context::TaskContext;
 use crate::backup::bucket::Bucket;
 use crate::backup::outage::Retries;
 use crate::cluster::status::alarms::BACKUP_NOT_COPIED;
 use crate::cluster::status::events::recent_events;
+use crate::cluster::tasks::context::TaskContext;
 use crate::raft::Consensus;
 
 /// How long one part is retried before the upload is abandoned.

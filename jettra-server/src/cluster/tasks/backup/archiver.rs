@@ -12,10 +12,8 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::archive_audit::report_gap;
-use super::context::TaskContext;
 use super::forks::{self, Origin};
 use super::idle::IdlePolling;
-use super::runner::{Due, PeriodicTask};
 use super::schedule::{Destination, tag, timeline};
 use crate::backup::archive::{Archive, Head, HeadFile, MAX_RECENT_SEGMENTS, Point, SEGMENT_BYTES};
 use crate::backup::names::cluster_tag;
@@ -28,6 +26,8 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{ARCHIVE_GAP, open_alarms};
 use crate::cluster::status::events::recent_events;
+use crate::cluster::tasks::context::TaskContext;
+use crate::cluster::tasks::runner::{Due, PeriodicTask};
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Backlog, ClockErrors, Fingerprint, Halt, Redo, Settings};
 use crate::sys::age_key::Recipients;
@@ -52,7 +52,7 @@ const LAST_RETRIES: Duration = Duration::from_secs(2);
 const LAST_RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
-pub(super) struct Archiver {
+pub(in crate::cluster::tasks) struct Archiver {
     destination: Destination,
     /// Locked while records are read, because a trim between two parts of a record would truncate it.
     backlog: Arc<Mutex<Backlog>>,

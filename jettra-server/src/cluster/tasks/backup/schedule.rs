@@ -6,7 +6,6 @@ use jettra_client::period;
 use jettra_client::wire::{BackupSchedule, ClusterEvent, EventKind, LastBackup};
 use serde_json::Value;
 
-use super::context::TaskContext;
 use crate::backup::bucket::Bucket;
 use crate::backup::names::{SCHEDULED, cluster_tag, tag_in};
 use crate::backup::repository::Repository;
@@ -17,6 +16,7 @@ use crate::cluster::status::extra_backups::{
 };
 use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::view::MembershipView;
+use crate::cluster::tasks::context::TaskContext;
 use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::Settings;

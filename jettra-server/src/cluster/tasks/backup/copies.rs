@@ -12,10 +12,8 @@ use tokio::time::Instant;
 
 use super::archive_audit::Audit;
 use super::backup_view::BackupView;
-use super::context::TaskContext;
 use super::forks;
 use super::idle::IdlePolling;
-use super::runner::{Due, PeriodicTask};
 use super::schedule::{Destination, own_files, tag, what};
 use super::transfer::transfer;
 use crate::backup::bucket::Bucket;
@@ -24,6 +22,8 @@ use crate::backup::recovery::full_backups;
 use crate::backup::repository::Repository;
 use crate::cluster::local::task_table::Task;
 use crate::cluster::status::alarms::BACKUP_NOT_COPIED;
+use crate::cluster::tasks::context::TaskContext;
+use crate::cluster::tasks::runner::{Due, PeriodicTask};
 use crate::raft::{Consensus, ServerState};
 use crate::state::Settings;
 use crate::sys::supervise::contain;
@@ -35,7 +35,7 @@ const MAX_LISTING_INTERVAL: Duration = Duration::from_secs(20);
 const MAX_IDLE_PAUSE: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
-pub(super) struct Copies {
+pub(in crate::cluster::tasks) struct Copies {
     destination: Destination,
     audit: Audit,
     /// The newest logged backup at the last run.

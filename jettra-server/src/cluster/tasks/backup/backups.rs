@@ -10,10 +10,8 @@ use jettra_client::wire::EventKind;
 use tokio::time::Instant;
 
 use super::backup_view::BackupView;
-use super::context::TaskContext;
 use super::forks;
 use super::missing_backups;
-use super::runner::{Due, PeriodicTask};
 use super::schedule::{BEGUN, CATCH_UP, RETRY, REVISION, is_needed, maker, own_files, what};
 use crate::backup::repository::Repository;
 use crate::cluster::local::task_table::Task;
@@ -22,6 +20,8 @@ use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::BACKUP_FAILED;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::view::observe;
+use crate::cluster::tasks::context::TaskContext;
+use crate::cluster::tasks::runner::{Due, PeriodicTask};
 use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
@@ -32,7 +32,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Creates scheduled backups when they are due, and deletes those beyond the retention limit.
 #[derive(Default)]
-pub(super) struct Backups {
+pub(in crate::cluster::tasks) struct Backups {
     /// When a backup last failed on this node.
     failed: Option<Instant>,
 }

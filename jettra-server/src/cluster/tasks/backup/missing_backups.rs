@@ -9,7 +9,6 @@ use std::sync::Arc;
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::Value;
 
-use super::context::TaskContext;
 use super::schedule::{Logged, keep, logged, maker, timeline};
 use crate::cluster::local::timeouts;
 use crate::cluster::routing::call::Call;
@@ -17,6 +16,7 @@ use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{BACKUP_MISSING, open_alarms};
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::view::observe;
+use crate::cluster::tasks::context::TaskContext;
 use crate::raft::Consensus;
 use crate::state::{BACKUP_KEEP, NewEvent};
 

@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use jettra_client::wire::{ClusterEvent, EventKind};
 
-use super::context::TaskContext;
 use super::idle::IdlePolling;
-use super::runner::{Due, PeriodicTask};
 use super::schedule::{Destination, logged, tag, timeline};
 use crate::backup::archive::{Archive, Head};
 use crate::backup::file::moment;
@@ -23,6 +21,8 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
 use crate::cluster::status::alarms::{ARCHIVE_FORK, open_alarms};
 use crate::cluster::status::events::{EVENT_TIMEOUT, recent_events};
+use crate::cluster::tasks::context::TaskContext;
+use crate::cluster::tasks::runner::{Due, PeriodicTask};
 use crate::raft::Consensus;
 use crate::state::{NEW_TIMELINE, NewEvent};
 
@@ -130,7 +130,7 @@ fn alarm(repository: &Repository, fork: Fork, own: Timeline) -> NewEvent {
 
 /// Keeps the alarm open while the repository records a recent fork, whichever side has detected it.
 #[derive(Default)]
-pub(super) struct ForkMonitor {
+pub(in crate::cluster::tasks) struct ForkMonitor {
     destination: Destination,
     /// Whether continuous backup was off and no alarm was open at the last run.
     is_idle: bool,

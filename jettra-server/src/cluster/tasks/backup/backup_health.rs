@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::context::TaskContext;
-use super::runner::{Due, PeriodicTask};
 use super::schedule::logged;
 use crate::cluster::status::alarms::{ARCHIVE_FAILED, ARCHIVE_GAP, BACKUP_UNREADABLE};
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::schedule_changes::reductions;
+use crate::cluster::tasks::context::TaskContext;
+use crate::cluster::tasks::runner::{Due, PeriodicTask};
 use crate::raft::{Consensus, ServerState};
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
-pub(super) struct BackupHealth {
+pub(in crate::cluster::tasks) struct BackupHealth {
     /// The last run, if no backups were scheduled then.
     idle_run: Option<Instant>,
     backup: Age,

@@ -10,7 +10,6 @@ use jettra_client::wire::EventKind;
 use tokio::time::Instant;
 
 use super::backup_view::BackupView;
-use super::context::TaskContext;
 use super::schedule::{base_requested_at, logged, tag};
 use crate::backup::archive::{Archive, Segment, unbroken_since};
 use crate::backup::repository::Repository;
@@ -18,6 +17,7 @@ use crate::cluster::local::task_table::Task;
 use crate::cluster::status::alarms::{ARCHIVE_GAP, BACKUP_UNREADABLE};
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::extra_backups::interrupts_archive;
+use crate::cluster::tasks::context::TaskContext;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
 
