@@ -52,3 +52,28 @@ pub(super) fn is_backwards(name: &str) -> bool {
 pub(super) fn with_other_direction(name: &str) -> Option<Locale> {
     parse(if is_backwards(name) { "fr" } else { "fr_CA" }).filter(|_| lists(UNTAILORED, name))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::document::{Collation, ValueModel};
+
+    /// A library update that changes this digest needs another [`super::super::VERSION`], and stored indexes need the old keys.
+    #[test]
+    fn every_locale_has_the_keys_of_stored_indexes() {
+        // The letters that most locales tailor, a sample of the other scripts, and common contractions.
+        let sample = (0x20..0x500).chain((0x500..0x2_0000).step_by(97)).filter_map(char::from_u32);
+        let text = serde_json::to_vec(&(String::from_iter(sample) + "aa ch cs dz gy ij lj ll ng nj ny sz th")).unwrap();
+
+        let mut digest = blake3::Hasher::new();
+        for (variant, _, languages) in VARIANTS {
+            for language in languages.split(' ') {
+                let locale =
+                    if variant == "standard" { language.to_owned() } else { format!("{language}@collation={variant}") };
+                let collation = Collation::of_text(Some(&format!(r#"{{"locale":"{locale}"}}"#))).unwrap().unwrap();
+                digest.update(&collation.sort_key(ValueModel::Bson.value(&text)).unwrap());
+            }
+        }
+        assert_eq!(&digest.finalize().to_hex()[..16], "959cedaa07662a84");
+    }
+}

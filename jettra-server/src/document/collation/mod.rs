@@ -15,7 +15,8 @@ use icu_collator::CollatorBorrowed;
 
 use super::value::{Kind, Value};
 
-/// The library and the data that decide sort keys. An index records it, because its stored keys depend on both.
+/// Stored with each collated index. It names the sort keys that this module produces, whatever the versions of the crates are
+/// now. An index with another value is not opened.
 pub const VERSION: &str = "icu4x-2.4.1/cldr-49";
 /// Collating a value in `apply` is charged like scanning it this many times. That also limits the memory of its sort key.
 pub(crate) const COLLATION_SCANS: u64 = 512;
