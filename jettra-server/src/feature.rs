@@ -27,6 +27,9 @@ pub const PRIVATE_KEYS: u64 = 14;
 pub const FAIR_EVICTION: u64 = 14;
 /// From this level on, a view from level 9 is stored with that level, and keeps its semantics.
 pub const VIEW_LEVELS: u64 = 14;
+/// From this level on, no member has the libraries of 0.7.0, so definitions may use the patterns and schemas whose results
+/// have changed since. The error for `propertyNames: false` quotes the name.
+pub const LIBRARY_UPDATES: u64 = 14;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

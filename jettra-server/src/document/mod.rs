@@ -11,6 +11,7 @@
 //! - [`index`]: index definitions and their keys
 //! - [`options`], [`validation`]: the options of a collection, and the rules for its documents
 //! - [`budget`], [`environment`]: the limits of a replicated command, and its inputs other than the document
+//! - `libraries`: records the use of libraries whose results change between releases
 //! - `unicode`: pinned character data; `golden`: the recorded results of each feature level
 
 mod body;
@@ -26,6 +27,7 @@ pub mod geo;
 mod golden;
 pub mod index;
 pub mod json;
+pub(crate) mod libraries;
 pub mod model;
 pub mod names;
 pub mod number;

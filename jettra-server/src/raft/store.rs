@@ -46,8 +46,8 @@ pub struct StateStore {
     log: OnceLock<LogStore>,
     /// The first fatal error of the state.
     fault: OnceLock<FatalError>,
-    /// See [`StateStore::oversized_entry`].
-    oversized: OnceLock<u64>,
+    /// See [`StateStore::avoided_entry`].
+    avoided: OnceLock<Halt>,
     /// Notified when `fault` is set.
     failed: Notify,
 }
@@ -196,7 +196,7 @@ impl StateStore {
             applying: AtomicU64::new(0),
             log: OnceLock::new(),
             fault: OnceLock::new(),
-            oversized: OnceLock::new(),
+            avoided: OnceLock::new(),
             failed: Notify::new(),
         })
     }
@@ -294,6 +294,9 @@ impl StateStore {
         if let Some(bytes) = self.state().entry_capacity() {
             state.set_entry_capacity(bytes);
         }
+        if self.state().halts_at_library_changes() {
+            state.halt_at_library_changes();
+        }
 
         // The old store must have nothing left to write when it is dropped.
         self.state().durable_point()?;
@@ -359,16 +362,16 @@ impl StateStore {
 
     /// Records a fatal error of the state, and wakes the task that stops the node.
     pub(crate) fn fail(&self, halt: &Halt) {
-        if let Halt::Oversized { index } = halt {
-            self.oversized.get_or_init(|| *index);
+        if matches!(halt, Halt::Oversized { .. } | Halt::LibraryChange { .. }) {
+            self.avoided.get_or_init(|| halt.clone());
         }
         self.fault.get_or_init(|| halt.fault());
         self.failed.notify_one();
     }
 
-    /// The index of the entry at which `apply` has halted for lack of memory.
-    pub(crate) fn oversized_entry(&self) -> Option<u64> {
-        self.oversized.get().copied()
+    /// The halt at an entry that this node avoids by fetching a state that includes it.
+    pub(crate) fn avoided_entry(&self) -> Option<&Halt> {
+        self.avoided.get()
     }
 
     /// Makes a storage error fatal that only a reader has seen so far.

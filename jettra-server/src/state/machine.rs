@@ -20,7 +20,7 @@ use super::stage::{DigestCache, ExpirySchedule, Gaps, QueueFront, ScanCache, Sta
 use super::timeline::Timeline;
 use super::vectors::VectorCache;
 use super::view::View;
-use crate::document::{DatabaseName, ValueModel};
+use crate::document::{DatabaseName, ValueModel, libraries};
 use crate::planted::{self, Bug, inject};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
@@ -59,6 +59,8 @@ struct Inner {
     staged_index: AtomicU64,
     /// See [`State::entry_capacity`].
     entry_capacity: OnceLock<u64>,
+    /// See [`State::halt_at_library_changes`].
+    may_have_older_members: AtomicBool,
     /// See [`State::expects_small_writes`].
     small_write_ms: AtomicU64,
     /// The progress of the scrub.
@@ -109,6 +111,7 @@ impl State {
             checks: Mutex::default(),
             staged_index: AtomicU64::new(0),
             entry_capacity: OnceLock::new(),
+            may_have_older_members: AtomicBool::new(false),
             small_write_ms: AtomicU64::new(0),
             scrub: Mutex::default(),
             queue_fronts: Mutex::default(),
@@ -225,6 +228,17 @@ impl State {
         self.0.entry_capacity.get_or_init(|| bytes);
     }
 
+    /// Below [`crate::feature::LIBRARY_UPDATES`], makes `apply` fail with [`Halt::LibraryChange`] at an entry for which the
+    /// last release can have another result.
+    pub(crate) fn halt_at_library_changes(&self) {
+        self.0.may_have_older_members.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`State::halt_at_library_changes`] is in effect.
+    pub(crate) fn halts_at_library_changes(&self) -> bool {
+        self.0.may_have_older_members.load(Ordering::Relaxed) && self.feature_level() < crate::feature::LIBRARY_UPDATES
+    }
+
     fn apply_runs(
         &self,
         entries: &[LogEntry<'_>],
@@ -243,7 +257,14 @@ impl State {
                     stage.start_redo();
                     stage.budget.restart(stage.core.feature_level, allowance);
                     stage.memory.capacity = self.entry_capacity();
-                    let outcome = apply::entry(stage, entry.index, &entry.payload)?;
+                    let (outcome, uses) = libraries::observe(|| apply::entry(stage, entry.index, &entry.payload));
+                    let outcome = outcome?;
+                    if let Some(change) = uses.change()
+                        && self.0.may_have_older_members.load(Ordering::Relaxed)
+                        && stage.core.feature_level < crate::feature::LIBRARY_UPDATES
+                    {
+                        return Err(Halt::LibraryChange { index: entry.index, change });
+                    }
                     if stage.memory.is_oversized.get() {
                         return Err(Halt::Oversized { index: entry.index });
                     }

@@ -6,6 +6,7 @@ use super::session::{Operators, Session, failed};
 use super::writes::Namespace;
 use crate::document::MergePatch;
 use crate::document::budget::steps::{MAX_STEPS, StepBudget};
+use crate::document::libraries;
 use crate::document::path::set::PathSet;
 use crate::error::Result;
 use crate::state::{Action, DeferredUpdate, Edit, RULES, Write};
@@ -75,7 +76,9 @@ impl Session {
         let budget = StepBudget::new(MAX_DEFERRED_STEPS - self.work.lock().deferred_steps);
         let is_reproducible = |update: &DeferredUpdate| {
             budget.charge(RETAINED_BYTE_STEPS * old.len() as u64).is_ok()
-                && update.apply(old, self.state.feature_level(), &budget).is_ok_and(|result| result == new)
+                && libraries::is_replicable(|| {
+                    update.apply(old, self.state.feature_level(), &budget).is_ok_and(|result| result == new)
+                })
         };
         // A pipeline depends on the whole document.
         let is_useful = |update: &DeferredUpdate| {

@@ -201,7 +201,7 @@ impl Doctor {
             return match local.lifecycle.repair() {
                 Some(Repair::Corruption) => NodePhase::Repairs,
                 Some(Repair::OversizedEntry) => NodePhase::SkipsEntry,
-                Some(Repair::FatalEntry { .. }) | None => NodePhase::Starts,
+                Some(Repair::FatalEntry { .. } | Repair::LibraryChange) | None => NodePhase::Starts,
             };
         }
 

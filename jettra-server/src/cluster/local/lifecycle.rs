@@ -31,6 +31,8 @@ pub enum Repair {
     Corruption,
     /// The state is intact, but the node lacks the memory to apply the next entry.
     OversizedEntry,
+    /// The state is intact, but older members can have another result for the next entry.
+    LibraryChange,
     /// The state is intact, but the process keeps dying on the entry at `index`.
     FatalEntry { index: u64 },
 }

@@ -6,6 +6,7 @@
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `leftovers`: the copies of data that repairs and recoveries leave behind
 //! - `oversized`: gets past an entry for which this node lacks the memory; `fatal_entry`: past one that kills it
+//! - `library_changes`: stays equal to members whose libraries are older
 //! - `liveness`: which other members are known to be down
 //! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
@@ -34,6 +35,7 @@ pub mod identity_store;
 pub mod incident;
 mod json_file;
 pub mod leftovers;
+mod library_changes;
 pub mod lifecycle;
 pub mod liveness;
 pub mod maintenance;

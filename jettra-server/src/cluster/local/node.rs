@@ -171,6 +171,9 @@ impl LocalNode {
                     Some(Repair::OversizedEntry) => {
                         "this node lacks the memory for a log entry, and is fetching a state that includes it: use another node"
                     }
+                    Some(Repair::LibraryChange) => {
+                        "this node is fetching the result of a log entry from a member of the previous release: use another node"
+                    }
                     Some(Repair::FatalEntry { index }) => return dies_on(index),
                     None => "this node is starting: try again in a moment",
                 });

@@ -48,10 +48,10 @@ pub(super) async fn blocking<T: Send + 'static>(
 
 /// Records corruption or an oversized entry, and requests a restart if the next start can repair it. The caller stops the node.
 pub async fn record_fault(local: &LocalNode, log: &LogStore, store: &StateStore, fault: &FatalError) {
-    if let Some(index) = store.oversized_entry() {
+    if let Some(halt) = store.avoided_entry() {
         // A halt during the start is reported nowhere else, because the node restarts instead of exiting.
         tracing::warn!(%fault, "this node must fetch its state from another member");
-        return oversized::record(local, index).await;
+        return oversized::record(local, halt).await;
     }
 
     let is_in_state = store.fault().as_ref() == Some(fault);
@@ -209,7 +209,7 @@ pub async fn fetch_state_within(
 }
 
 /// The `known` members, and those that respond at the configured peers: addresses may have changed.
-async fn sources(local: &LocalNode, membership: &Membership, known: &[Address]) -> Vec<Address> {
+pub(super) async fn sources(local: &LocalNode, membership: &Membership, known: &[Address]) -> Vec<Address> {
     let peers = local.options().peers.iter().map(|url| member_at(local, membership, url));
     let mut sources: Vec<Address> = futures_util::future::join_all(peers).await.into_iter().flatten().collect();
     sources.retain(|source| !known.contains(source));

@@ -10,7 +10,7 @@ use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::node::LocalNode;
 use super::repair::{blocking, fetch_state, replace_state};
-use super::{fatal_entry, oversized};
+use super::{fatal_entry, library_changes, oversized};
 use crate::raft::{LogStore, StateStore, fetch, mark_path};
 use crate::state::Halt;
 use crate::sys::environment::Disk;
@@ -108,6 +108,7 @@ pub async fn open_state(
         adopted.map_err(|e| FatalError::io("failed to store the term of the fetched state", &e))?;
     }
     fetch::reconcile(log, &store).await?;
+    library_changes::check(local, membership, log, &store, &others).await?;
     Ok(store)
 }
 

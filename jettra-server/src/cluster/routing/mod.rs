@@ -8,6 +8,7 @@
 //! - `leases`: orders writers that conflict
 //! - `admission`: lets cheap writes pass expensive ones; `proposer`: puts a command into the log in its turn
 //! - `write`: checks and submits commands; `redaction`: hides the ids in errors from callers who may not read
+//! - `library_changes`: the definitions that must not be logged beside older members
 
 pub mod admission;
 pub mod assumed_models;
@@ -18,6 +19,7 @@ pub mod entry_memory;
 pub mod forward;
 pub mod forward_batch;
 pub mod leases;
+mod library_changes;
 pub mod messages;
 pub mod permission;
 mod proposer;

@@ -15,6 +15,7 @@ use super::consistency::{Consistency, ReadBarrier, may_depend_on_data, term_ende
 use super::entry_memory::EntryMemory;
 use super::forward::{Attempt, Forwarder, Reached, Transport};
 use super::leases::LeaseId;
+use super::library_changes;
 use super::messages::{EncodedCommand, Forwarded, Work, wrong_answer};
 use super::permission::check_forwarded_permission;
 use super::proposer::{Proposal, Proposer};
@@ -190,6 +191,7 @@ impl Writer {
         }
         let unstamped = encode(command, &head(call, &command.op, memory))?;
 
+        library_changes::check(&self.local.state()?, &command.op)?;
         let own = call.principal == NODE_PRINCIPAL;
         // An idempotent command takes effect at most once, so it may be sent again if its response is lost.
         let repeatable = command.is_idempotent();
@@ -306,6 +308,7 @@ impl Writer {
             self.disk.check_leader_space(consensus, &command.op)?;
         }
 
+        library_changes::check(&consensus.state(), &command.op)?;
         self.throttle(unstamped.len(), limit).await;
         let proposal =
             Proposal { op: &command.op, unstamped: &unstamped, lease, term: None, transport, deadline, is_step: false };

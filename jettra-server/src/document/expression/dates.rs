@@ -1,7 +1,7 @@
 //! The parts of a date in a time zone. A date is a string in ISO 8601, or a number of milliseconds since 1970.
 
-use super::Evaluated;
 use super::arguments::{Arguments, Operator, Run, Takes, Yields, integer, named, null, number, operator, owned};
+use super::{Evaluated, Node};
 use crate::document::date::literal;
 use crate::document::date::zone::Zone;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
@@ -10,6 +10,7 @@ use crate::document::number::decimal::Rounding;
 use crate::document::number::numeric::Numeric;
 use crate::document::value::compose::ObjectWriter;
 use crate::document::value::{Kind, Value};
+use crate::document::{ValueModel, libraries};
 use crate::error::{Result, ValueFault};
 
 const FROM_PARTS: &[&str] = &[
@@ -90,6 +91,17 @@ pub(super) fn zone(args: Arguments<'_, '_>, n: usize) -> Result<Option<Zone>> {
     parse(&args.model().value(&name).text())
         .ok_or_else(|| caused_by(unknown(), ValueFault::UnknownTimeZone, args.model()))
         .map(Some)
+}
+
+/// Reports a call whose `timezone` is a zone's name, or is known only when it is evaluated.
+pub(super) fn note_zone_rules(operator: &Operator, arguments: &[Option<Node>], model: ValueModel) {
+    let (Takes::Members(names, _) | Takes::Both(names, _)) = operator.takes else { return };
+    let Some((_, Some(zone))) = names.iter().zip(arguments).find(|(name, _)| **name == "timezone") else { return };
+
+    let is_offset = |json: &[u8]| matches!(Zone::parse_leniently(&model.value(json).text()), Some(Zone::Fixed(_)));
+    if !matches!(zone, Node::Literal(json) if is_offset(json)) {
+        libraries::note_zone_rules();
+    }
 }
 
 /// Fails if a computed date is out of range.

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
-use super::{Call, Coercion, Node, Prepared, operators, patterns};
+use super::{Call, Coercion, Node, Prepared, dates, operators, patterns};
 use crate::document::date::literal;
 use crate::document::extended::Typed;
 use crate::document::model::caused_by;
@@ -192,6 +192,7 @@ impl Parser {
             arguments = Box::new([field.take(), Some(Node::Path(FieldPath::whole(current)))]);
         }
 
+        dates::note_zone_rules(operator, &arguments, at.model);
         let prepared = match operator.takes {
             Takes::Pattern => patterns::prepare(&arguments, &here)?,
             Takes::Order => Prepared::Order(order(operand, &here)?),

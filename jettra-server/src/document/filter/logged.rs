@@ -10,7 +10,7 @@ use crate::document::date::literal;
 use crate::document::expression::Expression;
 use crate::document::parsing::limits::ParseLimits;
 use crate::document::path::Path;
-use crate::document::{Collation, Environment, Value, ValueModel, json};
+use crate::document::{Collation, Environment, Value, ValueModel, json, libraries};
 use crate::error::Result;
 
 /// Equalities of this length are within all limits of the parser.
@@ -95,8 +95,10 @@ impl Filter {
 
 /// The parser knows the operators and limits of the level. It must also restore every operand.
 fn is_restored(json: &[u8], environment: &Environment, level: u64, model: ValueModel) -> bool {
-    Filter::parse_in_context(json, &environment.place(level, model))
-        .is_ok_and(|parsed| parsed.test.is_metered() && parsed.to_json() == json)
+    libraries::is_replicable(|| {
+        Filter::parse_in_context(json, &environment.place(level, model))
+            .is_ok_and(|parsed| parsed.test.is_metered() && parsed.to_json() == json)
+    })
 }
 
 /// Whether a filter only compares fields with strings and small integers, which every level restores.

@@ -13,6 +13,7 @@ use fancy_regex::{Input, Regex, RegexBuilder};
 
 use super::{Groups, TooMuchWork};
 use crate::document::budget::regex_cost::max_backtracking_reads;
+use crate::document::libraries;
 
 /// Each starting position counts as one, so this exceeds the length of the longest string.
 const MAX_BACKTRACKS: usize = 50_000_000;
@@ -30,6 +31,7 @@ pub(super) struct Backtracking {
 
 impl Backtracking {
     pub fn new(source: &str, max_bytes: usize, is_replicated: bool) -> Result<Backtracking, String> {
+        libraries::note_backtracking();
         let mut builder = RegexBuilder::new(source);
         builder.backtrack_limit(if is_replicated { MAX_BACKTRACKS / 500 } else { MAX_BACKTRACKS });
         builder.delegate_size_limit(max_bytes).delegate_dfa_size_limit(super::cache_bytes(max_bytes));
@@ -37,6 +39,7 @@ impl Backtracking {
     }
 
     pub fn groups(&self, text: &str, from: usize) -> Result<Option<Groups>, TooMuchWork> {
+        libraries::note_backtracking();
         let reads = match self.is_replicated {
             true => max_backtracking_reads(text.len()),
             false => CLOCK_INTERVAL_BYTES / (text.len() as u64 + 64),

@@ -43,6 +43,24 @@ fn both_matchers_have_the_meaning_of_pcre() {
 }
 
 #[test]
+fn the_backtracking_matcher_repeats_and_folds_case_as_pcre_does() {
+    for (pattern, subject, whole, group) in [
+        ("(?=a)(a+?)*", "aaa", "aaa", "a"),
+        ("(?=[a-z])([a-z]+?)*", "word", "word", "d"),
+        ("(?=a)(a+?)*b", "aab", "aab", "a"),
+        ("(?=b)((?(1)a|b)+)+", "baab", "baa", "aa"),
+        (r"([a-z])(?i:\1)", "k\u{212a}", "k\u{212a}", "k"),
+    ] {
+        let groups = pcre(pattern).unwrap().groups(subject, 0).unwrap().unwrap();
+        assert_eq!(
+            Vec::from_iter(groups.into_iter().map(|range| &subject[range.unwrap()])),
+            [whole, group],
+            "{pattern}"
+        );
+    }
+}
+
+#[test]
 fn json_databases_keep_their_meaning() {
     let native = |text| regex(text, "", &ParseContext::query(ValueModel::Json));
     assert!(native(r"^\w$").unwrap().finds("é").unwrap() && !native("b$").unwrap().finds("b\n").unwrap());

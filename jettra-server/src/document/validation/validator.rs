@@ -14,10 +14,10 @@ use crate::document::collation::{Collate, Collation};
 use crate::document::date::Moment;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, ElementTest, Filter, Test};
-use crate::document::json;
 use crate::document::parsing::context::{ParseContext, quoted};
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
+use crate::document::{json, libraries};
 use crate::error::{Error, Result};
 use crate::replay;
 
@@ -77,6 +77,13 @@ impl Validator {
         filter.collate(collation);
         let pattern_bytes = at.together.regexes.load(std::sync::atomic::Ordering::Relaxed) as u64;
         Ok(Validator { root: Clause::of(&filter.test, &at)?, level, pattern_bytes, reads_time: at.defers_now })
+    }
+
+    /// The construct in the validator among `options` for which the last release can have another verdict.
+    pub(crate) fn library_change(options: Value<'_>) -> Option<&'static str> {
+        let json = options.member("validator")?;
+        let (_, uses) = libraries::observe(|| Validator::parse(json, Collation::SIMPLE, feature::LIBRARY_UPDATES - 1));
+        uses.change()
     }
 
     fn subject<'a>(&self, document: Value<'a>, now_ms: u64) -> Subject<'a> {

@@ -8,6 +8,7 @@ use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
 use crate::document::budget::steps::StepBudget;
 use crate::document::expression::Expression;
+use crate::document::libraries;
 use crate::document::value::size::DocumentLimit;
 use crate::document::value::zero_names;
 use crate::document::{Collate, Collation, CollectionName, DatabaseName, DocumentId, Environment, Filter, json};
@@ -195,7 +196,7 @@ impl UpdateSpec {
                 // The parser knows the operators and limits of the level.
                 let edit = Edit::Pipeline(Bytes::copy_from_slice(stages));
                 let parse = || edit.parse(&Environment::default(), level, self.model, &StepBudget::at_level(level));
-                ParseCost::of_change(change).run(parse).is_ok().then_some(edit)
+                ParseCost::of_change(change).run(|| libraries::is_replicable(|| parse().is_ok())).then_some(edit)
             }
             _ => {
                 let (update, array_filters) = change.as_operators()?;

@@ -18,6 +18,9 @@ pub enum Halt {
     /// A log entry that needs more memory than this node has.
     #[error("log entry {index} needs more memory than this node's MemoryBytes allows")]
     Oversized { index: u64 },
+    /// A log entry for which older members can have another result: see [`crate::feature::LIBRARY_UPDATES`].
+    #[error("log entry {index} needs {change}, which the previous release evaluates differently")]
+    LibraryChange { index: u64, change: &'static str },
     /// The state needs a newer version: see [`crate::feature`].
     #[error("{what}")]
     Level { what: String },
@@ -41,7 +44,7 @@ impl Halt {
             Halt::Storage(e) => e.kind,
             Halt::Damage { .. } => Kind::Damage,
             Halt::Command { .. } | Halt::Level { .. } => Kind::OtherVersion,
-            Halt::Oversized { .. } | Halt::Outdated | Halt::Misuse { .. } => Kind::Other,
+            Halt::Oversized { .. } | Halt::LibraryChange { .. } | Halt::Outdated | Halt::Misuse { .. } => Kind::Other,
         };
         FatalError::new(kind, self.to_string())
     }

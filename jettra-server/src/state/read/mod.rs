@@ -7,7 +7,7 @@
 //! - `near`: read-ahead for lookups; `positions`: documents by rank; `capped`: documents in insertion order
 //! - `system`: catalog, members, users and settings; `logins`: tokens; `journal`: the cluster event log
 //! - `changes`: the change log; `audit`: the audit log; `vectors`: the vector cache at a revision
-//! - `seconds`: the cluster time of a revision
+//! - `seconds`: the cluster time of a revision; `library_changes`: what the last release evaluates differently
 //! - `resume`: the oldest complete position of a change stream; `occupancy`: the use of the cluster-wide limits
 //! - `as_of`: any moment in the recovery window; `history`: the extent of that window, and sizes
 //! - `backup`: the records of a backup; `past`, `past_catalog`: a backup as of an earlier moment
@@ -29,6 +29,7 @@ mod expiry;
 mod history;
 mod import;
 mod journal;
+mod library_changes;
 mod logins;
 mod near;
 mod occupancy;

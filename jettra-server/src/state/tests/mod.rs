@@ -22,6 +22,7 @@ mod inherited_history;
 mod insertion_order;
 mod journal;
 mod large_documents;
+mod library_changes;
 mod model;
 mod modify;
 mod modify_extended;

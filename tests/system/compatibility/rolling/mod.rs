@@ -1,6 +1,7 @@
 //! Clusters that mix a release with this version. No timing is configured, so each runs with its own defaults.
 
 mod consensus;
+mod libraries;
 mod load;
 mod mongo;
 mod network;

@@ -8,7 +8,7 @@ use crate::document::filter::{ParseContext, quoted, regex};
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::unicode;
-use crate::document::validation::schema::{Schema, check_keywords};
+use crate::document::validation::schema::{Schema, check_keywords, library_change};
 use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
@@ -52,6 +52,8 @@ const TYPES: [&str; 15] = [
 pub enum Origin<'a> {
     /// It has been stored before, here or in a backup.
     Stored,
+    /// It is in force here. A schema that only an earlier release could compile stays, and rejects every write.
+    Loaded,
     /// It is part of a database that is being restored. It costs no more than in the release that accepted it.
     Restored,
     /// A client writes it. The schemas that it keeps from the `previous` version count as stored.
@@ -64,6 +66,8 @@ struct Compiler<'a> {
     place: ParseContext,
     /// Whether the prices of [`feature::SCHEMA_DIALECT`] apply.
     is_strict: bool,
+    /// See [`Origin::Loaded`].
+    is_loaded: bool,
     budget: &'a StepBudget,
     cache: &'a RuleCache,
     /// The schemas that are exempt from the checks of a new one. `None` if all are.
@@ -88,8 +92,10 @@ impl Compiler<'_> {
 
         // The two estimates differ by less than this factor if nothing is repeated.
         self.repeated_bytes += schema.expanded_bytes().saturating_sub(4 * schema.memory_bytes);
-        schema.compile()?;
-        Ok(schema)
+        match schema.compile() {
+            Err(error) if !self.is_loaded => Err(error),
+            _ => Ok(schema),
+        }
     }
 }
 
@@ -128,6 +134,11 @@ impl Rules {
         schemas(document).try_for_each(check_keywords)
     }
 
+    /// The construct in a schema of this document for which the last release can have another verdict.
+    pub(crate) fn library_change(document: &[u8]) -> Option<&'static str> {
+        schemas(document).find_map(|schema| library_change(schema.bytes()))
+    }
+
     /// Parses a checked document of `_rules` that is to be restored, within the budget of one command.
     ///
     /// # Errors
@@ -145,7 +156,7 @@ impl Rules {
 
     /// Parses one of the documents in the store, which share `cache`. No limit on the work applies.
     pub fn load(document: &[u8], cache: &RuleCache) -> Result<Rules> {
-        Rules::parse_within(document, Origin::Stored, replay::RULES.level, &StepBudget::new(u64::MAX), cache)
+        Rules::parse_within(document, Origin::Loaded, replay::RULES.level, &StepBudget::new(u64::MAX), cache)
     }
 
     /// Parses a checked document as `apply` does at a feature level, charging the compilation to `budget` and the compiled
@@ -168,7 +179,8 @@ impl Rules {
             _ => None,
         };
         let place = ParseContext { has_metered_patterns: is_strict, ..ParseContext::of_rules() };
-        let mut compiler = Compiler { place, is_strict, budget, cache, stored_schemas, repeated_bytes: 0 };
+        let is_loaded = matches!(origin, Origin::Loaded);
+        let mut compiler = Compiler { place, is_strict, is_loaded, budget, cache, stored_schemas, repeated_bytes: 0 };
 
         let mut rules = BTreeMap::new();
         let mut memory_bytes = PART_BYTES + 3 * document.len() as u64;

@@ -152,3 +152,14 @@ fn a_rule_that_is_not_understood_is_refused() {
         assert!(error.message().contains(told), "{rules}: {error}");
     }
 }
+
+#[test]
+fn a_stored_schema_that_no_longer_compiles_rejects_writes_and_leaves_the_other_rules_in_force() {
+    let document = br##"{"c":[{".":{"type":"schema","value":{"if":{"$ref":"#/x"}}}}],"d":[{"f":{"type":"notnull"}}]}"##;
+    assert!(Rules::parse(document).is_err());
+
+    let rules = Rules::load(document, &RuleCache::default()).unwrap();
+    let error = |col| rules.of(col)[0].check(b"{}", &mut RuleBudget::bounded()).unwrap_err();
+    assert!(error("c").message().contains("'/x' does not exist"), "{}", error("c"));
+    assert_eq!(error("d").code(), ErrorCode::ValidationFailed);
+}

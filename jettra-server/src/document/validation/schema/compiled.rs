@@ -7,7 +7,9 @@ use jsonschema::{Draft, PatternOptions};
 use parking_lot::Mutex;
 use serde_json::Value;
 
+use super::changes::NOT_COMPILED;
 use super::metered::{self, MeteredJson};
+use crate::document::libraries;
 use crate::error::{Error, Result};
 
 /// The maximum compiled size of one regular expression in a schema, in bytes.
@@ -26,12 +28,11 @@ fn with_stack<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(bytes, bytes, work)
 }
 
-/// Runs `work` with at least `stack` bytes. The library panics on some schemas, such as an anchor under a repeated `$id`.
-/// It does so on every node alike and shares no state with the caller, so the panic becomes the answer.
+/// Runs `work` with at least `stack` bytes. If the library panics on a schema, it does so on every node alike, and it
+/// shares no state with the caller. So the panic becomes the answer.
 pub(super) fn call_library<T>(stack: usize, work: impl FnOnce() -> Result<T>) -> Result<T> {
-    with_stack(stack, || catch_unwind(AssertUnwindSafe(work))).unwrap_or_else(|_| {
-        Err(Error::bad_request("the schema cannot be evaluated: make each $id unique, and simplify its references"))
-    })
+    with_stack(stack, || catch_unwind(AssertUnwindSafe(work)))
+        .unwrap_or_else(|_| Err(Error::bad_request("the schema cannot be evaluated: simplify its references")))
 }
 
 /// A schema that is compiled at its first use.
@@ -61,7 +62,8 @@ impl Compiled {
             let source = self.source.lock().take();
             options.build(&source).map_err(|e| Error::bad_request(format!("the schema is none that is taken: {e}")))
         };
-        self.validator.get_or_init(|| call_library(self.stack, build)).as_ref().map_err(Error::clone)
+        let validator = self.validator.get_or_init(|| call_library(self.stack, build)).as_ref();
+        validator.map_err(Error::clone).inspect_err(|_| libraries::note_schema_change(Some(NOT_COMPILED)))
     }
 }
 

@@ -23,7 +23,7 @@ const SUBSCHEMA_BYTES: u64 = 256;
 const KEYWORD_BYTES: u64 = 128;
 /// The memory of a name in a set, without its text.
 const NAME_BYTES: u64 = 64;
-/// The base URI that the library gives a schema without an `$id`.
+/// The base URI that the library gives a schema without an absolute `$id`.
 const DEFAULT_BASE: &str = "json-schema:///";
 
 pub(super) const REFERENCES: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
@@ -106,7 +106,7 @@ impl<'a> Visit<'a> {
     }
 
     fn child(&self, schema: &'a Value) -> Option<Visit<'a>> {
-        let draft = self.draft.detect(schema);
+        let draft = self.resolver.detect_draft(self.draft, schema);
         let resolver = self.resolver.descend_into(draft.create_resource_ref(schema)).ok()?;
         Some(Visit { schema, draft, resolver, fragment: self.fragment })
     }
@@ -143,7 +143,8 @@ pub(super) fn with_graph<T>(schema: &Value, inspect: impl FnOnce(&Graph<'_>) -> 
     let root = draft.create_resource_ref(schema);
     let missing = MissingDocuments::default();
     let prepare = || {
-        let base = referencing::uri::from_str(root.id().unwrap_or(DEFAULT_BASE))?;
+        let absolute_id = root.id().filter(|id| !referencing::uri::is_relative(id));
+        let base = referencing::uri::from_str(absolute_id.unwrap_or(DEFAULT_BASE))?;
         let builder = Registry::new().add(base.as_str(), root)?.retriever(missing.clone()).draft(draft);
         let registry = builder.retrieve_known_draft_meta_schemas(false).skip_ignored_conditionals().prepare()?;
         Ok::<_, referencing::Error>((registry, base))

@@ -5,8 +5,8 @@
 //! strings appear to have no contents. The validator then returns without descending further, and its result is discarded. This
 //! needs no unwinding, so it works with `panic = "abort"`.
 //!
-//! The count depends on the validator's evaluation order. A test pins it: a library version that changes it needs a new
-//! feature level.
+//! The count depends on the validator's evaluation order. The schemas for which a library version changes it belong in
+//! `changes.rs`.
 
 use std::borrow::Cow;
 use std::cell::Cell;

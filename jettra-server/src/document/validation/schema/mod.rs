@@ -4,8 +4,10 @@
 //! - `graph`, `patterns`, `memory`: the cost of compiling; `estimate`: the expected cost of validating
 //! - `compiled`: the library's validator; `metered`: the actual cost of validating
 //! - `assertions`: formats and content in the older drafts of stored schemas
+//! - `changes`: what the last release evaluates differently
 
 mod assertions;
+mod changes;
 mod compiled;
 mod dialect;
 mod estimate;
@@ -34,6 +36,7 @@ use crate::document::budget::rule_budget::RuleBudget;
 use crate::document::budget::steps::Shape;
 use crate::document::filter::ParseContext;
 use crate::document::json::check_for_tree;
+use crate::document::libraries;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::feature;
@@ -94,6 +97,8 @@ pub struct Schema {
     /// The prices from [`feature::SCHEMA_DIALECT`] on, and before.
     prices: Prices,
     earlier_prices: Prices,
+    /// A part that the last release evaluates differently.
+    change: Option<&'static str>,
 }
 
 impl Schema {
@@ -126,6 +131,7 @@ impl Schema {
 
             let schema = graph::with_graph(&json, |graph| {
                 let schema = Schema::estimate(&json, &patterns, graph);
+                libraries::note_schema_change(schema.change);
                 charge(schema.expanded_bytes())?;
                 if is_new {
                     schema.check_new(&json, graph)?;
@@ -153,7 +159,8 @@ impl Schema {
         let prices = Prices {
             // The price of a name has a margin for a few sets of patterns.
             name: patterns.reread_prices.name.times(1 + footprint.merged_patterns / 8),
-            reference: links / 4,
+            // On a cycle, the library also compares the chain with those of up to eight earlier results.
+            reference: links / 4 + 2 * footprint.cycle_links.min(MAX_CYCLE_LINKS),
             asserts_strings: dialect::may_assert_strings(json, graph),
             ..patterns.reread_prices
         };
@@ -175,6 +182,7 @@ impl Schema {
             may_hide_cycle: has_many_paths && having(json, &["dependencies", "$dynamicRef", "$recursiveRef"]) > 0,
             prices,
             earlier_prices: Prices { reference: written_links / 4, ..patterns.prices },
+            change: changes::find(json, graph),
         }
     }
 
@@ -214,6 +222,7 @@ impl Schema {
     /// `validation_failed` with the detail `pointer`; `too_large`; below [`feature::PRIVATE_KEYS`], `bad_request` for
     /// serde_json's private key.
     pub fn check(&self, document: &[u8], shape: Shape, work: &RuleBudget) -> Result<()> {
+        libraries::note_schema_change(self.change);
         let has_memory_limit = work.has(replay::FAN_OUT);
         let Some(compiled) = self.compiled.as_deref().filter(|_| !(self.is_boundless && has_memory_limit)) else {
             return Err(Error::too_large(
@@ -279,12 +288,20 @@ impl Schema {
         };
         let place = work.truncate_for_error(&wrong.instance_path().to_string()).to_owned();
         let at = if place.is_empty() { "the document".to_owned() } else { place.clone() };
-        let mut what: String = wrong.to_string().chars().take(500).collect();
+        let what =
+            if work.has(feature::LIBRARY_UPDATES) { wrong.to_string() } else { changes::earlier_message(&wrong) };
+        let mut what: String = what.chars().take(500).collect();
         if what.is_empty() {
             what = "it does not fit the schema".to_owned();
         }
         Err(Error::new(ErrorCode::ValidationFailed, format!("Validation Error: {at}: {what}")).with("pointer", place))
     }
+}
+
+/// The part of a schema for which the last release can have another verdict, if there is one.
+pub fn library_change(json: &[u8]) -> Option<&'static str> {
+    let (_, uses) = libraries::observe(|| Schema::parse(json, &ParseContext::of_rules(), false, |_| Ok(()))?.compile());
+    uses.change()
 }
 
 /// Parses a document. A stored one may have serde_json's private keys, which takes a pass for each level of nesting.

@@ -17,8 +17,8 @@ pub(super) struct Patterns {
     pub memory_bytes: u64,
     /// The prices of the expressions as the `regex` crate reads them.
     pub prices: Prices,
-    /// The library reads `[` inside a class as a character, as ECMAScript does. The figures above then describe another
-    /// expression. This is the number of such expressions, and the prices below include them.
+    /// As in ECMAScript, the library reads `[` inside a class as a character, and `[]` and `[^]` as whole classes. The figures
+    /// above then describe another expression. This is the number of such expressions, and the prices below include them.
     pub reread: u64,
     pub reread_prices: Prices,
 }
@@ -61,9 +61,9 @@ impl Patterns {
         self.total += bytes;
 
         let cost = RegexCost::of(pattern, "");
-        let escaped_brackets = |pattern: &str| pattern.matches(r"\[").count();
-        match jsonschema_regex::to_rust_regex(pattern) {
-            Ok(translated) if escaped_brackets(&translated) > escaped_brackets(pattern) => {
+        let rewrites = |pattern: &str| pattern.matches(r"\[").count() + pattern.matches(r"\u{0}-\u{10FFFF}]").count();
+        match jsonschema_regex::to_standard_regex(pattern) {
+            Ok(translated) if rewrites(&translated) > rewrites(pattern) => {
                 self.reread += 1;
                 Ok((cost, RegexCost::of(&translated, "")))
             }

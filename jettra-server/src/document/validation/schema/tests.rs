@@ -157,13 +157,15 @@ fn a_schema_whose_compilation_has_no_bound_never_reaches_the_library() {
     let mut doubling: Map<_, _> =
         (0..40).map(|n| (n.to_string(), json!({ "allOf": [link(n + 1), link(n + 1)] }))).collect();
     doubling.insert("40".to_owned(), json!({ "patternProperties": { "^a": true }, "if": true }));
-    let spellings = Vec::from_iter((1..200).map(|zeros| json!({ "$ref": format!("#/x-a/{}", "0".repeat(zeros)) })));
+    let spelling = |n: u8| String::from_iter((0..8).map(|bit| if (n >> bit) & 1 == 0 { "a" } else { "%61" }));
+    let spellings = Vec::from_iter((1..200).map(|n| json!({ "$ref": format!("#/x-{}/0", spelling(n)) })));
 
     for json in [
         layered_schema(40),
         json!({ "$ref": "#/$defs/0", "unevaluatedProperties": false, "$defs": doubling }),
-        json!({ "allOf": spellings, "x-a": [{ "enum": vec![0; 15_000] }] }),
+        json!({ "allOf": spellings, "x-aaaaaaaa": [{ "enum": vec![0; 15_000] }] }),
         json!({ "allOf": Vec::from_iter((0..130).map(|n| json!({ "pattern": format!("[[{n}]{{9999}}]") }))) }),
+        json!({ "allOf": Vec::from_iter((0..130).map(|n| json!({ "pattern": format!("[^]{{9999}}{n}]") }))) }),
     ] {
         assert!(compile(&json.to_string(), true).unwrap_err().message().contains("too complex to compile"));
         assert_eq!(check(&stored(&json), &json!({}), feature::LEVEL).unwrap_err().code(), ErrorCode::TooLarge);
@@ -181,10 +183,8 @@ fn a_stored_schema_beyond_the_limits_is_still_enforced_at_earlier_levels() {
 
 #[test]
 fn a_panic_of_the_library_is_an_error() {
-    let twin = |anchor: &str| json!({ "$id": "urn:a", "$defs": { "x": { "$anchor": anchor } } });
-    let schema =
-        json!({ "allOf": [{ "$ref": "urn:a#x" }, { "$ref": "urn:a#y" }], "$defs": { "a": twin("x"), "b": twin("y") } });
-    assert!(compile(&schema.to_string(), true).unwrap_err().message().contains("make each $id unique"));
+    let error = call_library::<()>(0, || std::panic::resume_unwind(Box::new(()))).unwrap_err();
+    assert_eq!(error.code(), ErrorCode::BadRequest);
 }
 
 #[test]
@@ -209,4 +209,53 @@ fn only_a_stored_schema_may_have_the_private_key() {
     for level in [EARLIER, feature::LEVEL] {
         assert!(check(&schema, &json!({}), level).unwrap_err().message().contains("no reserved key"));
     }
+}
+
+#[test]
+fn the_schemas_that_the_last_release_reads_differently_are_recognized() {
+    let link = json!({ "$ref": "#/$defs/a" });
+    for (schema, part) in [
+        (field(json!({ "pattern": r"\bx" })), "in a pattern"),
+        (json!({ "patternProperties": { "[^]a]": true } }), "in a pattern"),
+        (json!({ "unevaluatedProperties": false }), "unevaluatedProperties"),
+        (field(json!({ "$id": "urn:a" })), "$id"),
+        (field(json!({ "$ref": "" })), "not a pointer"),
+        (json!({ "$ref": "#/allOf/00", "allOf": [true] }), "not a pointer"),
+        (json!({ "if": link }), "not a pointer"),
+        (field(json!({ "$schema": DRAFT_7, "format": "email" })), "another dialect"),
+        (json!({ "allOf": [link], "$defs": { "a": { "not": link } } }), "the same value again"),
+        (json!({ "$ref": "#/x-a", "x-a": { "uniqueItems": 1 } }), "cannot compile"),
+    ] {
+        let change = library_change(schema.to_string().as_bytes());
+        assert!(change.is_some_and(|change| change.contains(part)), "{schema}: {change:?}");
+    }
+
+    for schema in [
+        field(json!({ "pattern": r"^[a-z\]]+\\b\[]$", "format": "email" })),
+        json!({ "$schema": DRAFT_7, "$id": "https://example.org/a.json", "required": ["a"], "propertyNames": false }),
+        json!({ "properties": { "a": link, "b": { "$ref": "#" } }, "$defs": { "a": { "type": "null" } } }),
+        json!({ "properties": { "$id": true, "unevaluatedItems": { "const": { "pattern": r"\b" } } } }),
+    ] {
+        assert_eq!(library_change(schema.to_string().as_bytes()), None, "{schema}");
+    }
+}
+
+#[test]
+fn a_word_boundary_is_that_of_ecmascript() {
+    let schema = stored(&field(json!({ "pattern": r"\bb" })));
+    check(&schema, &json!({ "a": "éb" }), feature::LEVEL).unwrap();
+    check(&schema, &json!({ "a": "ab" }), feature::LEVEL).unwrap_err();
+}
+
+#[test]
+fn the_error_for_a_forbidden_name_keeps_its_text_until_the_level_rises() {
+    let message = |names: Value, level| {
+        let schema = stored(&field(json!({ "propertyNames": names })));
+        check(&schema, &json!({ "a": { "k": 1 } }), level).unwrap_err().message().to_owned()
+    };
+    let quoting = |value: &str| format!("Validation Error: /a: False schema does not allow {value}");
+
+    assert_eq!(message(json!(false), EARLIER), quoting(r#"{"k":1}"#));
+    assert_eq!(message(json!(false), feature::LEVEL), quoting(r#""k""#));
+    assert_eq!(message(json!({ "allOf": [false] }), EARLIER), quoting(r#""k""#));
 }
