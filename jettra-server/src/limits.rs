@@ -22,6 +22,9 @@ pub const EXIT: Duration = Duration::from_millis(4_700);
 #[cfg(test)]
 pub const STOP_PROMISED: Duration = Duration::from_secs(5);
 
+/// How long every member runs a new release before the cluster raises its feature level by itself.
+pub const ROLLBACK_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
+
 /// The timeout of one round in which the leader confirms a read with a majority.
 pub const LEADER_ROUND: Duration = Duration::from_secs(2);
 /// The timeout for obtaining a read index on any node, regardless of the callers' deadlines. It allows for two

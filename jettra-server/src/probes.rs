@@ -90,6 +90,8 @@ probes! {
     LeaseGranted,
 
     // Damaged members
+    /// A member in quarantine restarts to fetch the state.
+    QuarantinedMemberFetches,
     /// The leader puts a member into quarantine, or releases it.
     QuarantineChanged,
     /// A member has replaced its corrupt state.

@@ -210,7 +210,7 @@ fn exit_now(code: u8) -> ! {
 /// Replaces this process with a new run of the same command. The process id stays, so no supervisor is needed. Returns only
 /// if that fails.
 fn restart() {
-    tracing::warn!("restarting to repair the corruption, or to get past a log entry");
+    tracing::warn!("restarting to replace the state, or to get past a log entry");
     stdio::flush(FLUSH_TIMEOUT);
     // An upgrade may have replaced the file.
     let program = platform::running_program();

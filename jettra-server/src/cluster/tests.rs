@@ -29,6 +29,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         allowed_hosts: Vec::new(),
         distributed: true,
         drain: Duration::ZERO,
+        holds_feature_level: false,
         bootstrap: false,
         bootstrap_expect: 0,
         inactive_after: Duration::from_secs(3),

@@ -122,6 +122,8 @@ keys! {
         "Record queries that take at least this many milliseconds in the slow-query log; 0 records all [default: 100]";
     DRAIN_MS = "DrainMs", "JETTRA_DRAIN_MS", Some("drain-ms"), Kind::Number(0..=MS_MAX),
         "Before a graceful stop, fail /readyz but keep serving for this many milliseconds [default: 2000 if distributed, else 0]";
+    HOLD_FEATURE_LEVEL = "HoldFeatureLevel", "JETTRA_HOLD_FEATURE_LEVEL", Some("hold-feature-level"), Kind::Switch,
+        "After a rolling upgrade, keep the cluster from raising its feature level by itself, so that you can still go back [default: false]";
     MAX_BODY_BYTES = "MaxBodyBytes", "JETTRA_MAX_BODY_BYTES", Some("max-body-bytes"), Kind::Number(1_024..=1 << 30),
         "Maximum size of a request body in bytes [default: 16777216]";
     MAX_CONNECTIONS = "MaxConnections", "JETTRA_MAX_CONNECTIONS", Some("max-connections"), Kind::Number(16..=1_000_000),

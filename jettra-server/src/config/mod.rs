@@ -133,6 +133,8 @@ pub struct Config {
     /// How long the node keeps serving after it was asked to stop, while it sends clients to other nodes.
     #[serde(rename = "DrainMs", serialize_with = "milliseconds")]
     pub drain: Duration,
+    /// Whether this node keeps the cluster from raising its feature level by itself.
+    pub hold_feature_level: bool,
     /// The maximum size of a request body, in bytes.
     pub max_body_bytes: usize,
     /// The maximum number of concurrent connections.

@@ -115,6 +115,9 @@ impl Exchange<'_> {
         let is_public_read = route.access == Access::Public && route.method == Method::GET;
         if !is_public_read {
             service.cluster.local.lifecycle.wait_started(service.config.request_timeout).await;
+            if service.cluster.local.upgrade.is_pending() && !is_served_during_upgrade(self.app, route) {
+                service.cluster.local.upgrade.wait_until_complete(service.config.request_timeout).await?;
+            }
         }
 
         // Before authentication, so that another cluster's credentials do not count as a failed login.
@@ -257,6 +260,13 @@ impl Exchange<'_> {
         }
         finish(self.app, response, self.is_known)
     }
+}
+
+/// Whether an operator needs `route` to observe the upgrade of an old data directory, or to confirm a move during it.
+fn is_served_during_upgrade(app: &App, route: &Route) -> bool {
+    route.access == Access::Machine
+        || route.path == health::DOCTOR
+        || (route.path == REGISTER_PATH && !app.service.cluster.local.moves.waiting().is_empty())
 }
 
 /// The limit on bodies without credentials is fixed, so the error must not suggest raising `MaxBodyBytes`.

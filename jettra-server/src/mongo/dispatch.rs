@@ -155,6 +155,7 @@ async fn run(
     let service = &server.service;
     // Covers `hello` and the buffered rows of a cursor, which need no state.
     service.cluster.local.check_not_fenced()?;
+    service.cluster.local.upgrade.wait_until_complete(service.config.request_timeout).await?;
     if command.kind == Kind::Public && service.auth.is_protected_mode() {
         // The owner of a socket can be identified only while it is open, and a client may close right after a write with `w: 0`.
         client.origin.check_owner().await.ok();

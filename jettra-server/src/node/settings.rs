@@ -66,6 +66,7 @@ pub(super) fn cluster_options(config: &Config, backend: Arc<dyn Backend>, enviro
         bootstrap_expect: expected_founders(config),
         inactive_after: config.inactive_after,
         drain: config.drain,
+        holds_feature_level: config.hold_feature_level,
         raft: Settings {
             heartbeat: config.heartbeat,
             election_min: config.election_min,

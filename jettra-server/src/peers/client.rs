@@ -255,7 +255,7 @@ impl Peer {
     pub async fn who(&self) -> Result<NodeInfo, PeerError> {
         let fresh = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
         let (session, node) = fresh.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())))?;
-        self.slot.set(session);
+        self.slot.set(session.filter(|_| self.check_version(&node).is_ok()));
         Ok(node)
     }
 

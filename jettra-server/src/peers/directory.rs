@@ -9,7 +9,6 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use rustls::ClientConfig;
 
-use super::PeerError;
 use super::clocks::Clocks;
 use super::hearing::ContactTracker;
 use super::introduction::{Gatekeeper, Lineage};
@@ -17,7 +16,9 @@ use super::pool::{Pool, SharedTls, Wait};
 use super::round_trips::RoundTrips;
 use super::secret::Secrets;
 use super::slot::Slot;
-use crate::error::Error;
+use super::{NodeInfo, PeerError};
+use crate::error::{Cause, Error, Refusal};
+use crate::feature;
 use crate::sys::environment::{BoxSocket, Environment};
 use crate::sys::opaque::Opaque;
 
@@ -50,6 +51,8 @@ pub struct Peers {
     /// Sessions from an earlier epoch are not used.
     session_epoch: AtomicU64,
     is_cut_off: AtomicBool,
+    /// The feature level that a node must support to be called.
+    min_level: AtomicU64,
     /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
     table: Opaque<Mutex<BTreeMap<Target, Arc<Peer>>>>,
@@ -101,6 +104,18 @@ impl Peer {
         Ok(())
     }
 
+    /// Fails if the version of `node` is too old to be called.
+    pub(super) fn check_version(&self, node: &NodeInfo) -> Result<(), PeerError> {
+        if node.feature_level >= self.peers.min_level.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let error = Error::conflict(format!(
+            "{} runs version {}, which is too old for this node: run the same version on both",
+            self.target.url, node.version
+        ));
+        Err(PeerError::NotLetIn(error.because(Cause::PeerRefused, Refusal::OtherRpcVersion.as_str())))
+    }
+
     /// The node that this client calls.
     pub fn target(&self) -> &Target {
         &self.target
@@ -137,12 +152,20 @@ impl Peers {
             gatekeeper: OnceLock::new(),
             session_epoch: AtomicU64::new(0),
             is_cut_off: AtomicBool::new(false),
+            min_level: AtomicU64::new(feature::OLDEST_SERVED),
             removed: Mutex::default(),
             table: Opaque::new(Mutex::default()),
             addresses: RwLock::default(),
             hearing: ContactTracker::default(),
             clocks: Clocks::default(),
             round_trips: RoundTrips::default(),
+        }
+    }
+
+    /// From now on, calls no node that does not support the feature `level`.
+    pub fn set_min_level(&self, level: u64) {
+        if self.min_level.swap(level, Ordering::AcqRel) < level {
+            self.session_epoch.fetch_add(1, Ordering::AcqRel);
         }
     }
 

@@ -70,6 +70,7 @@ impl Peer {
 
     async fn open(&self) -> Result<Arc<Session>, PeerError> {
         let outcome = self.timed_handshake().await;
+        let outcome = outcome.and_then(|(session, node)| self.check_version(&node).map(|()| (session, node)));
         self.note_other(&outcome);
         let mut state = self.slot.state.lock();
         state.opening = None;

@@ -118,6 +118,9 @@ pub struct NodeInfo {
     /// The highest feature level that its version supports.
     #[serde(default = "first_level")]
     pub feature_level: u64,
+    /// Whether it runs this version on the state of a release before the last one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_old_state: bool,
     /// Its clock, in milliseconds since 1970; 0 if it was not sent.
     #[serde(default)]
     pub clock_ms: u64,

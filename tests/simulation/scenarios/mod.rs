@@ -11,6 +11,7 @@ mod copies;
 mod elections;
 mod erasure;
 mod failover;
+mod feature_level;
 mod formation;
 mod former_urls;
 mod harness;

@@ -10,8 +10,12 @@ use crate::world::{DATA_DIR, World};
 
 const DAMAGED: &str = "/api/doc?db=shop&col=prices&id=1";
 
-/// Three voters, of which the last has applied another value than the others.
+/// Three voters, of which the last has applied another value than the others, and does not repair itself in this run.
 async fn with_damaged_voter(world: &World) -> Cluster {
+    with_voter_that_fetches_after(world, 3_600 * SECOND).await
+}
+
+async fn with_voter_that_fetches_after(world: &World, wait: Duration) -> Cluster {
     let cluster = Cluster::start(world, 3).await;
     let [leader, _, damaged] = &cluster.nodes[..] else { unreachable!() };
     leader.write("sound").await;
@@ -21,6 +25,7 @@ async fn with_damaged_voter(world: &World) -> Cluster {
     sleep(SECOND / 2).await;
     damaged.kill().await;
     damaged.machine.disk().set_slow_commands("right", Duration::ZERO);
+    damaged.machine.fetch_after(wait);
     damaged.machine.disk().alter_commands("right", "wrong");
     damaged.start().await;
 
@@ -165,5 +170,54 @@ fn a_quarantined_leader_keeps_its_alarm_and_does_not_accuse_the_sound_member() {
             assert!(diagnosis.contains("the data of node3"), "{diagnosis}");
             assert!(!diagnosis.contains("the data of node1") && !diagnosis.contains("evenly split"), "{diagnosis}");
         }
+    });
+}
+
+#[test]
+fn a_quarantined_member_fetches_the_state_once_the_others_are_a_majority() {
+    simulate(async |world| {
+        let cluster = with_voter_that_fetches_after(&world, 10 * SECOND).await;
+        let [leader, second, damaged] = &cluster.nodes[..] else { unreachable!() };
+
+        // A restart would now stop the cluster.
+        second.kill().await;
+        for n in 0..20 {
+            leader.write(&n.to_string()).await;
+            assert_eq!(damaged.get(&format!("{DAMAGED}&consistency=local")).await.ok()["value"], "wrong");
+            sleep(SECOND).await;
+        }
+
+        second.start().await;
+        has_status(damaged, DAMAGED, 200).await;
+        assert_eq!(damaged.get(DAMAGED).await.ok()["value"], "right");
+        damaged.read("19").await;
+        eventually(LIMIT, "the cluster is healthy, and has recorded the repair", async || {
+            let doctor = leader.try_get("/api/cluster/doctor").await?;
+            let events = leader.try_get("/api/cluster/events").await?;
+            let is_over = doctor.ok()["healthy"] == true && events.body.contains("fetched its state from");
+            if is_over { Ok(()) } else { Err(doctor.body) }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_member_keeps_its_own_state_if_its_fetch_fails() {
+    simulate(async |world| {
+        let cluster = with_voter_that_fetches_after(&world, 2 * SECOND).await;
+        let [first, second, damaged] = &cluster.nodes[..] else { unreachable!() };
+        damaged.machine.exited().await;
+        first.kill().await;
+        second.kill().await;
+
+        let local = format!("{DAMAGED}&consistency=local");
+        has_status(damaged, &local, 200).await;
+        assert_eq!(damaged.get(&local).await.ok()["value"], "wrong");
+
+        first.start().await;
+        second.start().await;
+        sleep(300 * SECOND).await;
+        has_status(damaged, DAMAGED, 200).await;
+        assert_eq!(damaged.get(DAMAGED).await.ok()["value"], "right");
     });
 }

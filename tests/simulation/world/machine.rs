@@ -65,7 +65,7 @@ struct Shared {
     network: SimNetwork,
     config: RefCell<Map<String, Value>>,
     feature_level: Cell<u64>,
-    tunables: Tunables,
+    tunables: Cell<Tunables>,
     timer_slack: Duration,
     is_audited: bool,
     clock_offset_ms: Arc<AtomicI64>,
@@ -104,7 +104,7 @@ impl Machine {
             disk: Disk::new(hardware.clone(), settings.sync_latency.clone()),
             network,
             config: RefCell::new(config),
-            tunables,
+            tunables: Cell::new(tunables),
             timer_slack: settings.timer_slack,
             is_audited: settings.is_audited,
             hardware,
@@ -273,6 +273,12 @@ impl Machine {
         self.0.excuses.borrow_mut().push(excuse);
     }
 
+    /// From its next start, the node fetches the state after `wait` in quarantine. It restarts for that.
+    pub fn fetch_after(&self, wait: Duration) {
+        self.0.tunables.set(Tunables { quarantine_wait: wait, ..self.0.tunables.get() });
+        self.restart_after_failure("the next start fetches the state");
+    }
+
     /// Marks the machine as outside the cluster: faults, clients and checks skip it.
     pub fn retire(&self) {
         self.0.is_retired.set(true);
@@ -374,7 +380,7 @@ impl Machine {
             disk: mount.disk,
             host: mount.host,
             feature_level: self.feature_level(),
-            tunables: shared.tunables,
+            tunables: shared.tunables.get(),
         };
 
         let (shutdown, signal) = oneshot::channel();

@@ -44,6 +44,7 @@ pub fn draw_tunables(rng: &Rng, settings: &Settings) -> Tunables {
         snapshot_chunk_bytes: *rng.pick(&[Some(8 * KIB), None]),
         index_step_documents: *rng.pick(&[Some(2), None]),
         transaction_idle: settings.transaction_idle,
+        quarantine_wait: real.quarantine_wait,
     }
 }
 

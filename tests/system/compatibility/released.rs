@@ -13,11 +13,6 @@ pub struct Release {
     server: OnceLock<PathBuf>,
 }
 
-pub static V0_1: Release = Release { commit: "a7c10c3", level: 7, server: OnceLock::new() };
-pub static V0_2: Release = Release { commit: "d274d63", level: 8, server: OnceLock::new() };
-pub static V0_3: Release = Release { commit: "2094c82a", level: 9, server: OnceLock::new() };
-pub static V0_4: Release = Release { commit: "ae1c8a1e", level: 10, server: OnceLock::new() };
-pub static V0_5: Release = Release { commit: "b257d43f", level: 11, server: OnceLock::new() };
 pub static V0_6: Release = Release { commit: "c5d2bbce", level: 12, server: OnceLock::new() };
 pub static V0_7: Release = Release { commit: "8e58ecf0", level: 13, server: OnceLock::new() };
 

@@ -1,6 +1,6 @@
 //! Backups, copies and the offline tools, with a member whose data differs from the majority's.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
@@ -19,7 +19,7 @@ pub fn document(collection: &str) -> String {
 }
 
 /// Makes a stopped node apply `wrong` where the others applied `right`.
-fn alter_log(node: &Node, right: &str, wrong: &str) {
+pub fn alter_log(node: &Node, right: &str, wrong: &str) {
     let data = node.dir().join("data");
     for entry in std::fs::read_dir(data.join("log")).unwrap() {
         let path = entry.unwrap().path();
@@ -32,8 +32,14 @@ fn alter_log(node: &Node, right: &str, wrong: &str) {
     std::fs::remove_dir_all(data.join("state")).unwrap();
 }
 
-/// Writes a document to `collection`, which `node` gets wrong, and waits for the quarantine.
+/// A directory at this path keeps a node from recording that it must fetch the state.
+fn request_to_fetch(node: &Node) -> PathBuf {
+    node.dir().join("data/refetch.json")
+}
+
+/// Writes a document to `collection`, which `node` gets wrong, and waits for a quarantine that the node cannot end.
 pub async fn quarantine(node: &mut Node, collection: &str) {
+    std::fs::create_dir(request_to_fetch(node)).unwrap();
     let path = document(collection);
     let body = |value: &str| json!({ "collection": collection, "value": value }).to_string();
     eventually(LIMIT, "the document is written", async || node.try_put(&path, body(RIGHT)).await?.success()).await;
@@ -150,7 +156,7 @@ async fn scheduled_backups_and_the_archive_wait_for_a_sound_member() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_statement_copies_a_quarantined_collection_even_with_local_reads() {
+async fn no_statement_copies_a_quarantined_collection_and_its_member_repairs_itself() {
     let mut cluster = Cluster::start(3).await;
     quarantine(&mut cluster.nodes[2], "prices").await;
     let [sound, _, damaged] = &cluster.nodes[..] else { unreachable!() };
@@ -168,4 +174,9 @@ async fn no_statement_copies_a_quarantined_collection_even_with_local_reads() {
         sound.post(path, json!({ "command": command })).await.ok();
         assert_eq!(sound.get(&document(target)).await.ok()["value"], RIGHT, "{command}");
     }
+
+    std::fs::remove_dir(request_to_fetch(damaged)).unwrap();
+    let repaired = async || damaged.try_get(&document("prices")).await?.success();
+    assert_eq!(eventually(LIMIT, "the member has fetched the state", repaired).await["value"], RIGHT);
+    cluster.digests_agree().await;
 }

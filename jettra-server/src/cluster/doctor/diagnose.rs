@@ -33,6 +33,7 @@ const FINDINGS: &[Finding] = &[
     machines::fsyncs,
     machines::clocks,
     machines::versions,
+    machines::held_level,
     machines::certificates,
     machines::backups,
     data::missing_backups,
@@ -56,6 +57,8 @@ pub fn diagnose(input: &HealthInput) -> Vec<Found> {
         NodePhase::Fenced { reason } => return vec![copies::fenced(input, reason)],
         NodePhase::Repairs => return vec![non_member::repairs(input)],
         NodePhase::SkipsEntry => return vec![non_member::skips_entry(input)],
+        NodePhase::Refetches => return vec![non_member::refetches(input)],
+        NodePhase::Upgrades { status } => return vec![non_member::upgrades(input, status)],
         NodePhase::Starts => return vec![non_member::starts(input)],
         NodePhase::Member | NodePhase::Alone => {}
     }

@@ -52,6 +52,10 @@ pub enum NodePhase {
     Repairs,
     /// It fetches a state that includes an entry for which it lacks the memory.
     SkipsEntry,
+    /// It fetches a state, because its own differs.
+    Refetches,
+    /// It upgrades the data directory of an earlier release. `status` includes the next step.
+    Upgrades { status: String },
     /// The node is waiting to be registered.
     Waits { url: String },
     /// It waits for its peers before it founds a cluster.

@@ -8,7 +8,7 @@ use super::text::{gib, said, shell};
 use crate::cluster::local::clock::MAX_SKEW_MS;
 use crate::cluster::local::disk_guard::is_almost_full;
 use crate::cluster::status::alarms::{BACKUP_FAILED, BACKUP_NOT_COPIED};
-use crate::cluster::status::report::Report;
+use crate::cluster::status::report::{LevelRaise, Report};
 
 /// The tolerated difference between two members' clocks, in milliseconds.
 const MAX_CLOCK_DIFFERENCE_MS: i64 = 500;
@@ -192,7 +192,30 @@ pub(super) fn versions(input: &HealthInput, found: &mut Vec<Found>) {
         what: format!("versions differ: {}", said(&who)),
         works: "everything that the oldest version supports".to_owned(),
         at_risk: "new features are unavailable until the rolling upgrade is complete".to_owned(),
-        next: format!("upgrade the remaining nodes one at a time, then run: {}", shell(input, "cluster upgrade")),
+        next: format!(
+            "upgrade the remaining nodes one at a time; the feature level rises a day later, or when you run: {}",
+            shell(input, "cluster upgrade")
+        ),
+    });
+}
+
+pub(super) fn held_level(input: &HealthInput, found: &mut Vec<Found>) {
+    let holds = |report: &Report| report.level_raise == Some(LevelRaise::Held);
+    let holders = input.members.iter().filter(|member| member.report.as_ref().is_some_and(holds));
+    let names: Vec<String> = holders.map(|member| member.id.clone()).collect();
+    if names.is_empty() {
+        return;
+    }
+    found.push(Found {
+        key: "held level".to_owned(),
+        since: None,
+        what: format!("HoldFeatureLevel on {} keeps the feature level from rising", said(&names)),
+        works: "everything of the last release, to which you can still go back".to_owned(),
+        at_risk: "the corrections and features that need the new level are unavailable".to_owned(),
+        next: format!(
+            "once you no longer need to go back, remove that key, or run: {}",
+            shell(input, "cluster upgrade")
+        ),
     });
 }
 

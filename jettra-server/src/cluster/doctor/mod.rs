@@ -117,6 +117,8 @@ impl Doctor {
             let raft_status = consensus.raft_status();
             let leader = raft_status.live_leader.filter(|id| *id != consensus.id() && self.local.consensus().is_ok());
 
+            let leader = leader.filter(|_| !self.local.upgrade.is_pending());
+
             // The leader may be unreachable, or run a version that ignores this node's fault.
             let leader = leader.filter(|_| !self.local.health.verdicts().is_impaired(consensus.id()));
             if let Some((id, member)) = leader.and_then(|id| Some((id, raft_status.member(id)?))) {
@@ -190,6 +192,9 @@ impl Doctor {
         if let Some(reason) = local.split_brain.copy_fence() {
             return NodePhase::Fenced { reason: reason.to_owned() };
         }
+        if let Err(error) = local.upgrade.check_complete() {
+            return NodePhase::Upgrades { status: error.message().to_owned() };
+        }
         if is_raft_running {
             return match local.peers.removed_at() {
                 Some(index) => NodePhase::Removed { index, data_dir: local.full_data_dir() },
@@ -202,6 +207,7 @@ impl Doctor {
                 Some(Repair::Corruption) => NodePhase::Repairs,
                 Some(Repair::OversizedEntry) => NodePhase::SkipsEntry,
                 Some(Repair::FatalEntry { .. } | Repair::LibraryChange) | None => NodePhase::Starts,
+                Some(Repair::Difference) => NodePhase::Refetches,
             };
         }
 

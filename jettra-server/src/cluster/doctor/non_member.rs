@@ -80,3 +80,28 @@ pub(super) fn skips_entry(input: &HealthInput) -> Found {
         next: "wait; to avoid this, do not lower MemoryBytes while a member is down".to_owned(),
     }
 }
+
+pub(super) fn refetches(input: &HealthInput) -> Found {
+    Found {
+        key: "refetches".to_owned(),
+        since: None,
+        what: format!(
+            "the data of {} differs from that of the other members, and it is fetching their state",
+            input.asked
+        ),
+        works: "probes".to_owned(),
+        at_risk: "the cluster has one member fewer until this node has that state".to_owned(),
+        next: "wait; then check this node's disk and memory".to_owned(),
+    }
+}
+
+pub(super) fn upgrades(input: &HealthInput, status: &str) -> Found {
+    Found {
+        key: "upgrades".to_owned(),
+        since: None,
+        what: format!("{} has the data directory of an earlier release", input.asked),
+        works: "probes".to_owned(),
+        at_risk: "no data; this node serves no client until its upgrade is complete".to_owned(),
+        next: status.to_owned(),
+    }
+}

@@ -50,7 +50,9 @@ pub(super) fn digest_alarms(input: &HealthInput, found: &mut Vec<Found>) {
                  collection, and gives up leadership"
             ),
             next: format!(
-                "prevent it from becoming the leader: {}; then stop it, run {repair} --refetch, and start it",
+                "start any stopped members: a member in quarantine fetches the state by itself once the others are a \
+                 majority. If the difference remains, prevent it from becoming the leader: {}; then stop it, run \
+                 {repair} --refetch, and start it",
                 shell(input, &format!("cluster pause {node}"))
             ),
         });

@@ -26,6 +26,7 @@ fn member(n: u64) -> MemberHealth {
         }),
         version: "1.0.0".to_owned(),
         feature_level: 1,
+        level_raise: None,
         driver_port: None,
         driver_address: None,
         clock_ms: NOW,

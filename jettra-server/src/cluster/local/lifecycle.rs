@@ -33,6 +33,8 @@ pub enum Repair {
     OversizedEntry,
     /// The state is intact, but older members can have another result for the next entry.
     LibraryChange,
+    /// The state is intact, but differs from that of a sound member.
+    Difference,
     /// The state is intact, but the process keeps dying on the entry at `index`.
     FatalEntry { index: u64 },
 }
@@ -115,6 +117,13 @@ impl Lifecycle {
     /// Notes that the next start will repair the corruption that is stopping this node.
     pub fn request_restart(&self) {
         self.needs_restart.store(true, Ordering::Release);
+    }
+
+    /// Stops a healthy node, so that its next start can do what `why` says.
+    pub fn restart(&self, why: String) {
+        tracing::warn!(why, "restarting");
+        self.request_restart();
+        self.stop_with(why);
     }
 
     /// Whether a [restart was requested](Self::request_restart).
@@ -215,6 +224,10 @@ impl Lifecycle {
     /// Stops the process after a fatal error. `why` is the message for the operator.
     pub fn fail(&self, why: String) {
         tracing::error!(why, "fatal error; this node is stopping");
+        self.stop_with(why);
+    }
+
+    fn stop_with(&self, why: String) {
         self.stop.send_if_modified(|stop| {
             let running = *stop == Stop::Running;
             if running {

@@ -4,6 +4,8 @@
 //! - `identity`, `addresses`: the files `node.json` and `members.json`; `identity_store`: identity and secrets at run time
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
+//! - `refetch`: replaces a state that differs from the others'
+//! - `upgrade`: the stage of an old directory's upgrade; `release_age`: how long the members have run this release
 //! - `leftovers`: the copies of data that repairs and recoveries leave behind
 //! - `oversized`: gets past an entry for which this node lacks the memory; `fatal_entry`: past one that kills it
 //! - `library_changes`: stays equal to members whose libraries are older
@@ -44,6 +46,8 @@ pub mod node;
 pub mod node_url;
 pub mod options;
 pub mod oversized;
+pub mod refetch;
+pub mod release_age;
 pub mod repair;
 pub mod retired;
 pub mod shutdown;
@@ -52,4 +56,5 @@ pub mod startup;
 pub mod task_failures;
 pub mod task_table;
 pub mod timeouts;
+pub mod upgrade;
 pub mod write_throttle;

@@ -15,6 +15,7 @@ use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
 use super::task_failures::TaskFailures;
+use super::upgrade::Upgrade;
 use crate::cluster::health::Health;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
@@ -42,6 +43,7 @@ pub struct LocalNode {
     pub split_brain: SplitBrainGuard,
     pub copies: Sightings,
     pub moves: Moves,
+    pub upgrade: Upgrade,
     pub lifecycle: Opaque<Lifecycle>,
     pub health: Health,
     pub failures: TaskFailures,
@@ -67,6 +69,7 @@ impl LocalNode {
             split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
             copies: Sightings::default(),
             moves: Moves::default(),
+            upgrade: Upgrade::default(),
             lifecycle: Opaque::new(Lifecycle::new(data_dir.path.clone())),
             health: Health::default(),
             failures: TaskFailures::default(),
@@ -122,6 +125,7 @@ impl LocalNode {
             raft_id: identity.membership.as_ref().map(|m| m.raft_id),
             distributed: self.options.distributed,
             feature_level: self.environment.feature_level,
+            has_old_state: self.upgrade.is_old(),
             clock_ms: self.environment.clock.now_ms(),
         }
     }
@@ -173,6 +177,9 @@ impl LocalNode {
                     }
                     Some(Repair::LibraryChange) => {
                         "this node is fetching the result of a log entry from a member of the previous release: use another node"
+                    }
+                    Some(Repair::Difference) => {
+                        "this node's data differs from that of the other members, and it is fetching their state: use another node"
                     }
                     Some(Repair::FatalEntry { index }) => return dies_on(index),
                     None => "this node is starting: try again in a moment",

@@ -44,6 +44,8 @@ pub struct Options {
     pub inactive_after: Duration,
     /// How long the node keeps serving after it was asked to stop.
     pub drain: Duration,
+    /// `HoldFeatureLevel`.
+    pub holds_feature_level: bool,
     /// Raft's timings and bounds.
     pub raft: Settings,
     /// The options of the storage engine.

@@ -10,7 +10,7 @@ use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::node::LocalNode;
 use super::repair::{blocking, fetch_state, replace_state};
-use super::{fatal_entry, library_changes, oversized};
+use super::{fatal_entry, library_changes, oversized, refetch, upgrade};
 use crate::raft::{LogStore, StateStore, fetch, mark_path};
 use crate::state::Halt;
 use crate::sys::environment::Disk;
@@ -99,6 +99,7 @@ pub async fn open_state(
         fetch_state(local, membership, &store, &others, first - 1).await?;
     }
 
+    refetch::fetch_if_requested(local, membership, &store).await?;
     oversized::skip(local, membership, &store, &others).await?;
     fatal_entry::avoid(local, membership, log, &store, &others).await?;
 
@@ -109,6 +110,7 @@ pub async fn open_state(
     }
     fetch::reconcile(log, &store).await?;
     library_changes::check(local, membership, log, &store, &others).await?;
+    upgrade::begin(local, &store.state()).await?;
     Ok(store)
 }
 

@@ -113,6 +113,18 @@ impl Task {
         CHECK_LEADER,
     )
     .lapsing(Some(Duration::from_secs(15 * 60)));
+    pub const REFETCH: Task = Task::new(
+        "refetch",
+        "replace its data, which differs from that of the other members",
+        "the member stays in quarantine",
+        "check the permissions of the data directory, and its free space",
+    );
+    pub const FEATURE_LEVEL: Task = Task::new(
+        "feature_level",
+        "raise the feature level",
+        "the corrections and features of this release that need its level are unavailable",
+        "cluster upgrade raises it, or names the obstacle",
+    );
     pub const AUTOPILOT: Task = Task::new(
         "autopilot",
         "complete a step of the autopilot",
@@ -183,6 +195,8 @@ impl Task {
         Task::RECOVERY_WINDOW,
         Task::DIGEST_CHECK,
         Task::QUARANTINE,
+        Task::REFETCH,
+        Task::FEATURE_LEVEL,
         Task::AUTOPILOT,
         Task::MEMBERSHIP,
         Task::MEMBER_ROLES,

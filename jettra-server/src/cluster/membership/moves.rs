@@ -286,6 +286,7 @@ mod tests {
             incarnation: "i".into(),
             placement: crate::state::Placement::default(),
             quarantine: std::collections::BTreeSet::new(),
+            upgrading: false,
             entry_capacity: None,
             alias: None,
         }

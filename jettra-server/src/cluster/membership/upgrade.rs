@@ -15,8 +15,7 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The remedy for members that cannot communicate because their RPC versions differ.
 pub const FULL_STOP: &str = "a rolling upgrade between these versions is not possible, and no data is lost: \
-    stop all nodes, install the same version on each, start them all, then run \
-    jettra-shell -c \"cluster upgrade\"";
+    stop all nodes, install the same version on each, and start them all";
 
 /// The version and feature level that one member supports.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use super::admission::{Admission, Demand, Ticket};
+use super::call::NODE_PRINCIPAL;
 use super::forward::{Attempt, Transport};
 use super::leases::{Gate, LeaseId};
 use super::messages::Forwarded;
@@ -53,6 +54,8 @@ pub struct Proposer {
 impl Proposer {
     /// Proposes a command of `user` if this node leads. The result is `Committed`, or `Deferred` for a command of a batch.
     pub async fn propose(&self, consensus: &Arc<Consensus>, user: &str, proposal: &Proposal<'_>) -> Attempt<Forwarded> {
+        check_upgraded(consensus, user, proposal.op)?;
+
         // Admission comes first, so that no lease has to wait for the commands in its queue.
         let mut ticket = self.request_admission(consensus, user, proposal)?;
 
@@ -139,6 +142,16 @@ impl Proposer {
         };
         self.propose_admitted(consensus, &proposal, Some(ticket)).await
     }
+}
+
+/// Keeps every command but the raise out of an old log, and those of clients from a leader whose data may differ.
+fn check_upgraded(consensus: &Consensus, user: &str, op: &Op) -> Result<()> {
+    let state = consensus.state();
+    let is_allowed = match state.feature_level() < crate::feature::OLDEST_SERVED {
+        true => state.cluster_id().is_none() || matches!(op, Op::RaiseFeatureLevel { .. }),
+        false => user == NODE_PRINCIPAL || !state.is_upgrading(consensus.id()),
+    };
+    if is_allowed { Ok(()) } else { Err(Error::unavailable("the leader is upgrading its data directory: try again")) }
 }
 
 /// A write that waits for admission. A client need not wait for its response, so a task takes over if this is dropped.

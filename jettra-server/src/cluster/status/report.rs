@@ -31,6 +31,16 @@ const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
 /// The time limit for fetching another member's report.
 const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// A member's verdict on the automatic raise of the feature level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum LevelRaise {
+    /// No member has run an earlier release for a day.
+    Due,
+    /// The node has `HoldFeatureLevel`.
+    Held,
+}
+
 /// The response to `report`: a node's version and health.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -39,6 +49,9 @@ pub struct Report {
     pub version: String,
     /// The highest feature level that the node supports.
     pub feature_level: u64,
+    /// Whether it agrees to an automatic raise to that level. Absent at that level, and during the first day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub level_raise: Option<LevelRaise>,
     /// Its `MongoPort`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub driver_port: Option<u16>,
@@ -174,6 +187,7 @@ pub struct Reports {
     backups: Arc<BackupDirectory>,
     started: Instant,
     foreign_peers: Mutex<Vec<String>>,
+    is_level_due: Mutex<bool>,
     admin_password_differs_since: Mutex<Option<u64>>,
     /// The latest reports by Raft id.
     cache: Mutex<BTreeMap<u64, PeerReport>>,
@@ -195,6 +209,7 @@ impl Reports {
             backups: backups.clone(),
             started: Instant::now(),
             foreign_peers: Mutex::default(),
+            is_level_due: Mutex::default(),
             admin_password_differs_since: Mutex::default(),
             cache: Mutex::default(),
         })
@@ -209,6 +224,7 @@ impl Reports {
         Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: self.local.environment.feature_level,
+            level_raise: consensus.as_ref().and_then(|consensus| self.level_raise(consensus)),
             driver_port: self.local.options().driver_port,
             driver_address: self.local.options().driver_address.clone(),
             clock_ms: self.local.environment.clock.now_ms(),
@@ -246,6 +262,21 @@ impl Reports {
         }
         copies.sort();
         copies
+    }
+
+    /// Notes whether this node has seen no earlier release for a day.
+    pub fn set_level_due(&self, is_due: bool) {
+        *self.is_level_due.lock() = is_due;
+    }
+
+    fn level_raise(&self, consensus: &Consensus) -> Option<LevelRaise> {
+        if consensus.state().feature_level() >= self.local.environment.feature_level {
+            return None;
+        }
+        if self.local.options().holds_feature_level {
+            return Some(LevelRaise::Held);
+        }
+        self.is_level_due.lock().then_some(LevelRaise::Due)
     }
 
     /// Sets [`Report::foreign_peers`].

@@ -18,6 +18,7 @@ pub(super) struct AddressRecorder(Option<Addresses>);
 
 impl PeriodicTask for AddressRecorder {
     const NAME: &'static str = "the task that stores the members' addresses";
+    const RUNS_DURING_UPGRADE: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(INTERVAL)

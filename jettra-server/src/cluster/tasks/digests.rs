@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use jettra_client::wire::{ClusterEvent, EventKind, Status};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::context::TaskContext;
-use super::quarantine::{Suspects, yield_leadership};
+use super::quarantine::{Replica, Suspects, yield_leadership};
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::task_table::Task;
@@ -32,6 +33,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a check waits for members that have not applied its entry.
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the first check after an upgrade also waits for the members that seem to be down. One may be the reference.
+const UPGRADE_WAIT: Duration = Duration::from_secs(3);
 /// The pause before the check that confirms a difference.
 const CONFIRMATION: Duration = Duration::from_secs(2);
 /// The time limit for proposing a check.
@@ -59,6 +62,9 @@ pub struct DigestAnswer {
     /// The digest of each collection, if requested.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub collections: Vec<CheckedCollection>,
+    /// During the upgrade of an old data directory, the last entry that an earlier release has applied on the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<u64>,
 }
 
 /// How a member's digests compare with the leader's.
@@ -76,6 +82,8 @@ struct Round {
     check: DigestCheck,
     began: Instant,
     held: BTreeMap<String, MemberDigest>,
+    /// See [`DigestAnswer::started_at`].
+    started_at: BTreeMap<String, u64>,
 }
 
 /// Compares the members' digests while this node is the leader.
@@ -110,12 +118,16 @@ impl Default for Comparison {
 
 impl PeriodicTask for Comparison {
     const NAME: &'static str = "the digest comparison";
+    const RUNS_DURING_UPGRADE: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(INTERVAL)
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        if cx.local.upgrade.is_old() {
+            return;
+        }
         let state = consensus.state();
         let members: Vec<MemberDoc> = state.members().into_iter().filter(|doc| doc.voter.is_some()).collect();
         if consensus.standing().0 != ServerState::Leader {
@@ -130,11 +142,15 @@ impl PeriodicTask for Comparison {
         if members.len() < 2 {
             // A single member has no replica to compare with.
             show(&mut self.shown, BTreeSet::new());
-            let own: Vec<_> = members.iter().map(|doc| (doc.id.clone(), Vec::new())).collect();
+            let own: Vec<_> = members
+                .iter()
+                .map(|doc| Replica { name: doc.id.clone(), digests: Vec::new(), started_at: 0 })
+                .collect();
             return update_quarantine(cx, consensus, &mut self.suspects, &own).await;
         }
         if !self.has_started {
-            self.has_started = cx.reads.catch_up_once(PROPOSE_TIMEOUT).await.is_ok() && propose(cx, true).await;
+            self.has_started =
+                cx.reads.catch_up_once(PROPOSE_TIMEOUT).await.is_ok() && propose(cx, true).await.is_some();
         }
         if consensus.standing().0 != ServerState::Leader {
             // Only the leader reports mismatches, so discard the results of any earlier leadership.
@@ -152,11 +168,13 @@ impl PeriodicTask for Comparison {
         }
         let newest = state.digest_checks().pop();
         if let Some(check) = newest.filter(|check| check.index > self.compared) {
-            if let Some(before) = self.round.take() {
+            // The reference of an upgrade must not be chosen from some of the responses.
+            if let Some(before) = self.round.take().filter(|_| !is_first_after_upgrade(&members)) {
                 judge(cx, consensus, before, &mut self.shown, &mut self.suspects).await;
             }
             (self.compared, self.last_check) = (check.index, Instant::now());
-            self.round = Some(Round { check, began: Instant::now(), held: BTreeMap::new() });
+            self.round =
+                Some(Round { check, began: Instant::now(), held: BTreeMap::new(), started_at: BTreeMap::new() });
         } else if self.last_check.elapsed() >= interval && self.round.is_none() {
             propose(cx, false).await;
         }
@@ -175,55 +193,71 @@ fn names(members: &[MemberDoc]) -> BTreeSet<String> {
     members.iter().map(|doc| doc.id.clone()).collect()
 }
 
-async fn propose(cx: &TaskContext, forward: bool) -> bool {
+fn is_first_after_upgrade(members: &[MemberDoc]) -> bool {
+    members.iter().all(|doc| doc.upgrading)
+}
+
+/// Proposes a check, and returns its index.
+pub(super) async fn propose(cx: &TaskContext, forward: bool) -> Option<u64> {
     let call = Call { forward, ..Call::internal(PROPOSE_TIMEOUT) };
     let submitted = cx.writer.submit(&call, &Command::new(Op::DigestCheck)).await;
     match cx.local.failures.track(&Task::DIGEST_CHECK, submitted) {
-        Ok(_) => true,
+        Ok(committed) => Some(committed.index),
         Err(e) => {
             tracing::debug!(error = %e, "failed to propose a digest check; retrying");
-            false
+            None
         }
     }
 }
 
 /// Requests the digests of the members that have not responded yet. Returns whether all have responded, except those that
 /// are known to be down: a verdict on the others must not wait for them.
-async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc], round: &mut Round) -> bool {
-    let (index, total) = (round.check.index, round.check.total());
-    let mut asked = tokio::task::JoinSet::new();
-    for doc in members.iter().filter(|doc| doc.raft_id != consensus.id() && !round.held.contains_key(&doc.id)) {
-        let peer = cx.local.peers.member(doc.raft_id, &doc.url);
-        let call = move |full| DigestRequest { index, full };
-        let envelope = Envelope {
-            cluster: consensus.cluster().to_owned(),
-            from: consensus.id(),
-            to: doc.raft_id,
-            body: call(false),
-        };
-        let (name, total) = (doc.id.clone(), total.clone());
-        asked.spawn(async move {
-            let told: DigestAnswer = peer.call_json("/raft/rpc/digests", &envelope, PEER_TIMEOUT).await.ok()?;
-            let held = match told.total {
-                None if told.applied < index => return None,
-                None => MemberDigest::Unknown,
-                Some(theirs) if theirs == total => MemberDigest::Same,
-                Some(_) => {
-                    let envelope = Envelope { body: call(true), ..envelope };
-                    let told: DigestAnswer = peer.call_json("/raft/rpc/digests", &envelope, PEER_TIMEOUT).await.ok()?;
-                    told.total?;
-                    MemberDigest::Other(told.collections)
-                }
-            };
-            Some((name, held))
-        });
-    }
-    while let Some(answer) = asked.join_next().await {
-        round.held.extend(answer.ok().flatten());
+async fn ask(cx: &TaskContext, consensus: &Consensus, members: &[MemberDoc], round: &mut Round) -> bool {
+    let others = members.iter().filter(|doc| doc.raft_id != consensus.id());
+    let unheard: Vec<&MemberDoc> = others.clone().filter(|doc| !round.held.contains_key(&doc.id)).collect();
+    let asked: Vec<_> = unheard.iter().map(|doc| compare_with(&cx.local, consensus, doc, &round.check)).collect();
+    for (doc, response) in unheard.iter().zip(join_all(asked).await) {
+        if let Some((digest, started_at)) = response {
+            round.held.insert(doc.id.clone(), digest);
+            round.started_at.insert(doc.id.clone(), started_at);
+        }
     }
 
-    let mut awaited = members.iter().filter(|doc| doc.raft_id != consensus.id() && doc.status != Status::Inactive);
-    awaited.all(|doc| round.held.contains_key(&doc.id))
+    let awaits_all = is_first_after_upgrade(members) && round.began.elapsed() < UPGRADE_WAIT;
+    others.filter(|doc| awaits_all || doc.status != Status::Inactive).all(|doc| round.held.contains_key(&doc.id))
+}
+
+/// Compares a member's digests with this node's `check`. Also returns its [`DigestAnswer::started_at`], or else 0.
+async fn compare_with(
+    local: &LocalNode,
+    consensus: &Consensus,
+    member: &MemberDoc,
+    check: &DigestCheck,
+) -> Option<(MemberDigest, u64)> {
+    let index = check.index;
+    let response = request(local, consensus, member, DigestRequest { index, full: false }).await?;
+    let digest = match response.total {
+        None if response.applied < index => return None,
+        None => MemberDigest::Unknown,
+        Some(theirs) if theirs == check.total() => MemberDigest::Same,
+        Some(_) => {
+            let full = request(local, consensus, member, DigestRequest { index, full: true }).await?;
+            full.total?;
+            MemberDigest::Other(full.collections)
+        }
+    };
+    Some((digest, response.started_at.unwrap_or(0)))
+}
+
+/// The digests of another member; `None` if it does not respond.
+pub(super) async fn request(
+    local: &LocalNode,
+    consensus: &Consensus,
+    member: &MemberDoc,
+    body: DigestRequest,
+) -> Option<DigestAnswer> {
+    let call = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to: member.raft_id, body };
+    local.peers.member(member.raft_id, &member.url).call_json("/raft/rpc/digests", &call, PEER_TIMEOUT).await.ok()
 }
 
 /// Raises alarms for new differences, and clears the alarms of resolved ones.
@@ -235,6 +269,8 @@ async fn judge(
     suspects: &mut Suspects,
 ) {
     let ours = round.check.collections();
+    let mut started_at = round.started_at;
+    started_at.insert(cx.local.name(), cx.local.upgrade.started_at().unwrap_or(0));
     let mut replicas = vec![(cx.local.name(), ours.clone())];
     let mut unknown = 0_usize;
     for (name, held) in round.held {
@@ -247,6 +283,15 @@ async fn judge(
     if replicas.len() < 2 {
         return;
     }
+
+    // An upgrade's reference may be in the minority, so the members that differ from it must first lose their votes.
+    let replica = |(name, digests): &(String, Vec<CheckedCollection>)| Replica {
+        name: name.clone(),
+        digests: digests.clone(),
+        started_at: started_at.get(name).copied().unwrap_or(0),
+    };
+    update_quarantine(cx, consensus, suspects, &replicas.iter().map(replica).collect::<Vec<_>>()).await;
+
     let found = compare(&replicas, &quarantines(consensus));
     let result = if found.is_empty() { "same" } else { "different" };
     metrics::counter!("jettra_digest_checks_total", "result" => result).increment(1);
@@ -263,7 +308,6 @@ async fn judge(
         tracing::error!(node, collection, index = round.check.index, "a member's data differs from that of the others");
     }
     show(shown, differs);
-    update_quarantine(cx, consensus, suspects, &replicas).await;
 
     let compared = verified(replicas.into_iter().map(|(name, _)| name).collect(), &quarantines(consensus));
     let members = state.members().into_iter().filter(|doc| doc.voter.is_some());
@@ -286,12 +330,7 @@ fn verified(compared: BTreeSet<String>, quarantines: &Quarantines) -> BTreeSet<S
     if compared.iter().all(|name| quarantines.contains_key(name)) { BTreeSet::new() } else { compared }
 }
 
-async fn update_quarantine(
-    cx: &TaskContext,
-    consensus: &Consensus,
-    suspects: &mut Suspects,
-    replicas: &[(String, Vec<CheckedCollection>)],
-) {
+async fn update_quarantine(cx: &TaskContext, consensus: &Consensus, suspects: &mut Suspects, replicas: &[Replica]) {
     let state = consensus.state();
     if consensus.check_leading().is_err() {
         return;
@@ -385,6 +424,7 @@ pub fn digests(local: &LocalNode, request: DigestRequest) -> Result<DigestAnswer
         applied,
         total: check.as_ref().map(DigestCheck::total),
         collections: check.filter(|_| request.full).map(|check| check.collections()).unwrap_or_default(),
+        started_at: local.upgrade.started_at(),
     })
 }
 

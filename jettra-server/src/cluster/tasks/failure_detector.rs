@@ -24,6 +24,7 @@ pub(super) struct FailureDetector;
 
 impl PeriodicTask for FailureDetector {
     const NAME: &'static str = "the failure detector";
+    const RUNS_DURING_UPGRADE: bool = true;
     const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {

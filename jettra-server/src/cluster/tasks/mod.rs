@@ -5,7 +5,8 @@
 //! - `autopilot`: takes the autopilot's steps, and records this node's zone
 //! - `elections`: records each election in the event log
 //! - `digests`: compares the members' data; `quarantine`: acts on a difference; `scrub`: verifies the data on this node's disk
-//! - `repairs`: reports repaired corruption in the event log
+//! - `refetch`: repairs a member in quarantine; `repairs`: reports repaired corruption in the event log
+//! - `upgrade`: upgrades an old data directory; `feature_level`: raises the level after a rolling upgrade
 //! - `sampler`: collects throughput, latency and lag
 //! - `indexes`: advances index builds; `expiry`: deletes expired documents; `vectors`: fills the vector cache
 //! - `cleanup`: deletes garbage, expired history and purged data, and frees their space
@@ -41,6 +42,7 @@ mod disk_probe;
 mod elections;
 mod expiry;
 mod failure_detector;
+mod feature_level;
 mod file_cleanup;
 mod health_check;
 mod health_monitor;
@@ -50,6 +52,7 @@ mod other_clusters;
 mod progress;
 mod promotion;
 mod quarantine;
+mod refetch;
 mod repairs;
 mod retained_passwords;
 mod roles;
@@ -59,6 +62,7 @@ mod runner;
 pub mod sampler;
 mod scrub;
 mod store_job;
+mod upgrade;
 mod vectors;
 
 use std::sync::Arc;
@@ -98,6 +102,9 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, backup::BackupHealth::default());
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());
+    runner::spawn(cx, consensus, refetch::Refetch::default());
+    runner::spawn(cx, consensus, upgrade::DirectoryUpgrade::default());
+    runner::spawn(cx, consensus, feature_level::AutomaticRaise);
     runner::spawn(cx, consensus, repairs::RepairReport::default());
     runner::spawn(cx, consensus, file_cleanup::FileCleanup::default());
     store_job::spawn::<scrub::Passes>(cx, consensus);

@@ -34,6 +34,7 @@ pub(super) struct Roles {
 
 impl PeriodicTask for Roles {
     const NAME: &'static str = "the task that updates the members' roles";
+    const RUNS_DURING_UPGRADE: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(INTERVAL)

@@ -17,6 +17,8 @@ pub(super) trait PeriodicTask: Send + 'static {
     const LEADER_ONLY: bool = false;
     /// Whether it continues on a fenced node. Such a task must write nothing: no entry, file or backup.
     const RUNS_WHEN_FENCED: bool = false;
+    /// Whether the upgrade of an old data directory needs it. Other tasks start when that is complete.
+    const RUNS_DURING_UPGRADE: bool = false;
 
     /// When to run next. Called before each run, including the first.
     fn due(&self) -> Due;
@@ -70,6 +72,10 @@ async fn run_to_end<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensu
 
 /// Repeats a task until the node stops.
 async fn repeat<T: PeriodicTask>(task: &mut T, cx: &TaskContext, consensus: &Arc<Consensus>) {
+    if !T::RUNS_DURING_UPGRADE && cx.local.upgrade.is_pending() {
+        let Some(()) = cx.local.lifecycle.unless_stopped(cx.local.upgrade.completed()).await else { return };
+    }
+
     let mut stopped = cx.local.lifecycle.stopped();
     let mut began: Option<Instant> = None;
     loop {

@@ -15,6 +15,7 @@ use crate::service::admin::health;
 use crate::storage::Order;
 
 /// The event log, which a node reads from its own state by default.
+pub const DOCTOR: &str = "/api/cluster/doctor";
 pub const EVENTS: &str = "/api/cluster/events";
 
 pub(super) const ROUTES: &[Route] = &[

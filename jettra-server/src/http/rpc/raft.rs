@@ -29,7 +29,9 @@ macro_rules! raft_calls {
         $($(#[$doc])* pub(super) async fn $name(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
             // Serve these calls even during shutdown, so that leadership can be transferred.
             let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
-            incoming::call(&consensus, $call, &body, caller.member()?).await
+            let from = caller.member()?;
+            app.service.cluster.local.upgrade.check_caller(from)?;
+            incoming::call(&consensus, $call, &body, from).await
         })*
     };
 }
@@ -50,8 +52,11 @@ pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: O
     let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
     let incumbents = app.service.cluster.incumbents.clone();
     let from = by.from;
+    let local = app.service.cluster.local.clone();
+    local.upgrade.check_caller(from)?;
     let tenure = incumbents.note_call(from);
-    let admits = move || tenure.is_some() && incumbents.note_call(from) == tenure;
+    let admits =
+        move || tenure.is_some() && incumbents.note_call(from) == tenure && local.upgrade.check_caller(from).is_ok();
     incoming::append(&consensus, &body, from, admits, line(upgrade, by))
 }
 
@@ -86,6 +91,7 @@ pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> 
     let mut was_let_in = false;
     let admit = |sealed: Bytes| {
         let opened = head.admit(app, sealed)?;
+        app.service.cluster.local.upgrade.check_caller(opened.0.from)?;
         was_let_in = true;
         Ok(opened)
     };

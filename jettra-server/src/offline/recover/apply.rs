@@ -240,6 +240,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|e| format!("cannot start threads: {e}: raise the process limit (ulimit -u)"))?;
     runtime.block_on(offline::bootstrap_recovered(&state, &dir.join("log"), &beginning))?;
+    let feature_level = state.feature_level();
     drop(state);
     point_state_to(&dir.join("state"), 1, &SystemDisk).map_err(|e| e.to_string())?;
 
@@ -249,7 +250,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     let only = Address { raft_id: membership.raft_id, name: identity.name.clone(), url };
     let known = checksummed::json(&Addresses { members: vec![only] }).map_err(failed)?;
     crate::sys::files::write(&addresses::path(dir), &known).map_err(failed)?;
-    let identity = Identity { membership: Some(membership), ..identity };
+    let identity = Identity { membership: Some(membership), feature_level, ..identity };
     identity.store(dir, &SystemDisk).map_err(failed)
 }
 

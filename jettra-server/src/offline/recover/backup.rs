@@ -316,9 +316,8 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     }
     protection::report(&state.settings());
 
-    let mut identity =
+    let identity =
         Identity::load_or_create(&workshop, args.node_id.as_deref(), &Environment::system()).map_err(failed)?;
-    identity.feature_level = state.feature_level();
     let last = state.applied().index.unwrap_or(0);
     let at = Position { term: 1, index: crate::offline::recover::behind(last)? };
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;

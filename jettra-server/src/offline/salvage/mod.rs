@@ -112,9 +112,8 @@ fn create(args: &SalvageArgs) -> Result<Report, String> {
     state.finish_salvage().map_err(|e| e.to_string())?;
     report.finish(&state).map_err(failed)?;
 
-    let mut identity =
+    let identity =
         Identity::load_or_create(&workshop, Some(&first.identity.name), &Environment::system()).map_err(failed)?;
-    identity.feature_level = state.feature_level();
     let ends = replicas.iter().filter_map(|replica| replica.log.last_position()).map(|end| end.index);
     let at = Position { term: 1, index: behind(ends.chain(state.applied().index).max().unwrap_or(0))? };
     begin_in(&workshop, state, NewCluster { identity, raft_id: 1, url: String::new(), at, has_secret: true })?;

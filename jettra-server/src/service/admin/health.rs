@@ -41,6 +41,10 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
             return checks;
         }
     };
+    if let Err(error) = cluster.local.upgrade.check_complete() {
+        add("upgrade", true, Err(error.message().to_owned()));
+        return checks;
+    }
     let is_current = cluster.routing.reads.confirm_current(&consensus, CATCH_UP_WAIT).await;
     let status = consensus.raft_status();
     let member = if status.member(consensus.id()).is_none() && !status.voters().is_empty() {

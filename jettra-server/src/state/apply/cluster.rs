@@ -77,8 +77,12 @@ pub(in crate::state) fn clear_backup_schedule(stage: &mut Stage<'_>) -> Result<(
     write_settings(stage, &settings)
 }
 
-pub(super) fn raise_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<CommandResult, ApplyError> {
+pub(in crate::state) fn raise_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<CommandResult, ApplyError> {
+    let is_old_directory = stage.core.feature_level < feature::OLDEST_SERVED && level > feature::OLDEST_SERVED;
     let changed = set_feature_level(stage, level)?;
+    if is_old_directory {
+        super::membership::begin_upgrade(stage)?;
+    }
     if changed {
         journal::upgraded(stage, level)?;
     }

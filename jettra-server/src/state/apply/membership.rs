@@ -41,7 +41,8 @@ pub(in crate::state) fn only_members(stage: &mut Stage<'_>, members: &[MemberInf
     let voters: Vec<MemberDoc> = stage.core.members.values().filter(|doc| doc.voter == Some(true)).cloned().collect();
     for doc in voters {
         let status = if doc.status == Status::Paused { Status::Active } else { doc.status };
-        let doc = MemberDoc { replica: false, paused: false, status, quarantine: BTreeSet::new(), ..doc };
+        let doc =
+            MemberDoc { replica: false, paused: false, status, quarantine: BTreeSet::new(), upgrading: false, ..doc };
         put(stage, doc).map_err(halted)?;
     }
     Ok(())
@@ -70,6 +71,7 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
                 quarantine: BTreeSet::new(),
                 entry_capacity: None,
                 alias: None,
+                upgrading: false,
             },
         };
         put(stage, doc)?;
@@ -81,6 +83,15 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
         remove(stage, &id)?;
     }
     Ok(())
+}
+
+/// Marks the members as upgrading, if there are several: each may have replayed other entries of an older release.
+pub(super) fn begin_upgrade(stage: &mut Stage<'_>) -> Result<(), ApplyError> {
+    let members: Vec<MemberDoc> = stage.core.members.values().filter(|doc| doc.voter.is_some()).cloned().collect();
+    if members.len() < 2 {
+        return Ok(());
+    }
+    members.into_iter().try_for_each(|doc| write(stage, MemberDoc { upgrading: true, ..doc }))
 }
 
 pub(super) fn register(
@@ -127,6 +138,7 @@ pub(super) fn register(
             quarantine: BTreeSet::new(),
             entry_capacity: None,
             alias: None,
+            upgrading: false,
         },
     };
     let raft_id = doc.raft_id;
@@ -177,6 +189,7 @@ pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Comm
         if let Some(quarantine) = &change.quarantine {
             doc.quarantine.clone_from(quarantine);
         }
+        doc.upgrading &= !change.ends_upgrade;
         if let Some(update) = &change.placement {
             placement::update(stage, &mut doc, update)?;
         }

@@ -51,6 +51,7 @@ use super::model::{ApplyError, CommandResult, Envelope, Halt, Issued, Outcome, P
 use super::stage::Stage;
 use crate::error::{Cause, Error};
 
+pub(super) use cluster::raise_feature_level;
 pub(super) use cluster::{change_settings, clear_backup_schedule};
 pub use documents::MAX_TOUCHED_BYTES;
 pub(super) use membership::only_members;

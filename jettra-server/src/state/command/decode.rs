@@ -375,6 +375,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
         placement: record.find("placement").map(|_| record.value("placement")).transpose()?,
         quarantine: record.find("quarantine").map(|_| record.value("quarantine")).transpose()?,
         entry_capacity: record.find("entry_capacity").map(|_| record.value("entry_capacity")).transpose()?,
+        ends_upgrade: record.find("ends_upgrade") == Some(b"true"),
     })
 }
 

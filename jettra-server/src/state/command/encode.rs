@@ -452,6 +452,9 @@ fn node_change(change: &NodeChange, object: &mut Object<'_>) {
     if change.keeps_alias {
         object.raw("keeps_alias", b"true");
     }
+    if change.ends_upgrade {
+        object.raw("ends_upgrade", b"true");
+    }
 }
 
 fn push_json(out: &mut Vec<u8>, value: &impl Serialize) {

@@ -328,6 +328,8 @@ pub struct NodeChange {
     pub quarantine: Option<BTreeSet<CollectionId>>,
     /// The bytes of memory that the member has for one log entry.
     pub entry_capacity: Option<u64>,
+    /// Whether the member has been found equal to the others after its upgrade.
+    pub ends_upgrade: bool,
 }
 
 impl NodeChange {
@@ -345,6 +347,7 @@ impl NodeChange {
             placement: None,
             quarantine: None,
             entry_capacity: None,
+            ends_upgrade: false,
         }
     }
 }

@@ -116,6 +116,11 @@ impl State {
         (!member.quarantine.is_empty()).then(|| member.quarantine.clone())
     }
 
+    /// See [`MemberDoc::upgrading`].
+    pub(crate) fn is_upgrading(&self, raft_id: u64) -> bool {
+        self.view().core.members.values().any(|member| member.upgrading && member.raft_id == raft_id)
+    }
+
     /// [`check_source`] with the members of this state.
     pub(crate) fn check_source(&self, raft_id: u64) -> Result<(), Error> {
         check_source(&self.members(), raft_id)

@@ -55,10 +55,7 @@ impl State {
             let position = stage.meta.position.clone();
             stage.begin(index, &position)?;
 
-            edit(stage).map_err(|error| match error {
-                ApplyError::Answer(error) => Halt::Misuse { what: error.to_string() },
-                ApplyError::Halt(halt) => halt,
-            })?;
+            edit(stage).map_err(halt_on)?;
             stage.commit();
             Ok(())
         })
@@ -66,7 +63,7 @@ impl State {
 
     /// Replaces the cluster's id, token key and members in an entry at `index`, which may be far ahead of the applied
     /// one. Users, settings, documents, versions and stored outcomes remain. Tokens and stream positions become
-    /// invalid.
+    /// invalid. No older member is left, so the feature level is raised.
     ///
     /// # Errors
     /// As [`State::apply_within`]; an `index` that was applied already.
@@ -100,8 +97,16 @@ impl State {
             stage.save(system::SETTINGS, CLUSTER_DOC, body.into())?;
             let identity = ClusterIdentity { cluster_id: cluster_id.to_owned(), token_key: token_key.to_vec() };
             stage.core.cluster = Some(Arc::new(identity));
+            apply::raise_feature_level(stage, crate::feature::LEVEL).map_err(halt_on)?;
             stage.commit();
             Ok(())
         })
+    }
+}
+
+fn halt_on(error: ApplyError) -> Halt {
+    match error {
+        ApplyError::Answer(error) => Halt::Misuse { what: error.to_string() },
+        ApplyError::Halt(halt) => halt,
     }
 }

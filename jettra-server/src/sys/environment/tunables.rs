@@ -25,6 +25,8 @@ pub struct Tunables {
     pub index_step_documents: Option<usize>,
     /// The time after which an idle transaction is rolled back, if it is not the usual one.
     pub transaction_idle: Option<Duration>,
+    /// The time that a member in quarantine has to hand over leadership before it fetches the state.
+    pub quarantine_wait: Duration,
 }
 
 /// The limits that decide results, and so must be equal on all members of a cluster.
@@ -52,6 +54,7 @@ impl Default for Tunables {
             snapshot_chunk_bytes: None,
             index_step_documents: None,
             transaction_idle: None,
+            quarantine_wait: Duration::from_secs(2),
         }
     }
 }

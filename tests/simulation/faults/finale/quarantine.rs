@@ -15,10 +15,13 @@ use crate::world::Machine;
 const DOCUMENT: &str = "/api/doc?db=finale&col=prices&id=1";
 const RIGHT: &str = "right value";
 const WRONG: &str = "wrong value";
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const FETCH_PAUSE: Duration = Duration::from_secs(5 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// One member applies another value than the others. Once it is in quarantine, sound members need a state while it is
-/// the nearest source. Its value must reach no client and no other member, and a repair must cure it.
+/// the nearest source. Its value must reach no client and no other member, and a repair must cure it: its
+/// own, or one that an operator starts before that.
 pub async fn differing_data(cx: &Injection) -> Option<()> {
     let world = &cx.world;
     operator::voters(world).await.filter(|voters| voters.len() >= 3)?;
@@ -28,6 +31,8 @@ pub async fn differing_data(cx: &Injection) -> Option<()> {
     let mut sound = world.members();
     cx.rng.shuffle(&mut sound);
     let victim = sound.remove(sound.iter().position(|machine| machine.id() != leader.id())?);
+    let repairs_itself = cx.rng.percent(50);
+    victim.fetch_after(if repairs_itself { cx.rng.millis(0..=10_000) } else { DAY });
     make_differ(cx, &victim, &sound).await?;
     cx.announce(victim.name());
 
@@ -45,8 +50,12 @@ pub async fn differing_data(cx: &Injection) -> Option<()> {
             }
             join_all(sound.iter().map(|machine| wait_for_right_value(cx, machine))).await;
         }
-        repair(&victim).await;
-        wait_for_right_value(cx, &victim).await;
+        if !repairs_itself {
+            repair(&victim).await;
+        }
+        // A fetch that finds its source down is repeated only after minutes.
+        let serves = async || read(cx, &victim, "linearizable").await.filter(|body| body.contains(RIGHT));
+        world.until("the victim serves the right value", MAX_RECOVERY + FETCH_PAUSE, serves).await;
     };
     tokio::select! {
         biased;

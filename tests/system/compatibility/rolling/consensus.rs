@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{make_leader, released_nodes, replace, start};
 use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, incompressible_text};
-use crate::compatibility::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
+use crate::compatibility::released::V0_7;
 
 const OLD: usize = 0;
 const NEW: usize = 1;
@@ -76,8 +76,10 @@ async fn send_snapshot(cluster: &mut Cluster, sender: usize, receiver: usize) {
     cluster.digests_agree().await;
 }
 
-async fn elections_transfers_and_snapshots(release: &'static Release) {
-    let mut cluster = released_nodes(release).await;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_elections_transfers_and_snapshots() {
+    let mut cluster = released_nodes(&V0_7).await;
     cluster.nodes.iter_mut().for_each(|node| node.configure("LogRetainBytes", 1 << 20));
     start(&mut cluster).await;
     replace(&mut cluster, NEW, None).await;
@@ -88,46 +90,4 @@ async fn elections_transfers_and_snapshots(release: &'static Release) {
         cluster.nodes[THIRD].start().await;
         send_snapshot(&mut cluster, second, first).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
-async fn soak_released_a7c10c3_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_1).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
-async fn soak_released_d274d63_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_2).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_2094c82a_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_3).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
-async fn soak_released_ae1c8a1e_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_4).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
-async fn soak_released_b257d43f_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
-async fn soak_released_c5d2bbce_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_6).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
-async fn soak_released_8e58ecf0_elections_transfers_and_snapshots() {
-    elections_transfers_and_snapshots(&V0_7).await;
 }

@@ -53,11 +53,16 @@ impl Load {
         let nodes = Nodes { http: Http::new(30 * SECOND), urls, client, mongo: Ports::of(cluster) };
         nodes.create_schema().await;
         let stop = Arc::new(AtomicBool::new(false));
-        let all = [Workload::Saves, Workload::Rules, Workload::Indexes, Workload::Transactions, Workload::Restores];
-        let mongo = (!nodes.mongo.is_empty()).then_some(Workload::Mongo);
-        let level = cluster.nodes[0].get("/api/cluster").await.ok()["featureLevel"].as_u64().unwrap();
-        let validators = (level >= 9).then_some(Workload::Validators);
-        let workers = all.into_iter().chain(mongo).chain(validators).map(|workload| {
+        let all = [
+            Workload::Saves,
+            Workload::Rules,
+            Workload::Indexes,
+            Workload::Transactions,
+            Workload::Restores,
+            Workload::Mongo,
+            Workload::Validators,
+        ];
+        let workers = all.into_iter().map(|workload| {
             let iterations = Arc::new(AtomicU64::new(0));
             let task = tokio::spawn(nodes.clone().run(workload, iterations.clone(), stop.clone()));
             Worker { workload, iterations, task }
@@ -95,9 +100,7 @@ impl Load {
             let total: i64 = accounts.as_array().unwrap().iter().map(|account| account["sum"].as_i64().unwrap()).sum();
             assert_eq!(total, 0, "{accounts}");
         }
-        if let Some(iterations) = iterations.get(Workload::Mongo as usize) {
-            Ports::of(cluster).verify(*iterations).await;
-        }
+        Ports::of(cluster).verify(iterations[Workload::Mongo as usize]).await;
         cluster.digests_agree().await;
     }
 }
@@ -135,7 +138,8 @@ impl Nodes {
             { "buyer": { "type": "referenced", "collectionreferenced": "people", "externalfield": "_id" } },
             { ".": { "type": "jsonschema", "value": {
                 "required": ["lines"],
-                "properties": { "lines": { "type": "array", "uniqueItems": true, "items": { "minimum": 0 } } },
+                "properties": { "lines": { "type": "array", "uniqueItems": true, "items": { "minimum": 0 } },
+                    "code": { "pattern": "^[A-Z]{2}-[0-9]+$" }, "extra": { "propertyNames": false } },
             } } },
         ] });
         let partial = json!({ "database": "shop", "collection": "orders", "field": "lines",
@@ -178,7 +182,7 @@ impl Nodes {
         self.client.save("proof", "writes", &json!({ "n": n })).await.unwrap();
     }
 
-    /// One valid write and three that rules reject. A retry through another node gets the stored rejection.
+    /// One valid write and several that rules reject. A retry through another node gets the stored rejection.
     async fn rules(&self, n: u64) {
         let path = "/api/doc?db=shop&col=orders";
         let order =
@@ -189,6 +193,8 @@ impl Nodes {
             ("unique", "conflict", order(n.into(), "ann", json!([]))),
             ("referenced", "validation_failed", order("x".into(), "nobody", json!([]))),
             ("schema", "validation_failed", order("x".into(), "ann", json!([1, 1, -1]))),
+            ("pattern", "validation_failed", json!({ "number": "x", "buyer": "ann", "lines": [], "code": "a-1" })),
+            ("names", "validation_failed", json!({ "number": "x", "buyer": "ann", "lines": [], "extra": { "a": 1 } })),
         ] {
             let key = format!("{rule}-{n}");
             let first = self.send(n, &key, Method::POST, path, &invalid).await.error(code);

@@ -3,9 +3,9 @@
 mod consensus;
 mod libraries;
 mod load;
+mod lower_level;
 mod mongo;
 mod network;
-mod passwords;
 
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use self::load::Load;
 use self::network::{Network, Partition};
-use super::released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
+use super::released::{Release, V0_7};
 use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send, supported_level};
 use crate::storage::archive_recovery::Site;
 use crate::storage::continuous::{URL, archived};
@@ -33,9 +33,7 @@ async fn released_nodes(release: &'static Release) -> Cluster {
     .await;
     for node in &mut cluster.nodes {
         node.run_program(Some(server.clone()));
-        if release.level >= 8 {
-            node.configure("MongoPort", free_ports(1));
-        }
+        node.configure("MongoPort", free_ports(1));
     }
     cluster
 }
@@ -80,19 +78,18 @@ async fn views(cluster: &Cluster, field: &str) -> Vec<Value> {
     join_all(cluster.nodes.iter().map(async |node| node.get("/api/cluster").await.ok()[field].clone())).await
 }
 
-async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_upgrade_under_load_with_a_rollback() {
     let level = supported_level();
-    let mut cluster = released_nodes(release).await;
+    let mut cluster = released_nodes(&V0_7).await;
     let site = Site::new().await;
     cluster.nodes.iter_mut().for_each(|node| site.bucket.admit(node));
     start(&mut cluster).await;
 
-    let has_archive = release.level >= 9;
-    if has_archive {
-        let schedule = json!({ "every": "1h", "to": URL, "continuous": true });
-        cluster.nodes[0].put("/api/backup/schedule", schedule).await.ok();
-        archived(&cluster.nodes[0], 1).await;
-    }
+    let schedule = json!({ "every": "1h", "to": URL, "continuous": true });
+    cluster.nodes[0].put("/api/backup/schedule", schedule).await.ok();
+    archived(&cluster.nodes[0], 1).await;
 
     let mut load = Load::start(&cluster).await;
     let mut verify_under = async |cluster: &Cluster, leader: usize| {
@@ -116,10 +113,10 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
 
     // Until the level is raised, the old binary opens what the new one wrote.
     for place in 0..3 {
-        replace(&mut cluster, place, Some(release.server().await)).await;
+        replace(&mut cluster, place, Some(V0_7.server().await)).await;
     }
     verify_under(&cluster, 1).await;
-    assert_eq!(views(&cluster, "featureLevel").await, [release.level; 3]);
+    assert_eq!(views(&cluster, "featureLevel").await, [V0_7.level; 3]);
 
     for place in 0..3 {
         replace(&mut cluster, place, None).await;
@@ -129,17 +126,15 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     assert_eq!(views(&cluster, "featureLevel").await, [level; 3]);
     load.stop_and_verify(&cluster).await;
 
-    if has_archive {
-        let leader = &cluster.nodes[2];
-        let last = leader.post("/api/doc?db=last&col=c", json!({})).await.ok();
-        archived(leader, last["rev"].as_u64().unwrap()).await;
-        site.run(&["backup", "verify", URL, "--replay"]).await.unwrap();
-    }
+    let leader = &cluster.nodes[2];
+    let last = leader.post("/api/doc?db=last&col=c", json!({})).await.ok();
+    archived(leader, last["rev"].as_u64().unwrap()).await;
+    site.run(&["backup", "verify", URL, "--replay"]).await.unwrap();
 
     // After the raise, the old binary refuses the directory.
     let node = &mut cluster.nodes[0];
     node.stop_gracefully().await;
-    node.run_program(Some(release.server().await));
+    node.run_program(Some(V0_7.server().await));
     node.launch();
     assert_eq!(node.wait_for_exit(LIMIT).await.code(), Some(2));
     assert!(node.log_tail(3).contains(&format!("feature level {level}")), "{}", node.log_tail(3));
@@ -173,8 +168,10 @@ async fn assert_lease_reads_are_fresh(cluster: &Cluster, counter: &mut u64) {
     assert!(served > 0, "no lease read was served");
 }
 
-async fn new_leader_with_two_old_followers(release: &'static Release) {
-    let mut cluster = released_nodes(release).await;
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_new_leader_with_two_old_followers() {
+    let mut cluster = released_nodes(&V0_7).await;
     let network = Network::between(&mut cluster);
     start(&mut cluster).await;
     replace(&mut cluster, 0, None).await;
@@ -206,88 +203,4 @@ async fn new_leader_with_two_old_followers(release: &'static Release) {
         }
     }
     cluster.digests_agree().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
-async fn soak_released_a7c10c3_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_1).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_A7C10C3 names its binary"]
-async fn soak_released_a7c10c3_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_1).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
-async fn soak_released_d274d63_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_2).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
-async fn soak_released_d274d63_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_2).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_2094c82a_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_3).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_2094c82a_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_3).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
-async fn soak_released_ae1c8a1e_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_4).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
-async fn soak_released_ae1c8a1e_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_4).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
-async fn soak_released_b257d43f_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
-async fn soak_released_b257d43f_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
-async fn soak_released_c5d2bbce_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_6).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
-async fn soak_released_8e58ecf0_upgrade_under_load_with_a_rollback() {
-    upgrade_under_load_with_a_rollback(&V0_7).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
-async fn soak_released_c5d2bbce_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_6).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
-async fn soak_released_8e58ecf0_new_leader_with_two_old_followers() {
-    new_leader_with_two_old_followers(&V0_7).await;
 }

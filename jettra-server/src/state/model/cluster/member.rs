@@ -47,6 +47,9 @@ pub struct MemberDoc {
     /// The bytes of memory that the member has for one log entry, as it last reported them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry_capacity: Option<u64>,
+    /// Whether the member has yet to be found equal to the others after the upgrade of an old data directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub upgrading: bool,
 }
 
 /// Checks that the state of the member `raft_id` may leave it: as a snapshot, for a repair, in a backup or as a new cluster.
