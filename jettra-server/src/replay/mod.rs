@@ -2,7 +2,7 @@
 //!
 //! The log holds commands without their outcomes. A replay must therefore accept, reject and store exactly as the release
 //! that logged an entry did, or it could lose an acknowledged write. The length of an error counts too, because a `sequence`
-//! ends after a number of bytes of errors.
+//! ends after a number of bytes of errors. So does a stored result, because the digests cover it, and a node may go back.
 //!
 //! A node serves clients only from [`crate::feature::OLDEST_SERVED`] on, where every gate here is on. Only `state` and
 //! `document` may use this module. `docs/internals/feature-levels.md` is generated from the comments of the gates.
@@ -110,6 +110,8 @@ gates! {
     RULE_INDEXES = 8;
     /// From this level on, sessions in use are evicted after idle ones even while cluster time stands still.
     SESSION_EVICTION = 8;
+    /// From this level on, the stored result of `load` counts the documents that it replaced.
+    LOAD_COUNTS = 8;
 
     // Level 9
 
@@ -144,6 +146,8 @@ gates! {
     SIZE_LIMITS = 9;
     /// From this level on, a failed index names a document that it cannot hold by the id that clients use.
     FAILED_INDEX_IDS = 9;
+    /// From this level on, the stored errors of transaction conflicts have their current wording.
+    CONFLICT_MESSAGES = 9;
 
     // Level 10
 

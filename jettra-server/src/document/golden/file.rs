@@ -3,7 +3,7 @@
 //! ```text
 //! <kind> <source> on <document>
 //!   <model> <level> <digest of the outcomes on all documents> <outcome on this document>
-//!   guide <level> <start of the row on the compatibility page, if that level changes a result>
+//!   guide <level> <start of the upgrade step in the changelog, if that level changes a result>
 //! ```
 
 use std::fmt;

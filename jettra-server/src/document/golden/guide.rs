@@ -1,21 +1,12 @@
-//! Fails if a feature level changes a successful result, and the compatibility page has no row for it.
+//! Fails if this release's feature level changes a successful result, and the changelog has no upgrade step for it.
 
 use super::file::{self, Case};
 use super::operands::Operands;
-use super::{FIRST_LEVEL, run};
+use super::run;
 use crate::document::ValueModel;
 use crate::feature;
 
-const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/compatibility.md");
-
-/// The section for the programs of the release that has this feature level.
-fn section(guide: &str, level: u64) -> &str {
-    let version_row = regex::Regex::new(&format!(r"(?m)^\| (\d+\.\d+\.\d+) \|[^|]*\| {level} \|")).unwrap();
-    let release = version_row.captures(guide).expect("the table of versions has each level");
-
-    let heading = format!("Programs written for {}\n", &release[1]);
-    guide.split("\n## ").find(|section| section.starts_with(&heading)).unwrap_or_default()
-}
+const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../CHANGELOG.md");
 
 /// Describes each document on which the case succeeds below `level`, and has another result or fails at it.
 fn changes(case: &Case, operands: &Operands, level: u64) -> Vec<String> {
@@ -37,15 +28,14 @@ fn changes(case: &Case, operands: &Operands, level: u64) -> Vec<String> {
 }
 
 #[test]
-fn every_changed_result_has_a_row_in_the_upgrade_guide() {
+fn every_changed_result_has_an_upgrade_step() {
     let guide = std::fs::read_to_string(GUIDE).unwrap();
     let operands = [ValueModel::Json, ValueModel::Bson].map(Operands::new);
     let cases = file::read();
     let mut problems = String::new();
 
-    for level in FIRST_LEVEL + 1..=feature::LEVEL {
-        let section = section(&guide, level - 1);
-
+    let section = guide.split("\n## ").nth(1).unwrap();
+    for level in feature::OLDEST_SERVED + 1..=feature::LEVEL {
         for case in &cases {
             let changed: String = operands.iter().flat_map(|operands| changes(case, operands, level)).collect();
             let rows: Vec<_> = case.guide_rows.iter().filter(|row| row.level == level).collect();

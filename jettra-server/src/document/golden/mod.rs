@@ -2,7 +2,7 @@
 //!
 //! - `file`: the format of `tests/golden/operators.txt`; `operands`: the documents on which a case runs
 //! - `run`: evaluates one case; `characters`: the cases for Unicode's tables; `coverage`: finds what has no case
-//! - `guide`: finds the changed results that the compatibility page lacks
+//! - `guide`: finds the changed results that the changelog lacks
 
 mod characters;
 mod coverage;

@@ -92,7 +92,8 @@ pub(super) fn load(
     in_order(stage, documents.iter().cloned().map(save), ValueModel::Json, &superseded, |result| {
         replaced += u64::from(result.existed)
     })?;
-    Ok(CommandResult::Loaded { replaced })
+    let counts = stage.core.has(replay::LOAD_COUNTS);
+    Ok(if counts { CommandResult::Loaded { replaced } } else { CommandResult::Done { changed: true } })
 }
 
 /// The positions of the writes to `bson` databases whose document the command names again later. The history keeps one

@@ -332,5 +332,5 @@ fn a_load_leaves_what_as_many_saves_leave() {
         replica.save("db", "c", "a", r#"{"old":true}"#);
         (replica.run(op).unwrap(), dump(replica.state.store()))
     });
-    assert_eq!(loaded, (CommandResult::Loaded { replaced: 2 }, saved.1));
+    assert_eq!(loaded, saved);
 }

@@ -56,14 +56,23 @@ fn a_multi_document_update_conflicts_with_new_matches() {
 }
 
 #[test]
-fn a_conflict_names_its_document_and_the_remedy() {
-    let mut replica = Replica::at_level(feature::OLDEST_SERVED);
-    let since = replica.save("db", "c", "a", "{}");
-    replica.save("db", "c", "a", "{}");
-    let seen = ReadSet { documents: vec![("a".to_owned(), since)], ..ReadSet::default() };
-    let reads = vec![Reads { db: database("db"), col: collection("c"), seen }];
-
-    let error = replica.run(Op::Commit { since, reads, writes: vec![write("db", "c", delete("a"))] }).unwrap_err();
-    let ending = "in db/c was written after the transaction read it: nothing was written; retry in a new transaction";
-    assert!(error.message().ends_with(ending), "{error}");
+fn the_wording_of_a_conflict_follows_the_feature_level() {
+    for (level, ending) in [
+        (
+            replay::CONFLICT_MESSAGES.before(),
+            "by others since the transaction read it: nothing was written; begin it anew",
+        ),
+        (
+            replay::CONFLICT_MESSAGES.level,
+            "after the transaction read it: nothing was written; retry in a new transaction",
+        ),
+    ] {
+        let mut replica = Replica::at_level(level);
+        let since = replica.save("db", "c", "a", "{}");
+        replica.save("db", "c", "a", "{}");
+        let seen = ReadSet { documents: vec![("a".to_owned(), since)], ..ReadSet::default() };
+        let reads = vec![Reads { db: database("db"), col: collection("c"), seen }];
+        let error = replica.run(Op::Commit { since, reads, writes: vec![write("db", "c", delete("a"))] }).unwrap_err();
+        assert!(error.message().ends_with(&format!("in db/c was written {ending}")), "{error}");
+    }
 }

@@ -129,7 +129,11 @@ fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), Ap
         let Some(rev) = record.as_ref().map(named_at).transpose()?.filter(|rev| *rev > since) else {
             continue;
         };
-        let message = conflict_message(&format!("{db}/{col} was replaced or renamed after the transaction read it"));
+        let message = conflict_message(
+            stage,
+            &format!("{db}/{col} was replaced or renamed after the transaction read it"),
+            &format!("{db}/{col} is another collection since the transaction read it"),
+        );
         let lost_to = serde_json::json!({ "db": db, "col": col, "rev": rev });
         return Err(Error::conflict(message).with("lost_to", lost_to).into());
     }

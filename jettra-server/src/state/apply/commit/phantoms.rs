@@ -29,7 +29,11 @@ pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<()
 
 fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), ApplyError> {
     let now = || collection(stage, read).map_or(0, |collection| stage.stats(collection).count);
-    if read.seen.count.is_none_or(|count| count == now()) { Ok(()) } else { Err(range_conflict(read, stage.rev)) }
+    if read.seen.count.is_none_or(|count| count == now()) {
+        Ok(())
+    } else {
+        Err(range_conflict(stage, read, stage.rev))
+    }
 }
 
 /// No path that a query plan assumed to be single-key has become multikey: a document with an array can match the query
@@ -44,7 +48,7 @@ fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), Appl
             !index.multikey.is_set() || index.multikey.changed_at().is_some_and(|rev| rev <= since)
         })
     };
-    if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(range_conflict(read, stage.rev)) }
+    if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(range_conflict(stage, read, stage.rev)) }
 }
 
 /// Fails if a change since the snapshot falls into a scanned range or matches a query.
@@ -92,7 +96,7 @@ struct Scans<'a> {
 
 impl<'a> Scans<'a> {
     fn of(stage: &Stage<'_>, since: u64, read: &'a Reads) -> Result<Self, ApplyError> {
-        let conflict = || range_conflict(read, stage.rev);
+        let conflict = || range_conflict(stage, read, stage.rev);
         let catalog = &stage.core.catalog;
         let model = catalog.model(read.db.as_str()).unwrap_or(ValueModel::Json);
 
