@@ -38,6 +38,8 @@ fn delete(id: &str) -> Write {
 impl Log {
     fn new() -> Log {
         let mut log = Log { state: State::open(Arc::new(Store::in_memory())).unwrap(), index: 0 };
+        log.apply(&Command::new(Op::RaiseFeatureLevel { level: crate::feature::LEVEL })).result.unwrap();
+
         let (db, col) = place();
         let definition = Box::new(IndexDefinition::parse(br#"{"field":"g"}"#).unwrap());
         log.apply(&Command::new(Op::CreateIndex { db, col, definition })).result.unwrap();
