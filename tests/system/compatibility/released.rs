@@ -13,6 +13,7 @@ pub struct Release {
     server: OnceLock<PathBuf>,
 }
 
+pub static V0_3: Release = Release { commit: "2094c82a", level: 9, server: OnceLock::new() };
 pub static V0_6: Release = Release { commit: "c5d2bbce", level: 12, server: OnceLock::new() };
 pub static V0_7: Release = Release { commit: "8e58ecf0", level: 13, server: OnceLock::new() };
 

@@ -148,7 +148,7 @@ impl Proposer {
 fn check_upgraded(consensus: &Consensus, user: &str, op: &Op) -> Result<()> {
     let state = consensus.state();
     let is_allowed = match state.feature_level() < crate::feature::OLDEST_SERVED {
-        true => state.cluster_id().is_none() || matches!(op, Op::RaiseFeatureLevel { .. }),
+        true => (state.cluster_id().is_none() && user == NODE_PRINCIPAL) || matches!(op, Op::RaiseFeatureLevel { .. }),
         false => user == NODE_PRINCIPAL || !state.is_upgrading(consensus.id()),
     };
     if is_allowed { Ok(()) } else { Err(Error::unavailable("the leader is upgrading its data directory: try again")) }

@@ -82,7 +82,7 @@ impl Validator {
     /// The construct in the validator among `options` for which the last release can have another verdict.
     pub(crate) fn library_change(options: Value<'_>) -> Option<&'static str> {
         let json = options.member("validator")?;
-        let (_, uses) = libraries::observe(|| Validator::parse(json, Collation::SIMPLE, feature::LIBRARY_UPDATES - 1));
+        let (_, uses) = libraries::observe(|| Validator::parse(json, Collation::SIMPLE, crate::feature::OLDEST_SERVED));
         uses.change()
     }
 

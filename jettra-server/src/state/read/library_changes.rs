@@ -15,16 +15,20 @@ impl State {
     /// Describes each stored validator and document of `_rules` whose verdicts may have changed. Blocks.
     pub(crate) fn library_dependent_definitions(&self) -> Result<Vec<String>, Halt> {
         let mut found = Vec::new();
-        for (db, col, options) in self.all_collection_options() {
-            if let Some(change) = Validator::library_change(options.model.value(options.json().as_bytes())) {
-                found.push(format!("the validator of {db}/{col} has {change}"));
+        let pin = self.pin();
+        let catalog = &pin.view().core.catalog;
+        for (db, database) in catalog.databases() {
+            for (col, id) in database.collections.iter() {
+                let Some(options) = catalog.options(*id).map(|stored| &stored.options) else { continue };
+                if let Some(change) = Validator::library_change(options.model.value(options.json().as_bytes())) {
+                    found.push(format!("the validator of {db}/{col} has {change}"));
+                }
             }
         }
 
         // The stored text counts, because this release may be unable to compile it.
-        let pin = self.pin();
         let Ok(rules) = CollectionName::parse(RULES) else { return Ok(found) };
-        for (db, _) in pin.view().core.catalog.databases() {
+        for (db, _) in catalog.databases() {
             for document in self.scan(db, &rules, None, &pin) {
                 let document = document?;
                 if let Some(change) = Rules::library_change(&document.body) {

@@ -27,10 +27,6 @@ impl Ports {
         Ports(cluster.nodes.iter().filter_map(|node| node.mongo_address()).collect())
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     async fn try_run(&self, node: u64, command: Document) -> Option<Reply> {
         let address = &self.0[usize::try_from(node).unwrap() % self.0.len()];
         let exchange = async { Connection::open(address).await?.try_run(DB, command).await };

@@ -78,10 +78,10 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), App
                 _ => None,
             },
         };
-        met.map_or(Ok(()), |n| Err(range_conflict(changed[*n].read, record.first.rev)))
+        met.map_or(Ok(()), |n| Err(range_conflict(stage, changed[*n].read, record.first.rev)))
     })?;
     // An unexamined change could be a phantom. Aborting is always safe, because the client can retry.
-    if is_complete { Ok(()) } else { Err(range_conflict(first.read, stage.rev)) }
+    if is_complete { Ok(()) } else { Err(range_conflict(stage, first.read, stage.rev)) }
 }
 
 /// The scans of one collection.
