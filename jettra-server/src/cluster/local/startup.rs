@@ -78,6 +78,12 @@ pub async fn open_state(
         Err(halt) => replace_state(local, membership, log, &others, halt.to_string()).await?,
     };
 
+    // An earlier release stores the addresses only some time after it has joined.
+    let others = match others.is_empty() {
+        true => Addresses::of(&store.state()).others(membership.raft_id).cloned().collect(),
+        false => others,
+    };
+
     let applied = store.state().applied().index;
     if log.is_pristine() && applied.is_some() {
         return Err(FatalError::new(Kind::Damage, log_is_lost(&local.options().data_dir)));
