@@ -10,7 +10,7 @@ use crate::common::{Cluster, LIMIT, Node, eventually, member_config, run_to_end}
 use crate::requests::until;
 
 /// These have the same CRC-32, so the log does not notice if one replaces the other.
-const RIGHT: &str = "plumless";
+pub const RIGHT: &str = "plumless";
 pub const WRONG: &str = "buckeroo";
 
 /// The document of `collection` that one member gets wrong.

@@ -70,7 +70,7 @@ fn the_marks_of_a_swap_are_stored_and_a_recovery_clears_them() {
 
 #[test]
 fn an_active_voter_that_loses_its_vote_counts_as_replaced_below_level_12() {
-    for (level, mark) in [(replay::REBALANCING.before(), "replaced"), (replay::REBALANCING.level, "spare")] {
+    for (level, is_replaced) in [(replay::REBALANCING.before(), true), (replay::REBALANCING.level, false)] {
         let mut replica = Replica::at_level(level);
         set_voters(&mut replica, &[1, 2]);
         replica
@@ -81,6 +81,9 @@ fn an_active_voter_that_loses_its_vote_counts_as_replaced_below_level_12() {
         replica.run(Op::ClusterUpdateNode { nodes: vec![change] }).unwrap();
 
         set_voters(&mut replica, &[1]);
-        assert_eq!(placement(&replica, 1), json!({ "priority": 0, mark: true }));
+
+        // A replaced member that is active becomes a spare too, but with an event.
+        assert_eq!(placement(&replica, 1), json!({ "priority": 0, "spare": true }));
+        assert_eq!(super::history::store_contains(&replica, "returned before its removal"), is_replaced);
     }
 }

@@ -140,12 +140,13 @@ fn a_schema_with_exponentially_many_paths_to_a_cycle_is_stopped() {
         (0..50).map(|n| (n.to_string(), json!({ "allOf": [link(n + 1), link(n + 1)] }))).collect();
     parts.insert("50".to_owned(), json!({ "dependencies": { "x": link(50) } }));
     let rules = json!({ "c": [{ ".": { "type": "schema", "schema": { "$ref": "#/$defs/0", "$defs": parts } } }] });
+    assert!(Rules::library_change(rules.to_string().as_bytes()).is_some());
     let rules = Rules::parse(rules.to_string().as_bytes()).unwrap();
-    for mut work in
-        [RuleBudget::within(LEGACY, StepBudget::new(100_000)), RuleBudget::at_level(replay::SIZE_LIMITS.level)]
-    {
-        assert_eq!(rules.of("c")[0].check(b"{}", &mut work).unwrap_err().code(), ErrorCode::TooLarge);
-    }
+    let check = |mut work| rules.of("c")[0].check(b"{}", &mut work);
+
+    // Below that level, the schema reaches the library, which remembers the result of each reference.
+    assert_eq!(check(RuleBudget::at_level(replay::SIZE_LIMITS.level)).unwrap_err().code(), ErrorCode::TooLarge);
+    check(RuleBudget::within(LEGACY, StepBudget::new(100_000))).unwrap();
 }
 
 fn modify(update: &Value) -> Op {

@@ -5,6 +5,7 @@ use serde_json::json;
 use super::{released_nodes, replace, start, views};
 use crate::common::{Cluster, LIMIT, Node, eventually, supported_level};
 use crate::compatibility::released::{V0_6, V0_7};
+use crate::storage::quarantine::{RIGHT, WRONG, alter_log};
 
 fn document(id: &str) -> String {
     format!("/api/doc?db=shop&col=orders&id={id}")
@@ -95,5 +96,30 @@ async fn soak_released_c5d2bbce_is_left_behind_by_a_majority_of_this_version() {
     restart_with_this_version(&mut cluster.nodes[0]).await;
     assert_documents(&cluster.nodes[0], &[&written[..], &["new"]].concat()).await;
     assert_eq!(views(&cluster, "featureLevel").await, [supported_level(); 3]);
+    cluster.digests_agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_C5D2BBCE names its binary"]
+async fn soak_released_c5d2bbce_member_that_replayed_least_prevails_over_the_others() {
+    let mut cluster = cluster_of_0_6().await;
+    let path = document("price");
+    cluster.nodes[0].put(&path, json!({ "value": RIGHT })).await.ok();
+    for node in &cluster.nodes {
+        node.catch_up().await;
+    }
+    for node in &mut cluster.nodes {
+        node.stop_gracefully().await;
+        node.run_program(None);
+    }
+
+    // A majority replays the write with another result.
+    cluster.nodes[..2].iter().for_each(|node| alter_log(node, RIGHT, WRONG));
+    cluster.nodes.iter_mut().for_each(Node::launch);
+    for node in &cluster.nodes {
+        let read = async || node.try_get(&format!("{path}&consistency=local")).await?.success();
+        assert_eq!(eventually(2 * LIMIT, "the member serves", read).await["value"], RIGHT, "{}", node.id);
+    }
+    assert!(!cluster.nodes[2].log().contains("fetched the state"));
     cluster.digests_agree().await;
 }
