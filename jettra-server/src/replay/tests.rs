@@ -52,7 +52,7 @@ const TESTS: &[(Gate, &str)] = &[
     (STORED_SHAPES, "decisions::a_geospatial_index_rejected_lines"),
     (STORED_REGIONS, GOLDEN),
     (VALIDATOR_TIME, GOLDEN),
-    (SIGNED_NAN, GOLDEN),
+    (SIGNED_NAN, "operators::a_decimal_nan_lost_its_sign"),
     (BSON_DATABASE_NAMES, "decisions::a_bson_database_could_not_start_with_an_underscore"),
     (ARCHIVE_CHAIN, "redo::links_and_timelines_wait_for_their_feature_level"),
     (VALIDATOR_LEVELS, "validator_levels::an_entry_of_level_9_stores_no_level"),

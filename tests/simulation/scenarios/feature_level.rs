@@ -56,8 +56,8 @@ fn the_level_rises_when_every_member_has_run_this_release_for_a_day() {
         assert_eq!(level_after(&cluster, [25; 3]).await, OLDEST_SERVED);
 
         // A restart does not, and all clocks must agree.
-        cluster.nodes[1].restart().await;
-        assert_eq!(level_after(&cluster, [48, 48, 25]).await, OLDEST_SERVED);
+        cluster.nodes[0].restart().await;
+        assert_eq!(level_after(&cluster, [48, 25, 48]).await, OLDEST_SERVED);
         assert_eq!(level_after(&cluster, [48; 3]).await, LEVEL);
     });
 }

@@ -111,3 +111,35 @@ async fn soak_released_unenforced_rules_get_their_indexes_in_an_upgrade_and_in_a
     // A note among the live rules does not stop the restore of one collection.
     node.post("/api/restore", json!({ "file": file, "db": "old", "col": "people", "as": "before" })).await.ok();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_8E58ECF0 names its binary"]
+async fn soak_released_8e58ecf0_going_back_begins_the_day_before_the_raise_again() {
+    let root = tempfile::tempdir().unwrap();
+    let mut node = node_at_last_level(root.path()).await;
+    let record = node.dir().join("data/release.json");
+    let since = async |node: &Node| {
+        node.wait_for_readiness(200).await;
+        eventually(LIMIT, "the day has begun", async || std::fs::read_to_string(&record).map_err(|e| e.to_string()))
+            .await
+    };
+
+    let first = since(&node).await;
+    node.restart().await;
+    assert_eq!(since(&node).await, first);
+
+    node.stop_gracefully().await;
+    node.run_program(Some(V0_7.server().await));
+    node.start().await;
+    let addresses = node.dir().join("data/members.json");
+    eventually(LIMIT, "the release has stored its addresses", async || {
+        match std::fs::read_to_string(&addresses).unwrap() {
+            file if file.contains("writtenBy") => Err(file),
+            _ => Ok(()),
+        }
+    })
+    .await;
+
+    assert_eq!(replace_binary(&mut node).await, V0_7.level);
+    assert_ne!(since(&node).await, first);
+}

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::json_file;
+use crate::feature::LEVEL;
 use crate::state::State;
 use crate::sys::environment::Disk;
 
@@ -14,6 +15,14 @@ use crate::sys::environment::Disk;
 pub struct Addresses {
     /// Sorted by Raft id.
     pub members: Vec<Address>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Stored<'a> {
+    members: &'a [Address],
+    /// The highest feature level of the release.
+    written_by: u64,
 }
 
 /// The address of one member.
@@ -53,7 +62,13 @@ impl Addresses {
 
     /// Stores the addresses in `data_dir`. Blocks.
     pub fn store(&self, data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
-        json_file::write(&path(data_dir), self, disk)
+        json_file::write(&path(data_dir), &Stored { members: &self.members, written_by: LEVEL }, disk)
+    }
+
+    /// Whether an earlier release has run on `data_dir` since this one. Each writes the file at every start. Blocks.
+    pub fn are_from_earlier_release(data_dir: &Path, disk: &dyn Disk) -> bool {
+        let file = json_file::read::<serde_json::Value>(&path(data_dir), disk);
+        file.is_ok_and(|file| file.is_some_and(|file| file["writtenBy"].as_u64() < Some(LEVEL)))
     }
 
     /// All members except the one with Raft id `own`.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::addresses::Addresses;
 use super::json_file;
 use super::node::LocalNode;
 
@@ -46,4 +47,11 @@ pub async fn forget(local: &LocalNode) -> io::Result<()> {
         false => Ok(()),
     });
     removed.await
+}
+
+/// Removes the record if this node has gone back to an earlier release since. Call it before the addresses are stored.
+pub async fn forget_after_rollback(local: &LocalNode) -> io::Result<()> {
+    let has_gone_back =
+        local.data_dir.read(|dir, environment| Ok(Addresses::are_from_earlier_release(dir, &*environment.disk)));
+    if has_gone_back.await? { forget(local).await } else { Ok(()) }
 }

@@ -10,7 +10,7 @@ use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::node::LocalNode;
 use super::repair::{blocking, fetch_state, replace_state};
-use super::{fatal_entry, library_changes, oversized, refetch, upgrade};
+use super::{fatal_entry, library_changes, oversized, refetch, release_age, upgrade};
 use crate::raft::{LogStore, StateStore, fetch, mark_path};
 use crate::state::Halt;
 use crate::sys::environment::Disk;
@@ -116,6 +116,7 @@ pub async fn open_state(
     }
     fetch::reconcile(log, &store).await?;
     library_changes::check(local, membership, log, &store, &others).await?;
+    release_age::forget_after_rollback(local).await.map_err(|e| FatalError::io("failed to remove release.json", &e))?;
     upgrade::begin(local, &store.state()).await?;
     Ok(store)
 }

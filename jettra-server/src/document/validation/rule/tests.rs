@@ -160,6 +160,6 @@ fn a_stored_schema_that_no_longer_compiles_rejects_writes_and_leaves_the_other_r
 
     let rules = Rules::load(document, &RuleCache::default()).unwrap();
     let error = |col| rules.of(col)[0].check(b"{}", &mut RuleBudget::bounded()).unwrap_err();
-    assert!(error("c").message().contains("'/x' does not exist"), "{}", error("c"));
+    assert_eq!(error("c").code(), ErrorCode::TooLarge, "as in 0.7.0, a broken reference counts as a cycle");
     assert_eq!(error("d").code(), ErrorCode::ValidationFailed);
 }

@@ -38,3 +38,15 @@ fn the_positional_operator_did_not_look_into_an_or() {
     });
     assert_eq!(is_updated, [false, true]);
 }
+
+#[test]
+fn a_decimal_nan_lost_its_sign() {
+    let has_sign = around(replay::SIGNED_NAN, |replica| {
+        replica.create_bson_database();
+        let result = replica.run(bson_upsert(&json!({}), r#"{"$set":{"n":{"$numberDecimal":"-NaN"}}}"#));
+
+        let Ok(CommandResult::Amended { document: Some(document), .. }) = result else { panic!("{result:?}") };
+        document.contains("-NaN")
+    });
+    assert_eq!(has_sign, [false, true]);
+}
