@@ -7,6 +7,7 @@ const LAYERS: &[&str] = &[
     "limits",
     "error",
     "feature",
+    "replay",
     "planted",
     "probes",
     "sys",
