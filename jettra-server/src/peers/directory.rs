@@ -110,7 +110,7 @@ impl Peer {
             return Ok(());
         }
         let error = Error::conflict(format!(
-            "{} runs version {}, which is too old for this node: run the same version on both",
+            "{} runs version {}, which cannot work with this node at its feature level: see /readyz on this node",
             self.target.url, node.version
         ));
         Err(PeerError::NotLetIn(error.because(Cause::PeerRefused, Refusal::OtherRpcVersion.as_str())))

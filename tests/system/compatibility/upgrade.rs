@@ -173,8 +173,12 @@ async fn a_member_of_the_first_release_calls_for_a_full_stop_and_not_for_a_recov
         if ready.body.contains("[-] version: incompatible version on node2") { Ok(ready) } else { Err(ready.summary()) }
     })
     .await;
-    assert!(ready.status == 503 && ready.body.contains("stop all nodes"), "{}", ready.summary());
+    assert!(ready.status == 503 && ready.body.contains("restart each such member"), "{}", ready.summary());
     let doctor = node.get("/api/cluster/doctor").await;
-    assert!(doctor.ok()["findings"][0]["next"].as_str().unwrap().contains("stop all nodes"), "{}", doctor.body);
+    assert!(
+        doctor.ok()["findings"][0]["next"].as_str().unwrap().contains("restart each such member"),
+        "{}",
+        doctor.body
+    );
     assert!(!doctor.body.contains("recover") && !doctor.body.contains("deregister"), "{}", doctor.body);
 }

@@ -4,7 +4,7 @@ use super::finding::Found;
 use super::input::{HealthInput, MemberHealth, is_headless, move_of, quorum};
 use super::text::{format_elapsed, said, shell};
 use super::{copies, split_brain};
-use crate::cluster::membership::upgrade::FULL_STOP;
+use crate::cluster::membership::upgrade::INCOMPATIBLE_REMEDY;
 use crate::peers::Other;
 
 /// Members that run, but with another RPC version. They must not be mistaken for lost ones, which calls for a recovery.
@@ -25,7 +25,7 @@ pub(super) fn incompatible(input: &HealthInput, found: &mut Vec<Found>) {
         what: format!("{} cannot communicate with the version on {}", input.asked, said(&names)),
         works: works.to_owned(),
         at_risk: at_risk.to_owned(),
-        next: FULL_STOP.to_owned(),
+        next: INCOMPATIBLE_REMEDY.to_owned(),
     });
 }
 
@@ -172,7 +172,7 @@ pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
     let silent: Vec<&MemberHealth> = input.members.iter().filter(|m| m.voter && !m.heard).collect();
     let since = silent.iter().filter_map(|m| m.silent_since).max();
     let next = match silent.first() {
-        Some(member) if member.incompatible => FULL_STOP.to_owned(),
+        Some(member) if member.incompatible => INCOMPATIBLE_REMEDY.to_owned(),
         Some(member) => match move_of(input, member) {
             Some(waiting) => copies::move_advice(input, waiting),
             None => how_to_start(member.id.as_str()),

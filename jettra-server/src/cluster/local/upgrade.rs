@@ -102,7 +102,9 @@ impl Upgrade {
             Some(_) => "wait until a leader has raised the feature level".to_owned(),
             None => "wait until its data has been compared with that of the other members".to_owned(),
         };
-        Err(Error::unavailable(format!("this node is upgrading the data directory of an earlier release: {step}")))
+        Err(Error::unavailable(format!(
+            "this node must first upgrade the data directory of an earlier release: {step}"
+        )))
     }
 
     /// Like [`Self::check_complete`], but first waits up to `limit` if the upgrade needs no operator.
@@ -162,7 +164,7 @@ pub async fn begin(local: &LocalNode, state: &State) -> std::result::Result<(), 
 
     let upgrade = &local.upgrade;
     if is_old {
-        tracing::warn!(level = state.feature_level(), "upgrading this data directory; no client is served until then");
+        tracing::warn!("upgrading this data directory, which is from an earlier release, before any client is served");
         local.peers.set_min_level(LEVEL);
         upgrade.set_survey(Survey::default());
     }

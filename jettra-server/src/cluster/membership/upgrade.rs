@@ -14,8 +14,8 @@ use crate::state::Op;
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The remedy for members that cannot communicate because their RPC versions differ.
-pub const FULL_STOP: &str = "a rolling upgrade between these versions is not possible, and no data is lost: \
-    stop all nodes, install the same version on each, and start them all";
+pub const INCOMPATIBLE_REMEDY: &str = "a rolling upgrade between these versions is not possible, and no data is lost: \
+    restart each such member with this version";
 
 /// The version and feature level that one member supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub fn incompatible_members(local: &LocalNode, consensus: &Consensus) -> Option<
     let members = consensus.state().members().into_iter();
     let ids: Vec<String> =
         members.filter(|doc| local.peers.hearing.is_incompatible(doc.raft_id)).map(|doc| doc.id).collect();
-    (!ids.is_empty()).then(|| format!("incompatible version on {}: {FULL_STOP}", ids.join(", ")))
+    (!ids.is_empty()).then(|| format!("incompatible version on {}: {INCOMPATIBLE_REMEDY}", ids.join(", ")))
 }
 
 /// Raises the feature level to `level`, or by default to the highest level that every member supports.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
+use crate::backup::file::moment;
 use crate::cluster::local::release_age;
 use crate::cluster::local::task_table::Task;
 use crate::cluster::membership::upgrade::upgrade;
@@ -17,7 +18,11 @@ use crate::raft::{Consensus, ServerState};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
-pub(super) struct AutomaticRaise;
+#[derive(Default)]
+pub(super) struct AutomaticRaise {
+    /// Whether the log names the time of the raise.
+    is_announced: bool,
+}
 
 impl PeriodicTask for AutomaticRaise {
     const NAME: &'static str = "the task that raises the feature level";
@@ -31,13 +36,15 @@ impl PeriodicTask for AutomaticRaise {
         if state.cluster_id().is_none() || state.feature_level() >= cx.local.environment.feature_level {
             return cx.local.failures.clear(&Task::FEATURE_LEVEL);
         }
-        if let Err(error) = cx.local.failures.track(&Task::FEATURE_LEVEL, raise_if_due(cx, consensus).await) {
+        if let Err(error) =
+            cx.local.failures.track(&Task::FEATURE_LEVEL, raise_if_due(cx, consensus, &mut self.is_announced).await)
+        {
             tracing::debug!(%error, "failed to raise the feature level; retrying");
         }
     }
 }
 
-async fn raise_if_due(cx: &TaskContext, consensus: &Consensus) -> Result<()> {
+async fn raise_if_due(cx: &TaskContext, consensus: &Consensus, is_announced: &mut bool) -> Result<()> {
     let local = &cx.local;
     let reports = cx.reports.all(consensus, &consensus.state().members()).await;
     let members = reports.len();
@@ -51,6 +58,15 @@ async fn raise_if_due(cx: &TaskContext, consensus: &Consensus) -> Result<()> {
     };
     let age = Duration::from_millis(age.map_err(|error| Error::internal(error.to_string()))?);
     cx.reports.set_level_due(age >= limits::ROLLBACK_PERIOD);
+
+    let is_counting = !has_older_member && !local.options().holds_feature_level;
+    if !std::mem::replace(is_announced, is_counting) && is_counting {
+        let rest_ms = u64::try_from(limits::ROLLBACK_PERIOD.saturating_sub(age).as_millis()).unwrap_or(0);
+        tracing::warn!(
+            at = %moment(local.environment.clock.now_ms() + rest_ms),
+            "the feature level will rise by itself, after which no member can go back; HoldFeatureLevel prevents that"
+        );
+    }
 
     let agreeing = reports.iter().filter(|report| report.level_raise == Some(LevelRaise::Due)).count();
     let is_due = age >= limits::ROLLBACK_PERIOD && agreeing == members;

@@ -104,7 +104,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, digests::Comparison::default());
     runner::spawn(cx, consensus, refetch::Refetch::default());
     runner::spawn(cx, consensus, upgrade::DirectoryUpgrade::default());
-    runner::spawn(cx, consensus, feature_level::AutomaticRaise);
+    runner::spawn(cx, consensus, feature_level::AutomaticRaise::default());
     runner::spawn(cx, consensus, repairs::RepairReport::default());
     runner::spawn(cx, consensus, file_cleanup::FileCleanup::default());
     store_job::spawn::<scrub::Passes>(cx, consensus);

@@ -65,8 +65,15 @@ impl PeriodicTask for DirectoryUpgrade {
 
 /// Looks for the other members, and raises the level if this node leads.
 async fn take_old_step(cx: &TaskContext, consensus: &Consensus) {
-    let survey = survey(&cx.local, consensus).await;
-    let obstacle = survey.obstacle.clone();
+    let mut survey = survey(&cx.local, consensus).await;
+
+    // A node that waits at a new URL gets no session, and so looks absent. The move logs its own advice.
+    let waiting = cx.local.waiting_moves().into_iter().next().filter(|_| survey.obstacle.is_some());
+    if let Some(waiting) = &waiting {
+        survey.obstacle = Some(format!("{waiting}: {}", waiting.advice("<another member>")));
+    }
+
+    let obstacle = survey.obstacle.clone().filter(|_| waiting.is_none());
     if cx.local.upgrade.set_survey(survey)
         && let Some(obstacle) = obstacle
     {
@@ -135,19 +142,23 @@ fn obstacle(others: &[Member], is_voter: bool) -> Option<String> {
         return Some("wait until it has caught up with the other members, and start those that are stopped".to_owned());
     }
 
-    let names: Vec<&str> = missing.iter().map(|other| other.name.as_str()).collect();
+    let names = missing.iter().map(|other| other.name.as_str()).collect::<Vec<_>>().join(", ");
+    let Some(newest) = levels().max() else {
+        return Some(format!(
+            "start {names} with this version, which cannot be undone; if a majority is lost, use jettra-server recover"
+        ));
+    };
+
     let full_stop = format!(
-        "stop all members, copy their data directories, and start them with this version, which cannot be undone ({} \
-         not running it)",
-        if names.len() == 1 { format!("{} is", names[0]) } else { format!("{} are", names.join(", ")) }
+        "stop all members, copy their data directories, and start {names} with this version too, which cannot be undone"
     );
-    if !levels().any(|level| level == OLDEST_SERVED) {
-        return Some(full_stop);
-    }
-    Some(format!(
-        "for a rolling upgrade, first raise the feature level to {OLDEST_SERVED} with jettra-shell -c \"cluster upgrade\" \
-         on a member of the last release; or else {full_stop}"
-    ))
+    Some(match newest == OLDEST_SERVED {
+        true => format!(
+            "for a rolling upgrade, first raise the feature level to {OLDEST_SERVED} with jettra-shell -c \"cluster upgrade\" \
+             on a member of the last release; or else {full_stop}"
+        ),
+        false => format!("put this node's old binary back, or else {full_stop}"),
+    })
 }
 
 #[cfg(test)]
@@ -181,9 +192,7 @@ mod tests {
 
         assert!(obstacle_beside([last_release, None]).unwrap().contains("cluster upgrade"));
         assert!(obstacle_beside([Some((LEVEL, false)), None]).unwrap().contains("caught up"));
-        for others in [[None, None], [Some((9, false)), None]] {
-            let remedy = obstacle_beside(others).unwrap();
-            assert!(remedy.starts_with("stop all members") && remedy.contains("node2, node3 are"), "{remedy}");
-        }
+        assert!(obstacle_beside([None, None]).unwrap().starts_with("start node2, node3 with this version"));
+        assert!(obstacle_beside([Some((9, false)), None]).unwrap().contains("back, or else stop all members"));
     }
 }
