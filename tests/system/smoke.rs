@@ -38,6 +38,7 @@ mod cluster {
 mod compatibility {
     mod formats;
     pub mod levels;
+    pub mod released;
 }
 
 mod host {

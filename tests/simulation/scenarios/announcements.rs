@@ -52,8 +52,12 @@ fn a_member_that_returns_to_its_former_url_during_a_partition_is_found() {
         mover.start().await;
         sleep(2 * SECOND).await;
         let before_the_registration = mover.machine.disk().image();
+
+        // A directory that lacks an acknowledged entry would have to wait for an operator.
+        mover.machine.disk().set_hung(true);
         is_registered(&cluster.nodes[0], mover).await;
         mover.kill().await;
+        mover.machine.disk().set_hung(false);
         mover.machine.disk().restore(&before_the_registration);
 
         cluster.impair(&[2], &[0, 1], LinkFault::RejectOpened);
