@@ -58,7 +58,7 @@ pub async fn check(
     let state = store.state();
     // A node that is joining knows no members yet.
     let is_alone = others.is_empty() && !(log.is_pristine() && local.options().distributed);
-    if is_alone || !(state.feature_level() + 1..=local.environment.feature_level).contains(&feature::LIBRARY_UPDATES) {
+    if is_alone || state.feature_level() >= feature::LIBRARY_UPDATES {
         return Ok(());
     }
 

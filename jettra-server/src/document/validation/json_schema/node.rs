@@ -68,20 +68,36 @@ pub(super) enum Check {
 }
 
 /// A key that equal values share. Unlike in a filter, the order of an object's members does not matter.
+///
+/// It recurses once for each level of nesting, so it uses plain loops, and keeps the 2 KiB of a hasher off the stack.
 pub(super) fn value_key(value: Value<'_>) -> Vec<u8> {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&[value.kind() as u8]);
+    let mut hasher = new_hasher(&[value.kind() as u8]);
     match value.kind() {
-        Kind::Array => value.elements().fold(&mut hasher, |hasher, element| hasher.update(&value_key(element))),
+        Kind::Array => {
+            for element in value.elements() {
+                hasher.update(&value_key(element));
+            }
+        }
         Kind::Object => {
             // A sum is independent of the order, and needs no memory.
-            let sum = value.members().fold(0_u128, |sum, (name, member)| {
-                let hash = blake3::Hasher::new().update(&value_key(member)).update(name.as_bytes()).finalize();
-                sum.wrapping_add(u128::from_be_bytes(std::array::from_fn(|n| hash.as_bytes()[n])))
-            });
-            hasher.update(&sum.to_be_bytes())
+            let mut sum = 0_u128;
+            for (name, member) in value.members() {
+                let key = value_key(member);
+                let hash = new_hasher(&key).update(name.as_bytes()).finalize();
+                sum = sum.wrapping_add(u128::from_be_bytes(std::array::from_fn(|n| hash.as_bytes()[n])));
+            }
+            hasher.update(&sum.to_be_bytes());
         }
-        _ => hasher.update(&value.order_key()),
-    };
+        _ => {
+            hasher.update(&value.order_key());
+        }
+    }
     hasher.finalize().as_bytes().to_vec()
+}
+
+#[inline(never)]
+fn new_hasher(start: &[u8]) -> Box<blake3::Hasher> {
+    let mut hasher = Box::new(blake3::Hasher::new());
+    hasher.update(start);
+    hasher
 }

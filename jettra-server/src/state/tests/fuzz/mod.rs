@@ -167,7 +167,8 @@ fn check_case(seed: u64) -> Report {
 #[test]
 fn generated_entries_neither_abort_nor_outlast_their_steps() {
     let mut total = Report::default();
-    (0..24).for_each(|seed| total.add(check_case(seed)));
+    // The last seed has overflowed the stack in `uniqueItems`.
+    (0..24).chain([11_816]).for_each(|seed| total.add(check_case(seed)));
     // Otherwise the generators would test little more than the parsers.
     assert!(total.accepted > total.rejected && total.rejected > 10, "{} and {}", total.accepted, total.rejected);
 }
