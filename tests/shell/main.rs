@@ -41,4 +41,3 @@ mod streaming;
 mod terminal;
 mod type_loss;
 mod typed;
-mod upgrade;
