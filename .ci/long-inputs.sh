@@ -3,7 +3,7 @@
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
     guest deployment platforms:{aarch64,macos,portable,windows} mongodb-applications application shell-soak
-    shipped replay-gates)
+    shipped replay-gates migrate-tests)
 random_steps=(properties tree apply-fuzz simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} degraded:{system,shell,drivers}
     bit-flips differential released openapi mongodb migrate)
@@ -38,7 +38,7 @@ inputs_of() {
 
     local inputs=("${product[@]}")
     case $1 in
-        properties | tree | apply-fuzz | replay-gates | platforms:aarch64 | platforms:macos | platforms:portable) ;;
+        properties | tree | apply-fuzz | replay-gates | migrate-tests | platforms:aarch64 | platforms:macos | platforms:portable) ;;
         *) inputs+=("${without_unit_tests[@]}") ;;
     esac
 
@@ -62,6 +62,7 @@ inputs_of() {
         released) inputs+=("${drivers[@]}" tests/released/build) ;;
         mongodb-applications) inputs+=("${drivers[@]}" tests/applications) ;;
         migrate) inputs+=("${drivers[@]}" "${shipped[@]}" tests/migrate/live) ;;
+        migrate-tests) inputs+=("${all_rust_tests[@]}") ;;
         application) inputs+=("${python[@]}" bench ':!bench/README.md') ;;
         openapi) inputs+=("${python[@]}" tests/openapi) ;;
         deployment) inputs+=("${server[@]}" tests/deployment packaging/{helm,monitoring}) ;;
