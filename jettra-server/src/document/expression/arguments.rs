@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 
 use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 
 use super::slot::Slot;
 use super::{Call, Coercion, Evaluated, Node, is_true};
@@ -133,16 +134,37 @@ pub(super) struct Scope<'a, 'w> {
     work: &'w Cell<usize>,
     /// Whether a computed string is charged for its runs of combining marks.
     prices_marks: bool,
+    /// Whether [`Scope::note_ignored`] counts an abandoned value.
+    prices_abandoned: bool,
 }
 
 impl<'a, 'w> Scope<'a, 'w> {
     pub fn new(document: Value<'a>, collation: &'a Collation, work: &'w Cell<usize>) -> Self {
-        Scope { document, collation, other_columns: &[], variables: None, work, prices_marks: false }
+        Scope {
+            document,
+            collation,
+            other_columns: &[],
+            variables: None,
+            work,
+            prices_marks: false,
+            prices_abandoned: false,
+        }
     }
 
     /// The same scope inside `apply`, with the prices of that budget.
     pub fn with_prices_of(self, budget: &StepBudget) -> Self {
-        Scope { prices_marks: !self.collation.is_simple() && budget.has(feature::SCHEMA_DIALECT), ..self }
+        let is_strict = budget.has(feature::SCHEMA_DIALECT);
+        Scope { prices_marks: is_strict && !self.collation.is_simple(), prices_abandoned: is_strict, ..self }
+    }
+
+    /// Counts the work behind an `error` that the evaluation ignores. A value is counted when it is complete, so one that was
+    /// abandoned at its maximum length has not been.
+    pub fn note_ignored(&self, error: &Error) -> Result<()> {
+        if self.prices_abandoned && error.code() == ErrorCode::TooLarge {
+            // At 32 steps for a byte, this is the price of an abandoned result.
+            self.note(compose::MAX_VALUE_BYTES / 4)?;
+        }
+        Ok(())
     }
 
     /// Charges for collating a computed value, which can have longer runs of combining marks than any input.

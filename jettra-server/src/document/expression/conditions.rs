@@ -52,7 +52,8 @@ fn is_any(args: Arguments<'_, '_>, wanted: bool) -> Result<bool> {
     for n in 0..args.count() {
         match args.is_true(n) {
             Ok(value) if value != wanted => {}
-            Err(_) if args.follows_mongodb() && args.call.arguments.iter().flatten().any(decides) => {
+            Err(error) if args.follows_mongodb() && args.call.arguments.iter().flatten().any(decides) => {
+                args.scope.note_ignored(&error)?;
                 return args.scope.note(ERROR_COST + args.count()).map(|()| true);
             }
             decided => return decided.map(|_| true),

@@ -167,8 +167,8 @@ fn check_case(seed: u64) -> Report {
 #[test]
 fn generated_entries_neither_abort_nor_outlast_their_steps() {
     let mut total = Report::default();
-    // The last seed has overflowed the stack in `uniqueItems`.
-    (0..24).chain([11_816]).for_each(|seed| total.add(check_case(seed)));
+    // The last two seeds have overflowed the stack in `uniqueItems`, and ignored an abandoned value in `$or` for free.
+    (0..24).chain([11_816, 12_254]).for_each(|seed| total.add(check_case(seed)));
     // Otherwise the generators would test little more than the parsers.
     assert!(total.accepted > total.rejected && total.rejected > 10, "{} and {}", total.accepted, total.rejected);
 }
