@@ -294,6 +294,20 @@ async fn a_new_member_that_dies_while_it_catches_up_fetches_a_state() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_leader_has_stored_the_address_of_a_member_when_its_registration_ends() {
+    let mut cluster = Cluster::unregistered(|n| (n <= 3).then(|| member_config(&format!("node{n}"), n == 1))).await;
+    for node in &mut cluster.nodes {
+        node.start().await;
+    }
+
+    for place in 1..3 {
+        cluster.register(place).await;
+        let stored = std::fs::read_to_string(cluster.nodes[0].dir().join("data/members.json")).unwrap();
+        assert!(stored.contains(&cluster.nodes[place].peer_url()), "{stored}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the example fatal_entries, which tests/build builds"]
 async fn an_acknowledged_entry_is_not_skipped_but_refetched() {
     let (mut cluster, acknowledged, index) = cluster_with_one_victim().await;

@@ -2,9 +2,12 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::Mutex;
 
+use super::data_dir::DataDir;
 use super::json_file;
 use crate::feature::LEVEL;
 use crate::state::State;
@@ -35,6 +38,31 @@ pub struct Address {
     pub name: String,
     /// Its URL.
     pub url: String,
+}
+
+/// Keeps `members.json` current while the node runs. It remembers the last stored value.
+#[derive(Default)]
+pub struct AddressFile(Arc<Mutex<Option<Addresses>>>);
+
+impl AddressFile {
+    /// Stores the addresses that `state` lists, if they have changed. `own` is this node's Raft id.
+    pub async fn update(&self, data_dir: &DataDir, state: &State, own: u64) -> io::Result<()> {
+        // The write outlives a canceled caller, so it holds the lock itself.
+        let mut stored = self.0.clone().lock_owned().await;
+        let current = Addresses::of(state);
+
+        // A state from before this node joined lists fewer members than the leader has named, or former ones.
+        if current.url_of(own).is_none() || stored.as_ref() == Some(&current) {
+            return Ok(());
+        }
+
+        let written = data_dir.write(move |dir, environment| {
+            current.store(dir, &*environment.disk)?;
+            *stored = Some(current);
+            Ok(())
+        });
+        written.await
+    }
 }
 
 /// The path of the address file in `data_dir`.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 
+use super::addresses::AddressFile;
 use super::copies::Sightings;
 use super::data_dir::DataDir;
 use super::founding::PromiseStore;
@@ -38,6 +39,7 @@ pub struct LocalNode {
     pub environment: Environment,
     pub memory: Arc<Memory>,
     pub data_dir: DataDir,
+    pub addresses: AddressFile,
     pub identity: IdentityStore,
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
@@ -67,6 +69,7 @@ impl LocalNode {
             instance: environment.random.hex::<8>(),
             promise: PromiseStore::load(&data_dir, &identity.get())?,
             split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
+            addresses: AddressFile::default(),
             copies: Sightings::default(),
             moves: Moves::default(),
             upgrade: Upgrade::default(),

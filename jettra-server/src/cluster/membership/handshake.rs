@@ -13,6 +13,9 @@ use crate::peers::{IdentityAnswer, NodeInfo, OwnProcess, Peer, PeerError, RPC_VE
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
+/// The longest time that a registration waits for the leader to store the new member's address.
+const MAX_ADDRESS_WRITE: Duration = Duration::from_secs(5);
+
 /// Identifies the node at `url` and checks that it may join. This writes nothing, so a rejected node leaves no trace.
 pub async fn identify_joiner(local: &LocalNode, consensus: &Consensus, url: &str) -> Result<NodeInfo> {
     let info = identify(local, consensus, url).await?;
@@ -118,6 +121,12 @@ pub async fn send_membership(
     info: &NodeInfo,
     raft_id: u64,
 ) -> std::result::Result<(), PeerError> {
+    // If this node dies on the next entry, it needs the new member's address to fetch a state. The periodic task that stores
+    // the addresses reports a failure, and retries.
+    let state = consensus.state();
+    let stored = local.addresses.update(&local.data_dir, &state, consensus.id());
+    tokio::time::timeout(MAX_ADDRESS_WRITE, stored).await.ok();
+
     let call = Envelope {
         cluster: consensus.cluster().to_owned(),
         from: consensus.id(),
@@ -125,8 +134,8 @@ pub async fn send_membership(
         body: JoinRequest {
             raft_id,
             leader: local.member(),
-            members: Addresses::of(&consensus.state()).members,
-            feature_level: consensus.state().feature_level(),
+            members: Addresses::of(&state).members,
+            feature_level: state.feature_level(),
             secret: None,
         },
     };

@@ -85,7 +85,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     if cx.local.options().distributed {
         runner::spawn(cx, consensus, capacity::CapacityRecorder::default());
     }
-    runner::spawn(cx, consensus, addresses::AddressRecorder::default());
+    runner::spawn(cx, consensus, addresses::AddressRecorder);
     runner::spawn(cx, consensus, other_clusters::ForeignPeers);
     runner::spawn(cx, consensus, other_clusters::ClaimRelay);
     runner::spawn(cx, consensus, copy_alarm::CopyAlarm::default());
