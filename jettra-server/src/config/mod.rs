@@ -122,7 +122,7 @@ pub struct Config {
     /// The default of a driver's `maxTimeMS`; zero for no limit.
     #[serde(rename = "MongoMaxTimeMs", serialize_with = "milliseconds")]
     pub mongo_max_time: Duration,
-    /// Whether a write that cannot start soon fails, and every write may be passed or dropped like a bulk write.
+    /// Whether a write that cannot start soon fails.
     pub reject_writes_early: bool,
     /// The node closes a connection if the client reads no response data for this long.
     #[serde(rename = "SendTimeoutMs", serialize_with = "milliseconds")]

@@ -179,6 +179,7 @@ impl Request {
         let RequestHead { method, path, query, headers } = head;
         let context = Context {
             submitter: None,
+            turn: None,
             principal,
             call,
             has_timeout: query.get("timeout").is_some(),

@@ -104,11 +104,11 @@ async fn converse(
             serve_monitor(server, client, &mut stream, &header, &message, interval).await?;
             continue;
         }
-        // A query ends when its client disconnects. A write runs to its end.
+        // A query ends when its client disconnects. A write runs to its end, unless the write queue drops it.
         let is_canceled = async {
             let has_left = message.wants_reply && stream.fill_buf().await.map_or(true, <[u8]>::is_empty);
             if has_left {
-                client.submitter.departure.cancel();
+                client.submitter.leave();
             }
             has_left && dispatch::is_query(&message)
         };

@@ -12,7 +12,7 @@ use super::commands::{self, Command, Kind};
 use super::counters::Class;
 use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, unsupported};
-use super::fields::{Fields, GENERIC};
+use super::fields::{Fields, GENERIC, integer};
 use super::first_write;
 use super::frame::{MAX_DOCUMENTS, Message};
 use super::memory::{self, RawBody};
@@ -30,9 +30,6 @@ use crate::service::budgets::write_queue::{Applicant, Pass};
 use crate::service::{Context, ReadLevel, ReadOptions, Service, access, transactions};
 use crate::sys::memory::Charge;
 use crate::{limits, transaction};
-
-/// A command with this many documents or statements is a bulk write, unless it has `w: 0`.
-const MIN_BULK_OPERATIONS: usize = 32;
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
@@ -242,12 +239,18 @@ async fn admit<'a>(
         bytes: bytes.len(),
         growth_bytes: memory::growth_bytes(bytes),
         operations,
-        is_bulk: operations >= MIN_BULK_OPERATIONS && message.wants_reply && !bytes.is_empty(),
+        is_unacknowledged: is_unacknowledged(fields, message),
         permit,
     };
     context.submitter.get_or_insert_with(|| client.submitter.clone());
     let (charge, pass) = service.admit_write(context, applicant).await?;
     Ok((Some(charge), pass))
+}
+
+/// Whether a write has `w: 0`. Drivers also ask for no reply then.
+fn is_unacknowledged(fields: &Fields<'_>, message: &Message<'_>) -> bool {
+    let members = fields.get("writeConcern").and_then(|concern| concern.as_document()?.get("w").ok()?);
+    !message.wants_reply || members.and_then(integer) == Some(0)
 }
 
 /// The documents or statements of a write.
@@ -376,6 +379,7 @@ fn context(
         work_deadline: Some(start + work_time),
         stall: None,
         submitter: None,
+        turn: None,
         transaction: None,
         session: fields.document("lsid")?.map(session_id),
         read_options: Ok(read_options),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::budgets::write_queue::{LastApplied, Submitter};
+use super::budgets::write_queue::{LastApplied, Submitter, Turn};
 use super::sessions::SessionId;
 use crate::auth::Principal;
 use crate::cluster::{Call, Consistency};
@@ -46,6 +46,8 @@ pub struct Context {
     pub max_bson_bytes: Option<usize>,
     /// Set if the request may be a write whose client can disconnect.
     pub submitter: Option<Arc<Submitter>>,
+    /// Set once a write has passed the write queue.
+    pub turn: Option<Turn>,
 }
 
 impl Context {

@@ -5,7 +5,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -251,7 +250,7 @@ impl Service {
     /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
     pub(super) async fn propose(&self, context: &Context, op: Op) -> Result<Committed> {
         if let Some(db) = op.replaced_database() {
-            self.overtake_waiting_writes(&context.call, db.as_str()).boxed().await;
+            self.note_write(context, db.as_str());
         }
 
         let command = Command { request: context.key()?, op };

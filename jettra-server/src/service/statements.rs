@@ -211,7 +211,7 @@ pub async fn run(
     let source = Source::new(db, text, parameters)?;
     let cost = source.cost;
     if let Some(owner) = relay::owner(service, context) {
-        service.overtake_waiting_writes(&context.call, source.db.as_str()).await;
+        service.note_write(context, source.db.as_str());
         return run_on_owner(service, context, &owner, source).boxed().await;
     }
 

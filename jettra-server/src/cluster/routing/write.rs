@@ -210,7 +210,6 @@ impl Writer {
                 term,
                 transport: Transport::Alone,
                 deadline: call.deadline,
-                is_step: call.is_step,
             };
             match self.proposer.propose(&consensus, &call.principal, &proposal).await {
                 // The command must not be forwarded.
@@ -310,8 +309,7 @@ impl Writer {
 
         library_changes::check(&consensus.state(), &command.op)?;
         self.throttle(unstamped.len(), limit).await;
-        let proposal =
-            Proposal { op: &command.op, unstamped: &unstamped, lease, term: None, transport, deadline, is_step: false };
+        let proposal = Proposal { op: &command.op, unstamped: &unstamped, lease, term: None, transport, deadline };
         self.proposer.propose(consensus, &who.principal, &proposal).await
     }
 }

@@ -53,9 +53,7 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
     // The batch has waited only with the writes of one database.
     let databases: BTreeSet<&str> = writes.iter().map(|write| write.db.as_str()).collect();
     for db in databases {
-        if !app.service.has_queued_for(&request.context, db) {
-            app.service.overtake_waiting_writes(&request.context.call, db).await;
-        }
+        app.service.note_write(&request.context, db);
     }
 
     let is_one = writes.len() == 1;

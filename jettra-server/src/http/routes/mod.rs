@@ -41,6 +41,7 @@ use crate::error::Result;
 pub(super) const BULK_SAVE: &str = "/api/docs";
 pub(super) const BATCH: &str = "/api/batch";
 pub(super) const COMMAND: &str = "/api/command";
+pub(super) const COMMIT: &str = "/api/tx/commit";
 
 /// The route that describes the whole table.
 const DESCRIPTION: &[Route] = &[route!(GET "/api/openapi.json", Access::Public, Plain, [], describe)];

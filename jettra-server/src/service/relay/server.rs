@@ -36,6 +36,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
     let idempotency_key = idempotency_key.map(|key| key.map(Into::into));
     let context = &Context {
         submitter: None,
+        turn: None,
         principal,
         call,
         has_timeout,

@@ -1,14 +1,13 @@
 //! The wait of one write for its turn, and the limits on that wait.
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::order::{Class, STANDING, Waiter, Write};
-use super::{Applicant, Entry, Pass, hash, max_hold};
-use crate::cluster::{count_rejection, missed_deadline, queue_full};
+use super::order::{STANDING, Waiter, Write};
+use super::{Applicant, Entry, Pass, hash};
+use crate::cluster::{count_rejection, missed_deadline};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::service::{Context, Service};
@@ -62,8 +61,12 @@ impl Service {
         applicant: &mut Applicant<'_>,
         mut write: Write,
     ) -> Result<(Charge, Pass<'_>)> {
-        if self.write_queue.order.lock().waiting() >= self.memory().limits().shared / 2 / WAITER_BYTES {
-            return Err(queue_full());
+        // A write with `w: 0` keeps its connection while it waits, which limits the number of such writes.
+        let is_acknowledged = !applicant.is_unacknowledged;
+        let max_waiters = self.memory().limits().shared / 2 / WAITER_BYTES;
+        if is_acknowledged && self.write_queue.order.lock().waiting() >= max_waiters {
+            count_rejection("memory");
+            return Err(Error::busy("too many writes wait on this node: try again in a moment"));
         }
         let submitter = context.submitter.clone().unwrap_or_default();
         let session = match &context.idempotency_key {
@@ -72,12 +75,10 @@ impl Service {
         };
         let sources = [submitter.connection.map(hash), session.map(|id| hash((&context.principal.name, id)))];
 
-        // A bulk write may wait for long, and holds only its raw bytes meanwhile.
+        // A write may wait for long, and holds only its raw bytes meanwhile.
         let mut raw_bytes = WAITER_BYTES + applicant.bytes + applicant.operations * WAITING_OPERATION_BYTES;
         if let Some(permit) = &mut applicant.permit {
-            if write.class != Class::Ordered {
-                permit.reduce_to(raw_bytes);
-            }
+            permit.reduce_to(raw_bytes);
             raw_bytes = raw_bytes.saturating_sub(permit.bytes());
         }
         write.bytes = applicant.lacking_bytes();
@@ -85,9 +86,8 @@ impl Service {
         let since = Instant::now();
         let body_wait = applicant.permit.as_ref().map_or(Duration::ZERO, |permit| permit.waited);
         let arrival = since.checked_sub(body_wait).unwrap_or(since);
-        let max_hold = max_hold(self.early_rejection().unwrap_or(Duration::MAX).min(context.call.left()));
         let (handle, receiver) = oneshot::channel();
-        let waiter = Waiter { write, sources, since, arrival, max_hold, handle };
+        let waiter = Waiter { write, sources, since, arrival, handle };
         let (number, duration) = self.change_order(|order| order.push(waiter));
 
         let entry = Entry { number, arrival, submitter: submitter.clone() };
@@ -98,7 +98,6 @@ impl Service {
             return Ok((charge, pass));
         }
 
-        submitter.must_finish.store(true, Relaxed);
         let _raw = self.memory().force(memory::Class::SmallWrite, raw_bytes);
 
         let departure = async {
@@ -107,12 +106,13 @@ impl Service {
             std::future::pending().await
         };
         let mut progress = LastApplied::new(self);
+        let early_rejection = (is_acknowledged && self.config.reject_writes_early).then(|| self.target_latency(since));
         let started = tokio::select! {
             biased;
             started = start => started,
-            never = departure, if write.class != Class::Ordered => never,
+            never = departure, if is_acknowledged => never,
             never = self.tick() => match never {},
-            error = self.end_of_patience(context, duration, &mut progress) => return Err(error),
+            error = self.end_of_patience(context, duration, early_rejection, &mut progress) => return Err(error),
         };
         let charge = started.map_err(|_| self.report_drop())?;
 
@@ -130,17 +130,24 @@ impl Service {
     async fn tick(&self) -> std::convert::Infallible {
         let _ticker = self.write_queue.ticker.lock().await;
         loop {
-            tokio::time::sleep(STANDING).await;
+            tokio::time::sleep(STANDING / 2).await;
             self.change_order(|_| ());
         }
     }
 
-    /// Completes when a write that takes `duration` should wait no longer.
-    async fn end_of_patience(&self, context: &Context, duration: Duration, progress: &mut LastApplied) -> Error {
+    /// Completes when a write that takes `duration` should wait no longer. `early_rejection` is the wait that
+    /// `RejectWritesEarly` allows it.
+    async fn end_of_patience(
+        &self,
+        context: &Context,
+        duration: Duration,
+        early_rejection: Option<Duration>,
+        progress: &mut LastApplied,
+    ) -> Error {
         let left = context.call.left();
         let patience =
             if context.has_timeout { left - (2 * duration).min(left / 2) } else { self.max_queue_wait(context) };
-        let early = self.early_rejection().filter(|wait| *wait < patience);
+        let early = early_rejection.filter(|wait| *wait < patience);
 
         let timeout = self.config.request_timeout;
         let start = Instant::now();
@@ -167,11 +174,6 @@ impl Service {
         }
         count_rejection("early");
         Error::busy("this node has more writes than it can start soon, and RejectWritesEarly is set: try again later")
-    }
-
-    /// The wait after which `RejectWritesEarly` rejects a write, if that is set.
-    fn early_rejection(&self) -> Option<Duration> {
-        self.config.reject_writes_early.then(|| self.target_latency())
     }
 
     /// The longest wait of a write without a deadline of its own. A configured `RequestTimeoutMs` applies to it.
