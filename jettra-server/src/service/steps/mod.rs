@@ -23,14 +23,14 @@ use super::execute::WriteSummary;
 use super::shared::Service;
 use super::sql_names::warnings::{self, NameCheck};
 use super::statements::{Source, guard_level, name_time_limit, with_settings};
+use super::updates::update_check;
 use super::updates::update_parts::{self, Parts};
 use super::updates::update_spec::{UpdateResult, UpdateSpec};
-use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
 use crate::document::extended::id::{for_client, reads_as_json};
 use crate::document::names::quote_json_truncated;
-use crate::document::{self, DatabaseName, ValueModel};
-use crate::error::{Error, Result};
+use crate::document::{DatabaseName, ValueModel};
+use crate::error::{Error, ImpliedCause, Result};
 use crate::state::{Op, Outcome, RequestKey};
 
 /// A statement as the client sends it with every step.
@@ -220,8 +220,11 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
 /// Names the option in the error of an atomic statement that would succeed in steps. `apply` stores its errors, so
 /// their text is extended only here.
 pub(super) fn suggest(error: Error) -> Error {
-    let has_too_many = error.message().contains(update_writes::ATOMIC_LIMIT) || error.operation() > Some(0);
-    if error.code() != ErrorCode::TooLarge || !has_too_many || document::is_too_large(&error) {
+    let has_too_many = match error.implied_cause() {
+        Some(cause) => cause == ImpliedCause::AtomicLimit,
+        None => error.code() == ErrorCode::TooLarge && error.operation() > Some(0),
+    };
+    if !has_too_many {
         return error;
     }
 
