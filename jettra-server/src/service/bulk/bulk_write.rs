@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use super::bulk_insert::{Insert, Inserted, Inserter};
 use crate::dialect::{BulkOperation, BulkOperations};
+use crate::document::index::duplicate_key::JSON_KEY;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
@@ -177,7 +178,15 @@ impl BulkResult {
             error.message(),
             self.errors.len()
         );
-        Err(Error::new(error.code(), message)
+        let mut summary = Error::new(error.code(), message);
+        if error.is_duplicate_key() {
+            for name in ["index", "id", JSON_KEY, "keyPattern", "keyValue"] {
+                if let Some(value) = error.detail(name) {
+                    summary = summary.with(name, value.clone());
+                }
+            }
+        }
+        Err(summary
             .with_operation(*first)
             .with("errors", self.errors.iter().map(describe).collect::<Vec<_>>())
             .because(Cause::PartlyApplied, self.summary.to_json()))
