@@ -11,7 +11,7 @@ use super::cluster_time::ClusterTime;
 use super::commands::{self, Command, Kind};
 use super::counters::Class;
 use super::encode::Writer;
-use super::failure::{self, Cause, Recovery, fail, unsupported};
+use super::failure::{self, Cause, Effect, Recovery, fail, unsupported};
 use super::fields::{Fields, GENERIC, integer};
 use super::first_write;
 use super::frame::{MAX_DOCUMENTS, Message};
@@ -25,7 +25,7 @@ use crate::dialect::command::time_limit;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::parsing::context::cut;
-use crate::error::{Error, Result};
+use crate::error::{self, Error, Result};
 use crate::service::budgets::write_queue::{Applicant, Pass};
 use crate::service::{Context, ReadLevel, ReadOptions, Service, access, transactions};
 use crate::sys::memory::Charge;
@@ -47,6 +47,8 @@ fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
 struct Progress {
     command: &'static str,
     recovery: Recovery,
+    /// What a failure at this point leaves behind, unless the error itself reports a partial write.
+    effect: Effect,
     transaction: Option<String>,
     /// Empty until the client is authenticated.
     user: SmolStr,
@@ -54,7 +56,13 @@ struct Progress {
 
 impl Progress {
     fn new() -> Self {
-        Progress { command: "unknown", recovery: Recovery::None, transaction: None, user: SmolStr::default() }
+        Progress {
+            command: "unknown",
+            recovery: Recovery::None,
+            effect: Effect::None,
+            transaction: None,
+            user: SmolStr::default(),
+        }
     }
 }
 
@@ -68,7 +76,7 @@ pub fn is_query(message: &Message<'_>) -> bool {
 pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, raw: Option<RawBody<'_>>) -> Vec<u8> {
     let fields = match Fields::of(message.body) {
         Ok(fields) => fields,
-        Err(error) => return failure::reply(&error, "", Recovery::None).finish(),
+        Err(error) => return failure::reply(&error, "", Recovery::None, Effect::None).finish(),
     };
     let started = Instant::now();
     let mut progress = Progress::new();
@@ -80,6 +88,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
         }
         Err(error) => {
             server.counters.failures.add(1);
+            let effect = if error.has_cause(error::Cause::PartlyApplied) { Effect::Possible } else { progress.effect };
             let local = &server.service.cluster.local;
             let mut error = local.explain_own_wait(local.retryable_if_corrupt(error));
             if is_user_changed(&error) {
@@ -92,7 +101,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
 
             let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
             let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
-            (failure::reply(&error, &namespace, progress.recovery), 0, false, Cause::of(&error).name())
+            (failure::reply(&error, &namespace, progress.recovery, effect), 0, false, Cause::of(&error).name())
         }
     };
     if let Some(consensus) = server.service.cluster.running() {
@@ -149,6 +158,10 @@ async fn run(
         _ if command.name == "getMore" => Recovery::ResumeStream,
         _ => Recovery::None,
     };
+    if progress.recovery == Recovery::RetryTransaction {
+        // A failed statement aborts its transaction.
+        progress.effect = Effect::Possible;
+    }
     let service = &server.service;
     // Covers `hello` and the buffered rows of a cursor, which need no state.
     service.cluster.local.check_not_fenced()?;
@@ -201,7 +214,12 @@ async fn run(
     let admitted = admit(service, client, &mut context, command, fields, message, raw).await;
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
     let result = match admitted {
-        Ok(_held) => run_counted(command, &request).await,
+        Ok(_held) => {
+            if may_fail_after_effect(command, fields) {
+                progress.effect = Effect::Possible;
+            }
+            run_counted(command, &request).await
+        }
         Err(error) => Err(error),
     };
     // A failed statement leaves its transaction open, and its error keeps the service's code.
@@ -214,6 +232,25 @@ async fn run(
         transactions::abandon(service, &request.context, id).await;
     }
     result.map_err(|error| name_time_limit(service, &request.context, error))
+}
+
+/// Whether the handler of a command can change something, and then fail with an error that does not report it.
+fn may_fail_after_effect(command: &Command, fields: &Fields<'_>) -> bool {
+    match command.name {
+        // A failure closes the cursor.
+        "getMore" => true,
+        "aggregate" => has_output_stage(fields),
+        "explain" | "listCollections" | "listDatabases" | "listIndexes" => false,
+        "collStats" | "dataSize" | "dbHash" | "dbStats" => false,
+        _ => !matches!(command.kind, Kind::Read | Kind::Write),
+    }
+}
+
+/// Whether a pipeline ends with a stage that writes.
+fn has_output_stage(fields: &Fields<'_>) -> bool {
+    let Some(stages) = fields.get("pipeline").and_then(RawBsonRef::as_array) else { return false };
+    let last = stages.into_iter().map_while(Result::ok).last().and_then(RawBsonRef::as_document);
+    last.is_some_and(|stage| ["$out", "$merge"].into_iter().any(|name| matches!(stage.get(name), Ok(Some(_)))))
 }
 
 /// Waits for the turn of a write, and for the memory of any decoded command.

@@ -96,6 +96,7 @@ async fn an_early_rejection_applies_to_writes_of_any_size_and_writes_nothing() {
                     stored += size;
                 } else {
                     assert!(reply.error(code::TEMPORARILY_UNAVAILABLE).contains("RejectWritesEarly"));
+                    assert!(reply.has_label("SystemOverloadedError") && reply.has_label("RetryableError"), "{reply}");
                     has_rejected = true;
                 }
             }
