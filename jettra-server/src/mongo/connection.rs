@@ -149,7 +149,7 @@ async fn serve_monitor(
     let mut version = topology_version(message.body.as_bytes());
     loop {
         tokio::select! {
-            () = topology_changed(server, version) => {}
+            () = topology_changed(server, client, version) => {}
             () = tokio::time::sleep(interval) => {}
             () = server.service.cluster.local.lifecycle.draining() => {}
             // The client has closed the connection.
@@ -219,8 +219,8 @@ fn topology_version(document: &[u8]) -> Option<i64> {
 }
 
 /// Completes once a monitor that knows this version needs a new reply. A router's topology never changes.
-async fn topology_changed(server: &Server, version: Option<i64>) {
-    match server.replica_set.as_ref().zip(version) {
+async fn topology_changed(server: &Server, client: &Client, version: Option<i64>) {
+    match client.replica_set(server).zip(version) {
         Some((set, version)) => set.changed_since(version).await,
         None => std::future::pending().await,
     }

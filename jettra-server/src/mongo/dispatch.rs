@@ -111,7 +111,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
             if is_complete && index > 0 { ClusterTime::of_entry(&server.service, index).await.ok() } else { None };
         write_times(&mut body, own.unwrap_or(latest), latest);
     }
-    if let Some(id) = progress.transaction.filter(|_| server.replica_set.is_none()) {
+    if let Some(id) = progress.transaction.filter(|_| client.replica_set(server).is_none()) {
         body.document("recoveryToken");
         body.string("transaction", &id);
         body.end();
@@ -192,7 +192,9 @@ async fn run(
     match (&session, command.kind) {
         (Some(session), Kind::Read | Kind::Write) if is_transaction => {
             let hints = || first_write::identify(fields, message);
-            context.transaction = Some(server.transactions.enter(service, &context, session, hints).await?);
+            let has_session_key = client.replica_set(server).is_some();
+            context.transaction =
+                Some(server.transactions.enter(service, &context, session, has_session_key, hints).await?);
             progress.transaction.clone_from(&context.transaction);
         }
         (Some(session), Kind::Write) => {
