@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use jettra_client::wire::Effect;
 use serde::{Deserialize, Serialize};
 
 use super::activity::subject::Subject;
@@ -43,6 +44,16 @@ impl Written {
     /// The result of a single write.
     pub fn single(&self) -> Result<&WriteResult> {
         self.results.last().ok_or_else(|| unexpected_result(false))
+    }
+
+    /// The number of writes whose document existed.
+    pub fn found(&self) -> u64 {
+        self.results.iter().filter(|result| result.existed).count() as u64
+    }
+
+    /// The effect, if `changed` of the writes have changed their document.
+    pub fn effect(&self, changed: usize) -> Effect {
+        Effect::new(self.found(), changed as u64, Some(self.rev))
     }
 }
 
@@ -106,8 +117,8 @@ pub async fn save_many(
         .unzip();
     let mut written = write_batch(service, context, writes).await?;
     // A retry returns the ids that the first attempt generated.
-    for (position, result) in positions.into_iter().zip(written.results.drain(..)) {
-        ids[position] = result.id;
+    for (position, result) in positions.into_iter().zip(&mut written.results) {
+        ids[position] = std::mem::take(&mut result.id);
     }
     Ok((winners.into_iter().map(|n| ids[n].clone()).collect(), Some(written)))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{Effect, ErrorCode};
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
@@ -53,6 +53,8 @@ pub enum Execution {
         warnings: Vec<String>,
         /// The columns of the rows, if they were requested and the statement determines them.
         columns: Option<Vec<ResultColumn>>,
+        /// The effect of a write.
+        effect: Option<Box<Effect>>,
     },
     /// The statement is a database command, which the caller must run.
     Delegated(DatabaseCommand),
@@ -223,6 +225,7 @@ pub async fn run(
     let types = parsed.add_guard(level, may_sample);
 
     let mut columns = None;
+    let mut effect = None;
     let (value, warnings) = match parsed.value {
         Action::Operation(statement, settings) => {
             let mut context = with_settings(context, written_database(&statement, &source.db), settings);
@@ -251,6 +254,7 @@ pub async fn run(
 
             let checked = check.around(execution).await;
             let (outcome, warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
+            effect = outcome.effect().map(Box::new);
             (result_of(outcome).map_err(|error| name_time_limit(error, settings.time_limit))?, warnings)
         }
         _ if matches!(options.layout, Layout::Csv { .. }) => return Err(needs_rows()),
@@ -261,7 +265,7 @@ pub async fn run(
         Action::Command(command) => return Ok(Execution::Delegated(command)),
         Action::NeedsIndexes(_) | Action::NeedsAliases(_) => return Err(Error::internal("a name was not resolved")),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings, columns })
+    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings, columns, effect })
 }
 
 /// The columns that [`run`] would return, if the statement determines them. Nothing is executed.
@@ -352,6 +356,7 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
     };
     let mut response = owner.call::<RelayedStatement>(service, context, operation).await?;
     let warnings = std::mem::take(&mut response.warnings);
+    let effect = response.write.as_ref().map(|summary| Box::new(summary.effect()));
     let value = match response {
         RelayedStatement { rows: Some(rows), .. } => StatementResult::Rows(rows.map(relay::output_of)),
         RelayedStatement { value: Some(value), .. } => StatementResult::Value(value.map(relay::output_of)),
@@ -359,12 +364,12 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
         RelayedStatement { write: Some(summary), .. } => StatementResult::Write(summary),
         _ => return Err(Outcome::unexpected()),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types }, warnings, columns: None })
+    Ok(Execution::Done { result: Converted { value, loses_types }, warnings, columns: None, effect })
 }
 
 fn result_of(outcome: Outcome) -> Result<StatementResult> {
     Ok(match outcome {
-        Outcome::Rows(rows) => StatementResult::Rows(rows),
+        Outcome::Rows(rows) | Outcome::Returned(rows, _) => StatementResult::Rows(rows),
         Outcome::Value(value) => StatementResult::Value(value),
         Outcome::Count(count) => StatementResult::Count(count),
         Outcome::Modified(result) => StatementResult::Value(QueryResult {

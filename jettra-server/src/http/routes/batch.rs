@@ -56,6 +56,16 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
         app.service.note_write(&request.context, db);
     }
 
+    // Whether each write changes its document if that is missing, and if it exists.
+    let changes: Vec<[bool; 2]> = writes
+        .iter()
+        .map(|write| match write.action {
+            Action::Check { .. } => [false, false],
+            Action::Delete { .. } => [false, true],
+            _ => [true, true],
+        })
+        .collect();
+
     let is_one = writes.len() == 1;
     let written =
         documents::write_batch(&app.service, &request.context, writes).await.map_err(|error| match error.code() {
@@ -68,7 +78,8 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
         })?;
     let results: Vec<_> = written.results.iter().map(|result| json!({ "id": result.id, "rev": result.rev })).collect();
     let response = Response::json(&json!({ "rev": written.rev, "results": results }))?;
-    Ok(response.written(&written))
+    let changed = changes.iter().zip(&written.results).filter(|(changes, result)| changes[usize::from(result.existed)]);
+    Ok(response.written(&written, changed.count()))
 }
 
 fn unknown_database(app: &App, context: &Context, operations: &[BatchOperation]) -> Option<DatabaseName> {

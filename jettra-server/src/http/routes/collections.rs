@@ -39,13 +39,13 @@ async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let index = options::create(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
-    Ok(Response::status_only("created")?.index(index))
+    let applied = options::create(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
+    Ok(Response::status_only("created")?.applied(&applied))
 }
 
 async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
     let altered = options::alter(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
-    Ok(Response::status_only("altered")?.index(altered.index))
+    Ok(Response::status_only("altered")?.applied(&altered.applied))
 }
 
 async fn describe(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -19,10 +19,11 @@ pub(super) async fn run(app: &App, request: &Request, text: Text, options: Optio
         token => steps::run(&app.service, &request.context, text, token).await?,
     };
 
+    let effect = progress.summary.effect();
     let (mut body, index) = render(progress.summary);
     if let Some(next) = progress.next {
         body["next"] = next.into();
     }
-    let response = index.into_iter().fold(Response::json(&body)?, Response::index);
+    let response = index.into_iter().fold(Response::json(&body)?.effect(&effect), Response::index);
     Ok(with_warning(response, progress.loses_types, &progress.warnings))
 }

@@ -64,9 +64,9 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
         return on_owner(app, request, &owner, options).boxed().await;
     }
 
-    let (result, warnings, columns) =
+    let (result, warnings, columns, effect) =
         match statements::run(&app.service, &request.context, db, text, params.0, options).await? {
-            Execution::Done { result, warnings, columns } => (result, warnings, columns),
+            Execution::Done { result, warnings, columns, effect } => (result, warnings, columns, effect),
             Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
         };
 
@@ -83,6 +83,7 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
             Ok(index.into_iter().fold(Response::json(&body)?, Response::index))
         }
     }?;
+    let response = effect.as_deref().into_iter().fold(response, Response::effect);
     Ok(with_warning(with_media_type(response, options), result.loses_types, &warnings))
 }
 
@@ -164,6 +165,7 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
 
     let reply = mongo::run_statement(&app.mongo, &request.context, &request.origin, command).await?;
     let response = Response::raw_json(reply.json.into()).warning(reply.warning.as_deref());
+    let response = reply.effect.iter().fold(response, Response::effect);
     Ok(reply.index.into_iter().fold(response, Response::index))
 }
 
@@ -176,7 +178,7 @@ pub(super) fn with_warning(response: Response, loses_types: bool, others: &[Stri
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.
 pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
     match summary {
-        WriteSummary::Inserted { ids, rev, index } => {
+        WriteSummary::Inserted { ids, rev, index, .. } => {
             let message = if let [id] = &ids[..] { id.clone() } else { count_of(ids.len(), "document") };
             (json!({ "message": message, "count": ids.len(), "ids": ids, "rev": rev }), Some(index))
         }
@@ -203,7 +205,7 @@ pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             let count = (inserted + upserted) as u64 + matched + deleted;
             (json!({ "message": message, "count": count, "result": summary.to_json() }), Some(summary.index))
         }
-        WriteSummary::IndexCreated { target, creation: IndexCreation { status, index, ttl } } => {
+        WriteSummary::IndexCreated { target, creation: IndexCreation { status, index, ttl, .. } } => {
             let message = match status {
                 CreationStatus::Created => format!("Index created on {target}"),
                 _ => format!("Index on {target} is still being built: GET /api/index shows its progress"),
@@ -214,7 +216,7 @@ pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             };
             (body, Some(index))
         }
-        WriteSummary::IndexDropped { collection, name, missing, index } => {
+        WriteSummary::IndexDropped { collection, name, missing, index, .. } => {
             let message = match (missing, name) {
                 (Some(missing), _) => format!("There is no index {missing} on {collection}"),
                 (None, Some(name)) => format!("Index {name} dropped from {collection}"),
@@ -222,11 +224,8 @@ pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             };
             (json!({ "message": message }), index)
         }
-        WriteSummary::CollectionChanged { collection, action, index } => {
+        WriteSummary::CollectionChanged { collection, action, index, .. } => {
             (json!({ "message": format!("Collection {collection} {action}") }), Some(index))
-        }
-        WriteSummary::CollectionDropped { collection, index } => {
-            (json!({ "message": format!("Collection {collection} dropped") }), Some(index))
         }
     }
 }

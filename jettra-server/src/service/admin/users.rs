@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jettra_client::wire::{Login, RetainedPassword};
+use jettra_client::wire::{Effect, Login, RetainedPassword};
 
 use crate::auth::{Roles, UserChange};
 use crate::error::{Error, Result};
@@ -48,15 +48,15 @@ pub fn own(service: &Service, context: &Context) -> UserSummary {
     UserSummary { name, roles: context.principal.current_roles(), retained_password }
 }
 
-pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<()> {
+pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
-    if service.was_applied(context).await? {
-        return Ok(());
+    if let Some(rev) = earlier_rev(service, context).await? {
+        return Ok(Effect::new(0, 1, Some(rev)));
     }
     service.auth.create_user(&context.principal, (&context.call, context.key()?), name, user).await
 }
 
-pub async fn update(service: &Service, context: &Context, name: &str, change: UserChange) -> Result<()> {
+pub async fn update(service: &Service, context: &Context, name: &str, change: UserChange) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
     if name == context.principal.name && change.password.is_some() && !service.auth.is_protected_mode() {
         return Err(Error::bad_request(
@@ -64,18 +64,25 @@ pub async fn update(service: &Service, context: &Context, name: &str, change: Us
              newPassword",
         ));
     }
-    if service.was_applied(context).await? {
-        return Ok(());
+    if let Some(rev) = earlier_rev(service, context).await? {
+        return Ok(Effect::new(1, 1, Some(rev)));
     }
     service.auth.change_user(&context.principal, (&context.call, context.key()?), name, change).await
 }
 
-pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<()> {
+pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
-    if service.was_applied(context).await? {
-        return Ok(());
+    if let Some(rev) = earlier_rev(service, context).await? {
+        return Ok(Effect::new(1, 1, Some(rev)));
     }
     service.auth.delete_user(&context.principal, (&context.call, context.key()?), name).await
+}
+
+/// The revision of an earlier attempt of the request, or its error.
+async fn earlier_rev(service: &Service, context: &Context) -> Result<Option<u64>> {
+    let Some(outcome) = service.earlier_outcome(context).await? else { return Ok(None) };
+    let rev = outcome.rev;
+    outcome.into_result().map(|_| Some(rev))
 }
 
 /// Lists the active logins, newest first, with the log index that the list reflects.
@@ -87,7 +94,7 @@ pub async fn logins(service: &Service, context: &Context, limit: Option<usize>) 
 }
 
 /// Revokes one login on every node.
-pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Result<()> {
+pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Result<Effect> {
     context.principal.require(ADMINISTER)?;
     service.auth.end_login(&context.call, id).await
 }

@@ -1,5 +1,6 @@
 //! The defaults of a database for its new collections.
 
+use super::Applied;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::access;
@@ -20,13 +21,13 @@ pub async fn insertion_order(service: &Service, context: &Context, db: &Database
     Ok((state.default_insertion_order(db), index))
 }
 
-/// Sets that default; `None` follows the cluster setting. Returns the log index.
+/// Sets that default; `None` follows the cluster setting.
 pub async fn set_insertion_order(
     service: &Service,
     context: &Context,
     db: DatabaseName,
     insertion_order: Option<bool>,
-) -> Result<u64> {
+) -> Result<Applied> {
     context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
     db.check_creatable_in(ValueModel::Bson)?;
     catalog::change(service, context, Op::AlterDatabase { name: db, insertion_order }).await

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jettra_client::wire::Effect;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
+use super::Applied;
 pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
 use crate::cluster::redaction::visible_index;
@@ -21,7 +23,7 @@ use crate::limits;
 use crate::service::access;
 use crate::service::context::{Context, Namespace};
 use crate::service::shared::Service;
-use crate::state::{Command, CommandResult, Index, IndexBy, IndexState, Op, RequestKey};
+use crate::state::{Command, Index, IndexBy, IndexState, Op, RequestKey};
 
 /// The interval at which a request checks the progress of its index build.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -124,6 +126,7 @@ pub struct IndexCreation {
     pub index: u64,
     /// The effect of a new TTL index on the existing documents.
     pub ttl: Option<ExpiryReport>,
+    pub effect: Effect,
 }
 
 /// Creates an index and waits up to [`limits::INDEX_BUILD`] for it. No definition stands for the `_id` index, which always
@@ -151,7 +154,7 @@ pub async fn create_within(
     let unchanged = |ttl: Option<ExpiryReport>| -> Result<IndexCreation> {
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
         let status = if is_dry_run { CreationStatus::DryRun } else { CreationStatus::Created };
-        Ok(IndexCreation { status, index, ttl })
+        Ok(IndexCreation { status, index, ttl, effect: Effect::new(u64::from(!is_dry_run), 0, None) })
     };
     let Some(definition) = definition else { return unchanged(None) };
     let mut definition = definition.with_default_collation(default_collation(service, context, (&db, &col)).await?)?;
@@ -173,8 +176,9 @@ pub async fn create_within(
     if is_dry_run {
         return unchanged(ttl);
     }
-    let (status, index) = build(service, &context.call, context.key()?, (db, col), definition, wait).await?;
-    Ok(IndexCreation { status, index, ttl })
+    let (status, Applied { index, effect }) =
+        build(service, &context.call, context.key()?, (db, col), definition, wait).await?;
+    Ok(IndexCreation { status, index, ttl, effect })
 }
 
 /// The collation of a new index that names none.
@@ -208,7 +212,7 @@ fn is_untyped_form(existing: &IndexDefinition, wanted: &IndexDefinition) -> bool
         && is_equivalent()
 }
 
-/// Proposes an index and waits for its build, without an access check. Returns its status and the log index of the command.
+/// Proposes an index and waits for its build, without an access check.
 pub(in crate::service) async fn build(
     service: &Service,
     call: &Call,
@@ -216,7 +220,7 @@ pub(in crate::service) async fn build(
     (db, col): Namespace,
     definition: IndexDefinition,
     wait: Duration,
-) -> Result<(CreationStatus, u64)> {
+) -> Result<(CreationStatus, Applied)> {
     private_keys::check(&definition.to_json())?;
     let name = definition.name.clone();
     let key_version = definition.newest_key_version();
@@ -224,10 +228,10 @@ pub(in crate::service) async fn build(
     let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
     let done = service.cluster.write(call, &Command { request: key, op }).await?;
     let is_repeated = done.outcome.replayed;
-    done.outcome.into_result()?;
+    let applied = Applied::of(done.outcome, done.index)?.creating(&format!("{col} already has this index"));
     let until = Instant::now() + wait;
     // On a follower, the index appears only once this node has applied the entry.
-    service.cluster.wait_for_write(done.index, limits::INDEX_BUILD).await;
+    service.cluster.wait_for_write(applied.index, limits::INDEX_BUILD).await;
     let status = loop {
         let index = {
             let state = service.cluster.state().map_err(Error::after_write)?;
@@ -251,26 +255,26 @@ pub(in crate::service) async fn build(
             Some(IndexState::Building { .. }) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     };
-    Ok((status, done.index))
+    Ok((status, applied))
 }
 
-/// Drops an index by its name or its fields. Returns whether it existed, and the log index of the change.
+/// Drops an index by its name or its fields.
 pub async fn drop(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
     name: String,
     by: IndexBy,
-) -> Result<(bool, u64)> {
+) -> Result<Applied> {
     access::check_schema_change(&context.principal, &db, &col)?;
     let name = if by == IndexBy::Name {
         resolve_name(service, context, &(db.clone(), col.clone()), name).await?
     } else {
         name
     };
+    let missing = format!("{db}.{col} has no index {}", quote_truncated(&name));
     let committed = service.propose(context, Op::DeleteIndex { db, col, name, by: Some(by) }).await?;
-    let existed = !matches!(committed.outcome.into_result()?, CommandResult::Done { changed: false });
-    Ok((existed, committed.index))
+    Ok(Applied::of(committed.outcome, committed.index)?.deleting(&missing))
 }
 
 /// The name of the index that has exactly these keys, for a caller who wants to drop it.

@@ -2,8 +2,10 @@
 //!
 //! - [`options`], [`database_options`], [`system_views`]: the options of collections, their defaults, and views
 //! - [`indexes`], `index_change`, [`search_indexes`], `ttl_report`: indexes
+//! - `applied`: the effect of a change
 //! - `rules`, [`violations`]: validation rules, and the documents that violate them
 
+mod applied;
 pub mod database_options;
 pub(super) mod index_change;
 pub mod indexes;
@@ -17,6 +19,7 @@ pub mod violations;
 use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
+pub use self::applied::Applied;
 use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT, MONITOR};
 use super::context::{Context, Namespace};
 use super::shared::Service;
@@ -61,17 +64,17 @@ pub async fn create_database(
     name: DatabaseName,
     engine: Option<String>,
     model: Option<ValueModel>,
-) -> Result<u64> {
+) -> Result<Applied> {
     context.principal.check(CREATE_DATABASE, name.as_str())?;
     name.check_creatable_in(model.unwrap_or(ValueModel::Json))?;
     let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or(ValueModel::Json) };
-    let index = change(service, context, op).await?;
+    let applied = change(service, context, op).await?;
     match service.cluster.state()?.value_model(&name) {
         Some(existing) if model.is_some_and(|wanted| wanted != existing) => Err(Error::conflict(format!(
             "database {name} exists with the value model {}, which cannot be changed: choose another name",
             existing.as_str()
         ))),
-        _ => Ok(index),
+        _ => Ok(applied.creating(&format!("database {:?} already exists", name.as_str()))),
     }
 }
 
@@ -185,7 +188,7 @@ pub async fn stored_size(service: &Service, context: &Context, (db, name): &Name
 
 /// The result of [`drop_database`].
 pub struct Dropped {
-    pub index: u64,
+    pub applied: Applied,
     /// Names the users who keep access to the name.
     pub warning: Option<String>,
 }
@@ -193,12 +196,13 @@ pub struct Dropped {
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<Dropped> {
     let caller = &context.principal;
     caller.check(DROP_DATABASE, name.as_str())?;
-    let index = change(service, context, Op::DeleteDatabase { name: name.clone() }).await?;
+    let applied = change(service, context, Op::DeleteDatabase { name: name.clone() }).await?;
+    let applied = applied.deleting(&format!("database {:?} does not exist", name.as_str()));
 
     let warning = remaining_roles::warning(&service.cluster.state()?, &name, |name, user| {
         name == caller.name || caller.has(MONITOR) || caller.current_roles().may_manage(&user.roles)
     });
-    Ok(Dropped { index, warning })
+    Ok(Dropped { applied, warning })
 }
 
 pub async fn rename_database(
@@ -206,7 +210,7 @@ pub async fn rename_database(
     context: &Context,
     from: DatabaseName,
     to: DatabaseName,
-) -> Result<u64> {
+) -> Result<Applied> {
     context.principal.require(ADMINISTER)?;
     to.check_creatable_in(ValueModel::Bson)?;
     change(service, context, Op::RenameDatabase { from, to, replaces: false }).await
@@ -217,9 +221,10 @@ pub async fn create_collection(
     context: &Context,
     db: DatabaseName,
     name: CollectionName,
-) -> Result<u64> {
+) -> Result<Applied> {
     check_owner(context, &db)?;
-    change(service, context, Op::CreateCollection { db, name }).await
+    let existing = existing_collection(&db, &name);
+    Ok(change(service, context, Op::CreateCollection { db, name }).await?.creating(&existing))
 }
 
 pub async fn drop_collection(
@@ -227,9 +232,10 @@ pub async fn drop_collection(
     context: &Context,
     db: DatabaseName,
     name: CollectionName,
-) -> Result<u64> {
+) -> Result<Applied> {
     check_owner(context, &db)?;
-    change(service, context, Op::DeleteCollection { db, name }).await
+    let missing = format!("collection {:?} of {db} does not exist", name.as_str());
+    Ok(change(service, context, Op::DeleteCollection { db, name }).await?.deleting(&missing))
 }
 
 pub async fn rename_collection(
@@ -237,19 +243,23 @@ pub async fn rename_collection(
     context: &Context,
     db: DatabaseName,
     (from, to): (CollectionName, CollectionName),
-) -> Result<u64> {
+) -> Result<Applied> {
     check_owner(context, &db)?;
     change(service, context, Op::RenameCollection { db, from, to }).await
+}
+
+fn existing_collection(db: &DatabaseName, name: &CollectionName) -> String {
+    format!("collection {:?} of {db} already exists", name.as_str())
 }
 
 fn check_owner(context: &Context, db: &DatabaseName) -> Result<()> {
     context.principal.check(CHANGE_SCHEMA, db.as_str())
 }
 
-pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Result<u64> {
+pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Result<Applied> {
     let committed = service.propose(context, op).await?;
-    committed.outcome.into_result()?;
+    let applied = Applied::of(committed.outcome, committed.index)?;
     // Permissions follow a renamed or dropped database, and this node checks the next request against its own state.
-    service.cluster.wait_for_write(committed.index, context.call.left()).await;
-    Ok(committed.index)
+    service.cluster.wait_for_write(applied.index, context.call.left()).await;
+    Ok(applied)
 }

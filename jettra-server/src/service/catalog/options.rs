@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use jettra_client::wire::Effect;
 
+use super::Applied;
 use super::index_change;
 use crate::document::json::{self, push_string};
 use crate::document::options::{CollectionOptions, INSERTION_ORDER};
@@ -51,11 +53,11 @@ pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Re
     Ok((names.into_iter().filter(|name| !name.is_reserved()).map(describe).collect(), index))
 }
 
-/// Creates a collection with options, given as JSON, unless it exists with the same ones. Returns the log index.
+/// Creates a collection with options, given as JSON, unless it exists with the same ones.
 ///
 /// # Errors
 /// `conflict` if it exists with other options.
-pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<u64> {
+pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Applied> {
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     let options =
         checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), state.feature_level()))?;
@@ -65,7 +67,8 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
         return catalog::create_collection(service, context, db, name).await;
     }
     let action = CollectionAction::Create { options: json, validator_level: options.stored_level() };
-    catalog::change(service, context, Op::Collection { db, name, action }).await
+    let existing = catalog::existing_collection(&db, &name);
+    Ok(catalog::change(service, context, Op::Collection { db, name, action }).await?.creating(&existing))
 }
 
 /// Checks the names and the options as [`create`] does in an empty database of `model`. Changes nothing.
@@ -90,8 +93,7 @@ pub fn validate(
 
 /// The result of [`alter`].
 pub struct Altered {
-    /// The log index of the change.
-    pub index: u64,
+    pub applied: Applied,
     /// The previous definition of the index that was named, and its change.
     pub index_change: Option<(Arc<IndexDefinition>, IndexChange)>,
 }
@@ -109,7 +111,7 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     }
     if model.value(&json).member("capped").is_some() {
         let index = output::capped::convert(service, context, (db, name), model, json).boxed().await?;
-        return Ok(Altered { index, index_change: None });
+        return Ok(Altered { applied: Applied { index, effect: Effect::new(1, 1, None) }, index_change: None });
     }
     let mut changes = Vec::new();
     let mut object = ObjectWriter::new(&mut changes);
@@ -142,7 +144,8 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         context = context.renewed(service);
     }
     if is_dry_run {
-        return Ok(Altered { index: service.cluster.consensus()?.applied_index(), index_change: None });
+        let applied = Applied { index: service.cluster.consensus()?.applied_index(), effect: Effect::new(1, 0, None) };
+        return Ok(Altered { applied, index_change: None });
     }
 
     let action = CollectionAction::Alter {
@@ -154,11 +157,11 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         state.indexes(&db, &name).into_iter().find(|(index, _)| index.definition.name == old.name)
     });
 
-    let index = catalog::change(service, &context, Op::Collection { db, name, action }).await?;
+    let applied = catalog::change(service, &context, Op::Collection { db, name, action }).await?;
     if let Some((toggled, _)) = toggled {
         reports::reset_index_usage(service, &context, toggled.id.0).boxed().await?;
     }
-    Ok(Altered { index, index_change })
+    Ok(Altered { applied, index_change })
 }
 
 /// Renames a collection. With `drops_target`, it replaces one that has the new name in the same step.
@@ -168,7 +171,7 @@ pub async fn rename(
     db: DatabaseName,
     (from, to): (CollectionName, CollectionName),
     drops_target: bool,
-) -> Result<u64> {
+) -> Result<Applied> {
     if !drops_target || from == to {
         return catalog::rename_collection(service, context, db, (from, to)).await;
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use super::Applied;
 use crate::document::vector::VectorField;
 use crate::document::{Filter, IndexDefinition, Sort};
 use crate::error::{Error, Result};
@@ -110,13 +111,13 @@ fn count(source: &Arc<dyn Source>, field: &VectorField, deadline: Instant, budge
     Ok(VectorCounts { path, indexed_documents, skipped_documents, uncounted_documents })
 }
 
-/// Replaces the vector index of the same name in one step. Returns the log index of the change.
+/// Replaces the vector index of the same name in one step.
 pub async fn update(
     service: &Service,
     context: &Context,
     (db, name): Namespace,
     definition: &IndexDefinition,
-) -> Result<u64> {
+) -> Result<Applied> {
     access::check_schema_change(&context.principal, &db, &name)?;
     let layout = definition.vector().ok_or_else(|| Error::internal("the new definition is not a vector index"))?;
 
