@@ -27,6 +27,7 @@ use crate::document::extended::Typed;
 use crate::document::parsing::context::cut;
 use crate::error::{self, Error, Result};
 use crate::service::budgets::write_queue::{Applicant, Pass};
+use crate::service::frame::Deadline;
 use crate::service::{Context, ReadLevel, ReadOptions, Service, access, transactions};
 use crate::sys::memory::Charge;
 use crate::{limits, transaction};
@@ -186,7 +187,7 @@ async fn run(
     }
     // No client waits for such a query, so a disconnect cannot end it.
     if !message.wants_reply && command.kind != Kind::Write {
-        context.work_deadline = context.work_deadline.min(Some(Instant::now() + limits::SCAN));
+        context.deadline.shorten_work(Instant::now() + limits::SCAN);
     }
 
     match (&session, command.kind) {
@@ -301,9 +302,9 @@ fn count_operations(command: &Command, fields: &Fields<'_>, message: &Message<'_
 
 /// Reports the end of `maxTimeMS` or of its default with the code that drivers do not retry.
 fn name_time_limit(service: &Service, context: &Context, error: Error) -> Error {
-    let has_expired = context.work_deadline.is_some_and(|deadline| deadline <= Instant::now());
+    let has_expired = context.deadline.is_work_overdue();
     let is_time_limit = match Cause::of(&error) {
-        Cause::TIMEOUT => context.has_timeout || has_expired,
+        Cause::TIMEOUT => context.deadline.is_chosen() || has_expired,
         // A driver would take this for a change of the leader.
         Cause::NO_LEADER => error.code() == ErrorCode::NoLeader && has_expired && service.cluster.has_leader(),
         _ => false,
@@ -312,7 +313,7 @@ fn name_time_limit(service: &Service, context: &Context, error: Error) -> Error 
         return error;
     }
 
-    let default = if context.has_timeout { "" } else { " (its default is the node's MongoMaxTimeMs)" };
+    let default = if context.deadline.is_chosen() { "" } else { " (its default is the node's MongoMaxTimeMs)" };
     // Programs match on MongoDB's words.
     fail(Cause::MAX_TIME_EXPIRED, format!("operation exceeded time limit{default}: {}", error.message()))
 }
@@ -414,9 +415,7 @@ fn context(
     Ok(Context {
         principal,
         call,
-        has_timeout: limit.is_some(),
-        work_deadline: Some(start + work_time),
-        stall: None,
+        deadline: Deadline::new(limit.is_some()).with_work_until(start + work_time),
         submitter: None,
         turn: None,
         transaction: None,
@@ -448,8 +447,8 @@ fn inherit(context: &mut Context, statement: &Context, command: &Command, fields
         context.read_options.clone_from(&statement.read_options);
     }
 
-    if statement.has_timeout {
-        context.set_deadline(statement.call.deadline);
+    if statement.deadline.is_chosen() {
+        context.deadline.choose(&mut context.call, statement.call.deadline);
     }
     Ok(())
 }

@@ -28,6 +28,7 @@ pub mod cursors;
 pub mod describe;
 pub mod documents;
 pub mod execute;
+pub mod frame;
 mod inspection;
 mod job;
 mod models;

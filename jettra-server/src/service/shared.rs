@@ -91,36 +91,8 @@ impl Context {
     /// The context for the next step of a long operation: the default timeout applies to each step.
     pub(super) fn renewed(&self, service: &Service) -> Context {
         let mut context = self.clone();
-        let timeout = if self.has_timeout { limits::TIMEOUT } else { service.config.request_timeout };
-
-        // Steps that change nothing commit nothing either, so a stall counts only without a leader.
-        let stall = self.stall.filter(|_| !service.cluster.has_leader());
-        let start = stall.map_or_else(Instant::now, |stall| stall.last_seen(service));
-        context.call.deadline = match self.work_deadline {
-            Some(deadline) => deadline.min(start + timeout),
-            None if self.has_timeout => self.call.deadline,
-            None => start + timeout,
-        };
+        context.call.deadline = self.deadline.of_step(&self.call, &service.config, &service.cluster);
         context
-    }
-
-    /// The deadline of the search for the documents of an update. A configured `RequestTimeoutMs` limits it for all clients.
-    pub(super) fn search_deadline(&self, service: &Service) -> Instant {
-        let may_run_long = self.has_timeout || service.config.request_timeout == limits::REQUEST_TIMEOUT;
-        self.work_deadline.filter(|_| may_run_long).unwrap_or(self.call.deadline)
-    }
-
-    /// Excludes the duration of a search from the time that the request may wait for the cluster.
-    pub(super) fn discount_search(&mut self, service: &Service, elapsed: Duration) {
-        self.call.deadline = self.search_deadline(service).min(self.call.deadline + elapsed);
-    }
-
-    /// Excludes the wait for the start of a write from its default timeout.
-    pub(super) fn discount_wait(&mut self, waited: Duration) {
-        if !self.has_timeout {
-            let deadline = self.call.deadline + waited;
-            self.call.deadline = deadline.min(self.work_deadline.unwrap_or(deadline));
-        }
     }
 
     /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).

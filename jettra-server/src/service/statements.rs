@@ -138,7 +138,7 @@ impl Source {
         }
 
         access::check_any(&context.principal, &self.db)?;
-        let deadline = context.work_deadline.unwrap_or(context.call.deadline);
+        let deadline = context.deadline.of_work(&context.call);
         let parse = async move {
             let mut charge = None;
             loop {
@@ -319,7 +319,8 @@ fn written_database<'a>(statement: &'a Statement, own: &'a DatabaseName) -> &'a 
 pub(super) fn with_settings<'a>(context: &'a Context, db: &DatabaseName, settings: Settings) -> Cow<'a, Context> {
     let mut context = Cow::Borrowed(context);
     if let Some(limit) = settings.time_limit {
-        context.to_mut().set_deadline(Instant::now() + limit.min(limits::TIMEOUT));
+        let Context { deadline, call, .. } = context.to_mut();
+        deadline.choose(call, Instant::now() + limit.min(limits::TIMEOUT));
     }
     // For other users the option has no effect, since they could not remove the validator either.
     if settings.bypasses_validation && context.principal.can(access::CHANGE_SCHEMA, db.as_str()) {

@@ -164,7 +164,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let wanted = definitions(request, &specifications, model, &default)?;
     let is_new = !request.service.cluster.state()?.has_collection(&namespace.0, &namespace.1);
     let mut context = request.context.clone();
-    let deadline = context.work_deadline.unwrap_or(context.call.deadline);
+    let deadline = context.deadline.of_work(&context.call);
     let wanted = wanted.into_iter().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
     let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
     // An index stays once it is built, because another client may have been told that it exists. Conflicts with

@@ -53,7 +53,7 @@ pub async fn run(service: &Service, context: &Context, call: ClusterCall, dry_ru
         _ => check_distributed(service)?,
     }
     let mut limit = context.call.clone();
-    if !context.has_timeout {
+    if !context.deadline.is_chosen() {
         limit.deadline = Instant::now() + default_timeout(&call);
     }
     service.cluster.membership.dispatcher.call(&limit, ClusterRequest { call, dry_run }).await

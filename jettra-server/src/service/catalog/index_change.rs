@@ -113,7 +113,7 @@ pub(in crate::service) async fn build_replacement(
     is_dry_run: bool,
 ) -> Result<()> {
     let name = definition.name.clone();
-    let wait = context.work_deadline.unwrap_or(context.call.deadline).saturating_duration_since(Instant::now());
+    let wait = context.deadline.of_work(&context.call).saturating_duration_since(Instant::now());
     let built = indexes::build(service, &context.call, None, namespace.clone(), definition, wait).await;
 
     let is_obsolete = match &built {

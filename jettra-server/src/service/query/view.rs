@@ -265,7 +265,7 @@ impl<'a> Admitted<'a> {
         }
 
         let state = service.cluster.state()?;
-        let deadline = query_deadline(context, is_full_scan);
+        let deadline = context.deadline.of_query(&context.call, is_full_scan);
         let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time(deadline)).await?;
 
         // In a transaction, its own revision and the newest one both mean the transaction's view.
@@ -410,15 +410,6 @@ async fn wait_for_revision(
         }
     }
     Ok(0)
-}
-
-fn query_deadline(context: &Context, is_full_scan: bool) -> Instant {
-    match context.work_deadline {
-        Some(deadline) => deadline,
-        None if context.has_timeout => context.call.deadline,
-        None if is_full_scan => Instant::now() + limits::SCAN,
-        None => Instant::now() + limits::shortened_in_tests(limits::QUERY),
-    }
 }
 
 /// A check that ends a long query while the disk is full, because its snapshot keeps dropped data from being freed.

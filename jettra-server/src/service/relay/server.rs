@@ -12,6 +12,7 @@ use crate::cluster::Call;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::Deadline;
 use crate::service::queries;
 use crate::service::query::QueryResult;
 use crate::service::shared::{Service, internal};
@@ -39,12 +40,10 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         turn: None,
         principal,
         call,
-        has_timeout,
+        deadline: Deadline::new(has_timeout),
         transaction: Some(transaction.clone()),
         read_options,
         idempotency_key,
-        work_deadline: None,
-        stall: None,
         session: None,
         max_bson_bytes: None,
     };

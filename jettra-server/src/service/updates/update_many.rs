@@ -201,7 +201,7 @@ async fn run_in_transaction(
         Ok(UpdateResult { rows, document, ..UpdateResult::new(matched, &written, session.pin.index().unwrap_or(0)) })
     };
 
-    let deadline = context.search_deadline(service);
+    let deadline = context.deadline.of_search(&context.call, &service.config);
     if may_run_inline && let Some(result) = service.try_inline(operation, &service.cluster.state()?, deadline, &run) {
         return result;
     }
@@ -277,7 +277,7 @@ async fn attempt(
     }
 
     if retries.may_take_long() {
-        context.discount_search(service, started.elapsed());
+        context.deadline.discount_search(&mut context.call, &service.config, started.elapsed());
     }
 
     if gathered.as_ref().is_err_and(may_depend_on_data) {
@@ -358,7 +358,7 @@ async fn confirm_read(service: &Service, context: &mut Context, operation: &Trac
 }
 
 fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> Budget {
-    let deadline = context.search_deadline(service);
+    let deadline = context.deadline.of_search(&context.call, &service.config);
     let switch = operation.switch.clone();
     Budget::new(&service.query_memory, move || match Instant::now() > deadline {
         true => Err(Error::timeout(

@@ -30,7 +30,6 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::order::STANDING;
 use self::order::{MemoryState, Order, Verdict, Write};
-pub use self::wait::LastApplied;
 use self::window::{Step, Window};
 use super::permit::Permit;
 use super::work::{COMMAND_COPIES, SMALL_WORK_BYTES};
@@ -242,10 +241,10 @@ impl Service {
         }
 
         let since = Instant::now();
-        let patience = if context.has_timeout { context.call.left() } else { self.max_queue_wait(context) };
+        let patience = context.deadline.queue_time(&context.call, &self.config);
         let charge = self.memory().acquire(memory::Class::Decoded, bytes, patience).await;
-        let charge = charge.map_err(|busy| if context.has_timeout { missed_deadline() } else { busy })?;
-        context.discount_wait(since.elapsed());
+        let charge = charge.map_err(|busy| if context.deadline.is_chosen() { missed_deadline() } else { busy })?;
+        context.deadline.discount_wait(&mut context.call, since.elapsed());
         Ok(charge)
     }
 

@@ -42,7 +42,7 @@ impl Drop for StepTimer<'_> {
         let now = Instant::now();
 
         let has_left = context.submitter.as_ref().is_some_and(|submitter| submitter.has_left());
-        let is_given_up = has_left || (context.has_timeout && context.call.deadline <= now);
+        let is_given_up = has_left || (context.deadline.is_chosen() && context.call.deadline <= now);
         let step = Step { write_started, started: self.started, is_given_up };
         self.service.end_step(write, step, now);
     }

@@ -9,7 +9,7 @@ use super::order::{STANDING, Waiter, Write};
 use super::{Applicant, Entry, Pass, hash};
 use crate::cluster::{count_rejection, missed_deadline};
 use crate::error::{Cause, Error, Result};
-use crate::limits;
+use crate::service::frame::LastApplied;
 use crate::service::{Context, Service};
 use crate::state::RequestKey;
 use crate::sys::memory::{self, Charge};
@@ -22,37 +22,6 @@ const WAITING_OPERATION_BYTES: usize = 16;
 const PROGRESS_CHECKS: u32 = 8;
 /// The longest wait for a turn to be rejected early. A client that gives up first costs more, because it reconnects.
 const MAX_REJECTION_DELAY: Duration = Duration::from_secs(1);
-
-/// The last time at which this node was seen to have applied new entries.
-///
-/// The default timeout limits the wait for a leader or a majority. It does not limit the wait behind writes that proceed.
-#[derive(Debug, Clone, Copy)]
-pub struct LastApplied {
-    applied: Option<u64>,
-    seen: Instant,
-}
-
-impl LastApplied {
-    fn new(service: &Service) -> Self {
-        LastApplied { applied: Self::applied_index(service), seen: Instant::now() }
-    }
-
-    fn applied_index(service: &Service) -> Option<u64> {
-        service.cluster.running().map(|consensus| consensus.applied_index())
-    }
-
-    fn update(&mut self, service: &Service) {
-        if Self::applied_index(service) > self.applied {
-            *self = LastApplied::new(service);
-        }
-    }
-
-    /// The start of the stall, or the present if it has ended.
-    pub(in crate::service) fn last_seen(mut self, service: &Service) -> Instant {
-        self.update(service);
-        self.seen
-    }
-}
 
 impl Service {
     pub(super) async fn wait_for_turn(
@@ -105,7 +74,7 @@ impl Service {
             self.change_order(|order| order.abandon(number, Instant::now()));
             std::future::pending().await
         };
-        let mut progress = LastApplied::new(self);
+        let mut progress = LastApplied::new(&self.cluster);
         let early_rejection = (is_acknowledged && self.config.reject_writes_early).then(|| self.target_latency(since));
         let started = tokio::select! {
             biased;
@@ -118,11 +87,11 @@ impl Service {
 
         pass.start = None;
         pass.since = Instant::now();
-        progress.update(self);
-        context.discount_wait(progress.seen - since);
+        let last_applied = progress.update(&self.cluster);
+        context.deadline.discount_wait(&mut context.call, last_applied - since);
 
-        let is_stalled = progress.seen.elapsed() > self.config.request_timeout / PROGRESS_CHECKS;
-        context.stall = (is_stalled && !context.has_timeout).then_some(progress);
+        let is_stalled = last_applied.elapsed() > self.config.request_timeout / PROGRESS_CHECKS;
+        context.deadline.set_stall(is_stalled.then_some(progress));
         Ok((charge, pass))
     }
 
@@ -144,9 +113,8 @@ impl Service {
         early_rejection: Option<Duration>,
         progress: &mut LastApplied,
     ) -> Error {
-        let left = context.call.left();
-        let patience =
-            if context.has_timeout { left - (2 * duration).min(left / 2) } else { self.max_queue_wait(context) };
+        let left = context.deadline.queue_time(&context.call, &self.config);
+        let patience = if context.deadline.is_chosen() { left - (2 * duration).min(left / 2) } else { left };
         let early = early_rejection.filter(|wait| *wait < patience);
 
         let timeout = self.config.request_timeout;
@@ -154,8 +122,8 @@ impl Service {
         let end = start + early.unwrap_or(patience);
         while Instant::now() < end {
             tokio::time::sleep_until(end.min(Instant::now() + timeout / PROGRESS_CHECKS)).await;
-            progress.update(self);
-            if !context.has_timeout && progress.seen.elapsed() >= timeout {
+            let last_applied = progress.update(&self.cluster);
+            if !context.deadline.is_chosen() && last_applied.elapsed() >= timeout {
                 break;
             }
         }
@@ -174,13 +142,6 @@ impl Service {
         }
         count_rejection("early");
         Error::busy("this node has more writes than it can start soon, and RejectWritesEarly is set: try again later")
-    }
-
-    /// The longest wait of a write without a deadline of its own. A configured `RequestTimeoutMs` applies to it.
-    pub(super) fn max_queue_wait(&self, context: &Context) -> Duration {
-        let timeout = self.config.request_timeout;
-        let limit = if timeout == limits::REQUEST_TIMEOUT { limits::TIMEOUT } else { timeout };
-        context.work_deadline.map_or(limit, |deadline| limit.min(deadline - Instant::now()))
     }
 
     fn report_drop(&self) -> Error {
