@@ -18,6 +18,7 @@ use super::catalog::indexes;
 use super::context::Context;
 pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
+use super::frame::Need;
 use super::query::rows::{QueryResult, ReadPosition};
 use super::relay::{self, Operation, Owner, RelayedStatement};
 use super::shared::Service;
@@ -213,7 +214,7 @@ pub async fn run(
     let source = Source::new(db, text, parameters)?;
     let cost = source.cost;
     if let Some(owner) = relay::owner(service, context) {
-        service.note_write(context, source.db.as_str());
+        service.write(context, Need::Relayed(&source.db))?;
         return run_on_owner(service, context, &owner, source).boxed().await;
     }
 
@@ -392,9 +393,8 @@ pub async fn parse_value(
     text: &str,
     is_query: bool,
 ) -> Result<Converted<Vec<u8>>> {
-    context.principal.check(super::access::INSPECT, db.as_str())?;
     // The caller may store the result, so the model must be current.
-    service.wait_until_readable(context).await?;
+    service.read_catalog(context, Need::Database(access::INSPECT, db)).await?;
     let model = service.local_model(context, db).unwrap_or(ValueModel::Json);
     let cost = ParseCost { bytes: text.len(), patterns: 0 };
     let _permit = service.admit_parse(cost, context.call.left()).await?;

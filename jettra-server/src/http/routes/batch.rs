@@ -1,6 +1,5 @@
 //! `POST /api/batch`: atomic writes to any collections.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -48,12 +47,6 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
     let writes = writes.collect::<Result<Vec<_>>>()?;
     if writes.is_empty() {
         return Err(Error::bad_request("operations: the list is empty"));
-    }
-
-    // The batch has waited only with the writes of one database.
-    let databases: BTreeSet<&str> = writes.iter().map(|write| write.db.as_str()).collect();
-    for db in databases {
-        app.service.note_write(&request.context, db);
     }
 
     // Whether each write changes its document if that is missing, and if it exists.

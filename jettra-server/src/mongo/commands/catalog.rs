@@ -18,6 +18,7 @@ use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request, find_collection, qualified};
 use crate::service::catalog::{Applied, database_options, options, system_views};
+use crate::service::frame::Need;
 use crate::service::output::copy::{self, Purpose};
 use crate::service::{access, catalog};
 
@@ -147,10 +148,8 @@ pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
 
 pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
     let (db, name) = request.namespace()?;
-    request.context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
-    request.service.wait_until_readable(&request.context).await?;
+    let state = request.service.read_catalog(&request.context, Need::Database(access::CHANGE_SCHEMA, &db)).await?;
 
-    let state = request.service.cluster.state()?;
     let mut reply = Reply::empty();
     if state.has_collection(&db, &name) {
         if state.check_stored(&db, &name).is_ok() {

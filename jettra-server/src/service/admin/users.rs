@@ -9,6 +9,7 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::access::{ADMINISTER, MANAGE_USERS};
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 
 /// A user, without credentials.
@@ -20,24 +21,20 @@ pub struct UserSummary {
 
 /// Lists the users whom the caller may manage, with the log index that the list reflects.
 pub async fn list(service: &Service, context: &Context) -> Result<(Vec<UserSummary>, u64)> {
-    context.principal.require(MANAGE_USERS)?;
-    let index = service.wait_until_readable(context).await?;
-
-    let users = service.cluster.state()?.users();
+    let state = service.read_catalog(context, Need::Cluster(MANAGE_USERS)).await?;
+    let users = state.users();
     let visible = users.iter().filter(|(_, user)| context.principal.roles.may_manage(&user.roles));
     let summaries = visible.map(|(name, user)| UserSummary {
         name: name.clone(),
         roles: user.roles.clone(),
         retained_password: service.auth.describe_retained(user),
     });
-    Ok((summaries.collect(), index))
+    Ok((summaries.collect(), state.index))
 }
 
 /// Whether a name is taken.
 pub async fn exists(service: &Service, context: &Context, name: &str) -> Result<bool> {
-    context.principal.require(MANAGE_USERS)?;
-    service.wait_until_readable(context).await?;
-    Ok(service.cluster.state()?.user(name).is_some())
+    Ok(service.read_catalog(context, Need::Cluster(MANAGE_USERS)).await?.user(name).is_some())
 }
 
 /// The caller's own account, which needs no permission.
@@ -87,8 +84,7 @@ async fn earlier_rev(service: &Service, context: &Context) -> Result<Option<u64>
 
 /// Lists the active logins, newest first, with the log index that the list reflects.
 pub async fn logins(service: &Service, context: &Context, limit: Option<usize>) -> Result<(Vec<Login>, u64)> {
-    context.principal.require(ADMINISTER)?;
-    let index = service.wait_until_readable(context).await?;
+    let index = service.read_catalog(context, Need::Cluster(ADMINISTER)).await?.index;
     let limit = limit.unwrap_or(limits::LOGINS).min(limits::LOGINS);
     Ok((service.auth.logins(&context.principal, limit).await?, index))
 }

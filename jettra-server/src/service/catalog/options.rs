@@ -18,6 +18,7 @@ use crate::query::views::check_view;
 use crate::service::activity::reports;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::{Catalog, Need};
 use crate::service::shared::Service;
 use crate::service::{access, catalog, output};
 use crate::state::{CollectionAction, IndexChange, Op, State};
@@ -58,6 +59,7 @@ pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Re
 /// # Errors
 /// `conflict` if it exists with other options.
 pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Applied> {
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &name))?;
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     let options =
         checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), state.feature_level()))?;
@@ -68,7 +70,7 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
     }
     let action = CollectionAction::Create { options: json, validator_level: options.stored_level() };
     let existing = catalog::existing_collection(&db, &name);
-    Ok(catalog::change(service, context, Op::Collection { db, name, action }).await?.creating(&existing))
+    Ok(catalog::change(service, context, writing, Op::Collection { db, name, action }).await?.creating(&existing))
 }
 
 /// Checks the names and the options as [`create`] does in an empty database of `model`. Changes nothing.
@@ -101,6 +103,7 @@ pub struct Altered {
 /// Changes the options of a collection, and with the member `index` one of its indexes, like MongoDB's `collMod`.
 /// With the member `capped`, it converts the collection to a capped one.
 pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Altered> {
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &name))?;
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     if !state.has_collection(&db, &name) {
         return Err(Error::not_found(format!("database {db} has no collection {name}")));
@@ -110,7 +113,7 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         return Err(CollectionFault::InvalidOptions.error(message));
     }
     if model.value(&json).member("capped").is_some() {
-        let index = output::capped::convert(service, context, (db, name), model, json).boxed().await?;
+        let index = output::capped::convert(service, context, writing, (db, name), model, json).boxed().await?;
         return Ok(Altered { applied: Applied { index, effect: Effect::new(1, 1, None) }, index_change: None });
     }
     let mut changes = Vec::new();
@@ -136,11 +139,13 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     if let Some((old, IndexChange { replacement: Some(new), .. })) = &index_change {
         // A dry run does not use the key.
         if !is_dry_run {
-            service.reject_reused_key(&context).boxed().await?;
+            writing.reject_reused_key(service, &context).boxed().await?;
         }
 
         let namespace = (db.clone(), name.clone());
-        index_change::build_replacement(service, &context, namespace, old.as_unique(new), is_dry_run).boxed().await?;
+        index_change::build_replacement(service, &context, writing, namespace, old.as_unique(new), is_dry_run)
+            .boxed()
+            .await?;
         context = context.renewed(service);
     }
     if is_dry_run {
@@ -157,7 +162,7 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         state.indexes(&db, &name).into_iter().find(|(index, _)| index.definition.name == old.name)
     });
 
-    let applied = catalog::change(service, &context, Op::Collection { db, name, action }).await?;
+    let applied = catalog::change(service, &context, writing, Op::Collection { db, name, action }).await?;
     if let Some((toggled, _)) = toggled {
         reports::reset_index_usage(service, &context, toggled.id.0).boxed().await?;
     }
@@ -175,9 +180,9 @@ pub async fn rename(
     if !drops_target || from == to {
         return catalog::rename_collection(service, context, db, (from, to)).await;
     }
-    access::check_schema_change(&context.principal, &db, &to)?;
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &to))?;
     let action = CollectionAction::Replace { from: from.to_string(), created_at: None };
-    catalog::change(service, context, Op::Collection { db, name: to, action }).await
+    catalog::change(service, context, writing, Op::Collection { db, name: to, action }).await
 }
 
 /// Checks the caller, and returns the current state, the value model, and `text` as a compact object.
@@ -186,12 +191,11 @@ async fn prepare(
     context: &Context,
     (db, name): (&DatabaseName, &CollectionName),
     text: &[u8],
-) -> Result<(State, ValueModel, Vec<u8>)> {
-    access::check_schema_change(&context.principal, db, name)?;
-    service.wait_until_readable(context).await?;
+) -> Result<(Catalog, ValueModel, Vec<u8>)> {
+    let state = service.read_catalog(context, Need::Change(access::CHANGE_SCHEMA, db, name)).await?;
     let model = service.local_model(context, db).unwrap_or_else(|| context.call.models.default_model());
     let json = compact_object(text, model)?;
-    Ok((service.cluster.state()?, model, json))
+    Ok((state, model, json))
 }
 
 fn compact_object(text: &[u8], model: ValueModel) -> Result<Vec<u8>> {

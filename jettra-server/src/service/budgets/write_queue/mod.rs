@@ -250,16 +250,11 @@ impl Service {
 
     /// Records that a request is about to write to `db`. If it has not waited with that tenant's writes, it passes them, and
     /// the abandoned ones among them are dropped.
-    pub fn note_write(&self, context: &Context, db: &str) {
+    pub(in crate::service) fn note_write(&self, context: &Context, db: &str) {
         let tenant = tenant_of(context, db);
         if context.turn.is_none_or(|turn| turn.write.tenant != tenant) {
             self.change_order(|order| order.note_start(tenant));
         }
-    }
-
-    /// Like [`Self::note_write`], for a job.
-    pub(in crate::service) fn announce_write(&self, user: &str, db: &str) {
-        self.change_order(|order| order.note_start(hash((user, db))));
     }
 
     fn end_step(&self, write: Write, step: Step, now: Instant) {

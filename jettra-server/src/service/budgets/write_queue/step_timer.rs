@@ -18,7 +18,7 @@ pub(in crate::service) struct StepTimer<'a> {
 }
 
 impl Service {
-    /// Call this before a write of documents proposes a command.
+    /// Starts the measurement of a command.
     pub(in crate::service) fn time_step<'a>(&'a self, context: &'a Context) -> StepTimer<'a> {
         if let Some(turn) = context.turn {
             self.write_queue.order.lock().begin_step(turn.write);
@@ -28,10 +28,11 @@ impl Service {
 }
 
 impl StepTimer<'_> {
-    /// Ends the measurement with the command's result.
-    pub fn stop(mut self, result: &Result<Committed>) {
+    /// Ends the measurement with the command's result, and returns that.
+    pub fn stop(mut self, result: Result<Committed>) -> Result<Committed> {
         // A wait for a lease does not indicate load.
         self.started += result.as_ref().map_or(Duration::ZERO, |committed| committed.waited);
+        result
     }
 }
 
