@@ -28,11 +28,10 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
-pub use self::archive::ArchiveChoice;
 use self::catalog::{MAX_NAMES, SourceCatalog};
 pub use self::cleanup::clean_up_periodically;
 pub(super) use self::cleanup::new_staging_name;
-pub use self::options::{RestoreOptions, Restored, parse_point_in_time};
+pub use self::options::{ArchiveChoice, RestoreOptions, Restored, parse_point_in_time};
 use self::target::Target;
 pub(super) use self::window::from_window;
 use crate::backup::file::Backup;

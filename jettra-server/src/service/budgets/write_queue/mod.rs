@@ -6,30 +6,29 @@
 //! Only so many writes start that their commands stay quick. A started write runs to its end, also after a disconnect.
 //!
 //! - `order`: decides which writes start or are dropped, as a pure core; `window`: how many may run
-//! - `wait`: the wait of one write, and its limits
+//! - `wait`: the wait of one write, and its limits; `submitter`: its client and its turn
 //! - `step_timer`: measures the commands of started writes
 
 mod order;
 mod step_timer;
+mod submitter;
 #[cfg(test)]
 mod tests;
 mod wait;
 mod window;
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 pub use self::order::STANDING;
 use self::order::{MemoryState, Order, Verdict, Write};
+pub use self::submitter::{Submitter, Turn};
 use self::window::{Step, Window};
 use super::permit::Permit;
 use super::work::{COMMAND_COPIES, SMALL_WORK_BYTES};
@@ -63,16 +62,6 @@ pub(in crate::service) struct WriteQueue {
     drops: LogLimiter,
 }
 
-/// The sender of a write, which a protocol shares with the queue.
-#[derive(Debug, Default)]
-pub struct Submitter {
-    /// Identifies the connection, if it carries several requests at once.
-    connection: Option<SocketAddr>,
-    /// Canceled when the client disconnects.
-    departure: CancellationToken,
-    must_finish: AtomicBool,
-}
-
 /// A write that has not been decoded.
 #[derive(Default)]
 pub struct Applicant<'a> {
@@ -96,13 +85,6 @@ pub struct Pass<'a> {
     entry: Option<Entry>,
     /// Set while it waits. The channel closes if it is dropped.
     start: Option<oneshot::Receiver<Charge>>,
-}
-
-/// The start of a write that has passed the queue.
-#[derive(Debug, Clone, Copy)]
-pub struct Turn {
-    write: Write,
-    started: Instant,
 }
 
 struct Entry {
@@ -136,31 +118,6 @@ impl WriteQueue {
     async fn turn_to_reject(&self) {
         let _turn = self.rejections.acquire().await;
         tokio::task::yield_now().await;
-    }
-}
-
-impl Submitter {
-    pub fn new(connection: Option<SocketAddr>) -> Self {
-        Submitter { connection, ..Submitter::default() }
-    }
-
-    /// Records that the client has disconnected.
-    pub fn leave(&self) {
-        self.departure.cancel();
-    }
-
-    fn has_left(&self) -> bool {
-        self.departure.is_cancelled()
-    }
-
-    /// Whether the request must run on after a disconnect. Only the queue may drop it then.
-    pub fn must_finish(&self) -> bool {
-        self.must_finish.load(Relaxed)
-    }
-
-    /// Makes the request run on after a disconnect.
-    pub fn finish_after_disconnect(&self) {
-        self.must_finish.store(true, Relaxed);
     }
 }
 
