@@ -7,7 +7,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::{command_steps, cursors};
+use super::cursors;
 use crate::dialect::diagnostics::Strictness;
 use crate::dialect::{DatabaseCommand, ResultColumn};
 use crate::document::DatabaseName;
@@ -27,7 +27,7 @@ use crate::service::bulk::bulk_write::BulkSummary;
 use crate::service::catalog::indexes::{CreationStatus, IndexCreation};
 use crate::service::relay::Owner;
 use crate::service::statements::{self, Execution, Layout, Options, StatementResult, WriteSummary};
-use crate::service::steps::Text;
+use crate::service::steps::{self, Text};
 use crate::service::stream::{Chunk, Output};
 use crate::service::updates::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
@@ -55,7 +55,7 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let batch = cursors::batch_size(request)?;
     let options = options(request, batch)?;
     if let Some(token) = request.query.get("steps") {
-        return command_steps::run(app, request, Text { db, text, parameters: params.0 }, options, token).boxed().await;
+        return run_step(app, request, Text { db, text, parameters: params.0 }, options, token).boxed().await;
     }
 
     let needs_owner =
@@ -169,14 +169,34 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
     Ok(reply.index.into_iter().fold(response, Response::index))
 }
 
+/// Runs one step of an update or a delete of any size. `token` is `start`, or the field `next` of the previous response.
+async fn run_step(app: &App, request: &Request, text: Text, options: Options, token: &str) -> Result<Response> {
+    if options.wants_columns || !matches!(options.layout, Layout::Json) {
+        return Err(Error::bad_request("a statement in steps returns no rows: remove batch_rows, columns and format"));
+    }
+
+    let progress = match token {
+        "start" => steps::start(&app.service, &request.context, text, options.strictness).await?,
+        token => steps::run(&app.service, &request.context, text, token).await?,
+    };
+
+    let effect = progress.summary.effect();
+    let (mut body, index) = render(progress.summary);
+    if let Some(next) = progress.next {
+        body["next"] = next.into();
+    }
+    let response = index.into_iter().fold(Response::json(&body)?.effect(&effect), Response::index);
+    Ok(with_warning(response, progress.loses_types, &progress.warnings))
+}
+
 /// The warning is a header, because the body may be a document.
-pub(super) fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
+fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
     let warnings = loses_types.then_some(type_loss::WARNING).into_iter().chain(others.iter().map(String::as_str));
     response.warning(warnings)
 }
 
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.
-pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
+fn render(summary: WriteSummary) -> (Value, Option<u64>) {
     match summary {
         WriteSummary::Inserted { ids, rev, index, .. } => {
             let message = if let [id] = &ids[..] { id.clone() } else { count_of(ids.len(), "document") };

@@ -7,7 +7,6 @@ mod batch;
 pub(super) mod cluster;
 mod cluster_stream;
 mod collections;
-mod command_steps;
 mod commands;
 mod cursors;
 mod databases;

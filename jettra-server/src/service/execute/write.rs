@@ -11,7 +11,7 @@ use crate::document::ValueModel;
 use crate::document::extended::id::for_client;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::{Collate, DatabaseName, Document, DocumentId, IdentifiedDocument};
-use crate::error::{Error, Result};
+use crate::error::{Error, ImpliedCause, Result};
 use crate::query::Budget;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::bulk::bulk_write::Bulk;
@@ -23,7 +23,7 @@ use crate::service::shared::Service;
 use crate::service::stream::Output;
 use crate::service::updates::update_spec::UpdateSpec;
 use crate::service::updates::{update_many, update_writes};
-use crate::service::{access, documents, steps};
+use crate::service::{access, documents};
 use crate::state::{Action, Condition, ERASED_ID, IndexBy, Write, result_erased};
 
 pub(super) async fn execute(
@@ -94,7 +94,7 @@ async fn update(
 ) -> Result<(WriteSummary, Option<Returned>)> {
     let (is_delete, has_returning) = (spec.modification.change.is_none(), spec.returning.is_some());
     let is_divisible = spec.modification.is_many && !has_returning && context.transaction.is_none();
-    let with_remedy = |error| if is_divisible { steps::suggest(error) } else { error };
+    let with_remedy = |error| if is_divisible { suggest_steps(error) } else { error };
     let mut result = update_many::run(service, context, namespace, spec).await.map_err(with_remedy)?;
     let rows = match result.rows.take() {
         _ if !has_returning => None,
@@ -102,6 +102,23 @@ async fn update(
         rows => Some(Returned { rows: rows.unwrap_or_default(), index: result.index }),
     };
     Ok((if is_delete { WriteSummary::Deleted(result) } else { WriteSummary::Updated(result) }, rows))
+}
+
+/// Names the option `steps` in the error of an atomic statement that would succeed in steps. `apply` stores its errors, so
+/// their text is extended only here.
+fn suggest_steps(error: Error) -> Error {
+    let has_too_many = match error.implied_cause() {
+        Some(cause) => cause == ImpliedCause::AtomicLimit,
+        None => error.code() == ErrorCode::TooLarge && error.operation() > Some(0),
+    };
+    if !has_too_many {
+        return error;
+    }
+
+    let mut body = error.into_body();
+    body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
+                           steps=start over HTTP, or command_in_steps or update_many_in_steps in the Rust client";
+    Error::from(body).with("steps", true)
 }
 
 async fn change_schema(

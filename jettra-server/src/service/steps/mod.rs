@@ -31,7 +31,7 @@ use crate::dialect::diagnostics::Strictness;
 use crate::document::extended::id::{for_client, reads_as_json};
 use crate::document::names::quote_json_truncated;
 use crate::document::{DatabaseName, ValueModel};
-use crate::error::{Error, ImpliedCause, Result};
+use crate::error::{Error, Result};
 use crate::state::{Op, Outcome, RequestKey};
 
 /// A statement as the client sends it with every step.
@@ -214,23 +214,6 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let Some(part) = applied else { return Ok(Progress::new(&token, &digest, index)) };
 
     Ok(Progress::after_step(token, &digest, part, parts.position().filter(|_| has_more)))
-}
-
-/// Names the option in the error of an atomic statement that would succeed in steps. `apply` stores its errors, so
-/// their text is extended only here.
-pub(super) fn suggest(error: Error) -> Error {
-    let has_too_many = match error.implied_cause() {
-        Some(cause) => cause == ImpliedCause::AtomicLimit,
-        None => error.code() == ErrorCode::TooLarge && error.operation() > Some(0),
-    };
-    if !has_too_many {
-        return error;
-    }
-
-    let mut body = error.into_body();
-    body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
-                           steps=start over HTTP, or command_in_steps or update_many_in_steps in the Rust client";
-    Error::from(body).with("steps", true)
 }
 
 /// Repeats the failed document in the message, which is all that the shell and the web UI show.
