@@ -358,7 +358,8 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
     };
     let mut response = owner.call::<RelayedStatement>(service, context, operation).await?;
     let warnings = std::mem::take(&mut response.warnings);
-    let effect = response.write.as_ref().map(|summary| Box::new(summary.effect()));
+    // An owner that runs 0.7.0 sends no effect.
+    let effect = response.effect.take().or_else(|| response.write.as_ref().map(|summary| Box::new(summary.effect())));
     let value = match response {
         RelayedStatement { rows: Some(rows), .. } => StatementResult::Rows(rows.map(relay::output_of)),
         RelayedStatement { value: Some(value), .. } => StatementResult::Value(value.map(relay::output_of)),
