@@ -8,8 +8,8 @@ use crate::dialect::command;
 pub use crate::dialect::command::unsupported;
 use crate::document::extended::Typed;
 use crate::document::index::fault::IndexFault;
-use crate::document::{ValueModel, json, update};
-use crate::error::{self, CollectionFault, Error, KeyRejection, ValueFault};
+use crate::document::{ValueModel, json};
+use crate::error::{self, CollectionFault, Error, ImpliedCause, KeyRejection, ValueFault};
 
 /// The name of a code that has only a number.
 const LOCATION: &str = "Location";
@@ -135,7 +135,7 @@ impl Cause {
         named.copied().or_else(located).unwrap_or(match error.code() {
             _ if error.key_rejection() == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
             _ if error.has_cause(error::Cause::Killed) => Cause::INTERRUPTED,
-            ErrorCode::BadRequest if update::is_element_conflict(error) => Cause::CONFLICTING_OPERATORS,
+            _ if error.implied_cause() == Some(ImpliedCause::ElementConflict) => Cause::CONFLICTING_OPERATORS,
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,

@@ -28,11 +28,6 @@ const MAX_PADDING: usize = 10_000;
 /// The limit of [`Context::charge`] for one document.
 const MAX_WORK: usize = 256 << 20;
 
-/// Whether two paths of an update selected the same element.
-pub(crate) fn is_element_conflict(error: &Error) -> bool {
-    error.implied_cause() == Some(ImpliedCause::ElementConflict)
-}
-
 /// The state of applying one update to one document.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
