@@ -71,15 +71,19 @@ fn abandoned_writes_of_any_size_are_dropped_unless_they_have_started() {
     simulate(async |world| {
         let cluster = start(&world).await;
         let follower = &cluster.nodes[1];
-        // The window has room for 200 single writes, or for 22 of the others.
+        for node in &cluster.nodes {
+            node.machine.disk().set_slow_commands("expensive", COST / 5);
+        }
+
+        // The window has room for 200 single writes, or for 22 of the others. Some more start while the clients wait.
         for (documents, started) in [(1, 200), (DOCUMENTS, 22)] {
             let col = format!("abandoned_{documents}");
             join_all((0..CLIENTS).map(|_| save_many(follower, &col, documents, SECOND / 2))).await;
 
-            sleep(CLIENTS as u32 * COST).await;
+            sleep(CLIENTS as u32 * COST / 5).await;
             let count = follower.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].as_u64().unwrap();
             assert_eq!(count as usize % documents, 0);
-            assert!((started..started + 20).contains(&(count as usize / documents)), "{count} of {col}");
+            assert!((started..started + 40).contains(&(count as usize / documents)), "{count} of {col}");
         }
     });
 }

@@ -220,6 +220,11 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
+        // A follower ends its call at the deadline, possibly before this node does.
+        if let Some(waiting) = &self.waiting {
+            let now = Instant::now();
+            self.admission.shared.lock().usage.totals(&self.demand, now).add_wait(now - waiting.since, false);
+        }
         self.stop_waiting();
         self.release();
     }

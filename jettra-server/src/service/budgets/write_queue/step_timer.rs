@@ -43,7 +43,10 @@ impl Drop for StepTimer<'_> {
         let now = Instant::now();
 
         let has_left = context.submitter.as_ref().is_some_and(|submitter| submitter.has_left());
-        let is_given_up = has_left || (context.deadline.is_chosen() && context.call.deadline <= now);
+        let is_overdue = context.deadline.is_chosen() && context.call.deadline <= now;
+        // A patient client waits in the queue for long, but each command of a started write has only the default timeout.
+        let is_near_timeout = now.saturating_duration_since(self.started) > self.service.config.request_timeout / 2;
+        let is_given_up = has_left || is_overdue || is_near_timeout;
         let step = Step { write_started, started: self.started, is_given_up };
         self.service.end_step(write, step, now);
     }

@@ -20,7 +20,7 @@ pub(super) const IMPATIENT_FOR: Duration = Duration::from_secs(2);
 pub(super) struct Step {
     pub write_started: Instant,
     pub started: Instant,
-    /// Whether the client has left, or its deadline has passed.
+    /// Whether the client has left, or the command has come near its deadline.
     pub is_given_up: bool,
 }
 
