@@ -335,7 +335,7 @@ async fn a_response_reaches_a_client_that_is_still_sending_its_body() {
         assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{target}: {response}");
     };
 
-    expect("POST /api/import?db=t&col=c&format=ndjson", 400);
+    expect("POST /api/import?db=t&col=c&format=ndjson", 422);
     expect("POST /api/doc?db=t&col=c", 413);
     expect("POST /api/doc?db=t&col=c&unknown=1", 400);
     expect("POST /api/unknown", 404);
