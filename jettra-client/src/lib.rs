@@ -219,7 +219,7 @@ pub use client::JettraClient;
 #[cfg(feature = "client")]
 pub use document::{Document, DocumentBody};
 #[cfg(feature = "client")]
-pub use error::{DuplicateKey, Error, Result};
+pub use error::{Error, Result};
 #[cfg(feature = "client")]
 pub use identities::Identities;
 #[cfg(feature = "client")]

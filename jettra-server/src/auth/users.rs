@@ -1,7 +1,5 @@
 //! Creates, changes and deletes users.
 
-use jettra_client::wire::Effect;
-
 use super::{ADMIN, Auth, OldPasswordOptions, Principal, RoleChange, password};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::quote_truncated;
@@ -50,21 +48,6 @@ impl UserChange {
         self.roles.apply(None)
     }
 
-    /// The effect of this change on a user who was already as requested.
-    fn without_effect(&self) -> Effect {
-        let RoleChange { role, databases, roles, revoke, grant } = &self.roles;
-        let sets_roles = role.is_some() || databases.is_some() || roles.is_some() || !grant.is_empty();
-
-        let (found, note) = if !sets_roles && !revoke.is_empty() {
-            (0, "the user has no such role, so nothing was revoked; list the roles with: show users")
-        } else if !sets_roles && self.old_password.discard == Some(true) {
-            (1, "the user has no retained password, so nothing was discarded")
-        } else {
-            (1, "the user's roles and databases were already as requested, so nothing was changed")
-        };
-        Effect::unchanged(found, note.to_owned())
-    }
-
     /// The value of [`NewUser::keeps_logins`]. A grant interrupts nothing, whether or not that was requested.
     fn keeps_logins(&self, old: &Roles, new: &Roles) -> Result<bool> {
         let loses_nothing = || old.list().iter().all(|grant| new.covers(grant));
@@ -107,7 +90,7 @@ impl Auth {
         call: KeyedCall<'_>,
         name: &str,
         change: UserChange,
-    ) -> Result<Effect> {
+    ) -> Result<()> {
         // The checks below need the current users.
         self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
         let state = self.cluster.state()?;
@@ -126,9 +109,9 @@ impl Auth {
         let secret = change.password.unwrap_or_default();
         let password_hash = self.verifier.hash(&secret).await?;
         let user = NewUser::new(name.to_owned(), roles, password_hash.clone());
-        let rev = self.commit(call, Op::SetUser { user, only_if_no_admin: false, expected: Some(0) }).await?;
+        self.run(call, Op::SetUser { user, only_if_no_admin: false, expected: Some(0) }).await?;
         self.store_verifier(name, &secret, password_hash).await;
-        Ok(Effect::new(0, 1, Some(rev)))
+        Ok(())
     }
 
     /// Changes a user. After a concurrent change, it starts again until the call's deadline.
@@ -141,11 +124,11 @@ impl Auth {
         call: KeyedCall<'_>,
         name: &str,
         change: UserChange,
-    ) -> Result<Effect> {
+    ) -> Result<()> {
         let old_password = change.old_password.check(change.password.is_some())?;
         let mut new_hash = None;
         let mut permit = None;
-        let effect = loop {
+        loop {
             self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
             let old = self.known(name)?;
             check_manager(caller, name, &old.roles)?;
@@ -161,10 +144,6 @@ impl Auth {
                 new_hash = Some(self.hash_new(secret, &old.password_hash, old_password).await?);
             }
 
-            // `apply` stores the user in any case, but only if `old` is still current.
-            let discards = old_password == OldPassword::Discard && self.valid_retained(&old).is_some();
-            let is_changed = change.password.is_some() || discards || roles != *old.roles;
-
             let user = NewUser {
                 name: name.to_owned(),
                 keeps_logins: change.keeps_logins(&old.roles, &roles)?,
@@ -173,9 +152,8 @@ impl Auth {
                 old_password,
             };
             let op = Op::SetUser { user, only_if_no_admin: false, expected: Some(old.changed) };
-            match self.commit(call.clone(), op).await {
-                Ok(rev) if is_changed => break Effect::new(1, 1, Some(rev)),
-                Ok(_) => break change.without_effect(),
+            match self.run(call.clone(), op).await {
+                Ok(()) => break,
                 Err(error) if !error.has_cause(Cause::RevisionMismatch) => return Err(error),
                 Err(error) if call.0.left().is_zero() => return Err(Error::busy(error.message())),
                 Err(error) if permit.is_none() => {
@@ -184,23 +162,22 @@ impl Auth {
                 }
                 Err(_) => {}
             }
-        };
+        }
         drop(permit);
 
         if let Some((secret, password_hash)) = change.password.zip(new_hash) {
             self.store_verifier(name, &secret, password_hash).await;
         }
-        Ok(effect)
+        Ok(())
     }
 
     /// Removes a user.
     ///
     /// # Errors
     /// `not_found`; `conflict` for the last administrator; `forbidden`.
-    pub async fn delete_user(&self, caller: &Principal, call: KeyedCall<'_>, name: &str) -> Result<Effect> {
+    pub async fn delete_user(&self, caller: &Principal, call: KeyedCall<'_>, name: &str) -> Result<()> {
         check_manager(caller, name, &self.known(name)?.roles)?;
-        let rev = self.commit(call, Op::DeleteUser { name: name.to_owned() }).await?;
-        Ok(Effect::new(1, 1, Some(rev)))
+        self.run(call, Op::DeleteUser { name: name.to_owned() }).await
     }
 
     fn known(&self, name: &str) -> Result<User> {
@@ -210,17 +187,11 @@ impl Auth {
         })
     }
 
-    pub(super) async fn run(&self, call: KeyedCall<'_>, op: Op) -> Result<()> {
-        self.commit(call, op).await.map(drop)
-    }
-
-    /// Runs a command, and returns its revision.
-    pub(super) async fn commit(&self, (call, request): KeyedCall<'_>, op: Op) -> Result<u64> {
+    pub(super) async fn run(&self, (call, request): KeyedCall<'_>, op: Op) -> Result<()> {
         let done = self.cluster.write(call, &Command { request, op }).await?;
-        let rev = done.outcome.rev;
         done.outcome.into_result()?;
         // The next request to this node must see the change.
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
-        Ok(rev)
+        Ok(())
     }
 }

@@ -3,7 +3,6 @@
 mod bson_types;
 mod calls;
 mod cluster_identity;
-mod duplicates;
 mod examples;
 mod queries;
 mod row_streams;

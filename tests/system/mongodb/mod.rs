@@ -10,7 +10,6 @@
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
-//! - `load_balancer`: clients with `loadBalanced=true`
 //! - `dumps`: the commands and database names of a whole-server restore
 //! - `users`: the user commands; `roles`: roles on both ports; `counters`, `monitoring`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
@@ -57,7 +56,6 @@ mod late_copies;
 mod leases;
 mod limits;
 mod listings;
-mod load_balancer;
 mod login;
 mod long_ids;
 mod migration_checks;

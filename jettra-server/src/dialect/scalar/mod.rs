@@ -6,13 +6,14 @@
 
 mod lower;
 mod redact;
-pub(super) mod superset;
+mod superset;
 #[cfg(test)]
 mod tests;
 
 pub(super) use crate::document::expression::sql::{
     Arithmetic as Operator, Constants, Conversion, FUNCTIONS, Like, Relation, Type,
 };
+pub(super) use superset::superset;
 
 use crate::document::expression::sql::{Definition, Listing, similarity_of};
 use crate::document::parsing::table::{self, Entry};

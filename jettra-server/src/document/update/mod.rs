@@ -35,6 +35,7 @@ use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
 
+pub(crate) use apply::is_element_conflict;
 #[cfg(test)]
 pub(crate) use parse::reference;
 

@@ -232,7 +232,8 @@ async fn serve_unauthenticated(app: &Arc<App>, name: &str, parts: &Parts, body: 
         return Err(busy());
     }
     if parts.headers.contains_key(PEER_HEADER) {
-        // A member then opens a new session.
+        // Drain the body so that the caller gets to read the error. A member then opens a new session.
+        body::discard(&mut body.into_data_stream()).await;
         return Err(refused(Refused::UnknownSession));
     }
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;

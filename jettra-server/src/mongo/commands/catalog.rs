@@ -17,17 +17,12 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request, find_collection, qualified};
-use crate::service::catalog::{Applied, database_options, options, system_views};
-use crate::service::frame::Need;
+use crate::service::catalog::{database_options, options, system_views};
 use crate::service::output::copy::{self, Purpose};
 use crate::service::{access, catalog};
 
 fn done(index: u64) -> Reply {
     Reply { index, ..Reply::empty() }
-}
-
-pub(super) fn reply_to(request: &Request<'_>, applied: &Applied) -> Reply {
-    done(applied.index).with_effect(request, &applied.effect)
 }
 
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
@@ -54,7 +49,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     }
 
     let json = selected(request, names, request.ensure_database(&db).await?)?;
-    Ok(reply_to(request, &options::create(request.service, &request.context, (db, name), &json).await?))
+    options::create(request.service, &request.context, (db, name), &json).await.map(done)
 }
 
 pub async fn set_default_insertion_order(request: &Request<'_>) -> Result<Reply> {
@@ -62,7 +57,7 @@ pub async fn set_default_insertion_order(request: &Request<'_>) -> Result<Reply>
     let is_on = request.fields.flag("setDefaultInsertionOrder")?;
 
     request.ensure_database(&db).await?;
-    Ok(reply_to(request, &database_options::set_insertion_order(request.service, &request.context, db, is_on).await?))
+    database_options::set_insertion_order(request.service, &request.context, db, is_on).await.map(done)
 }
 
 /// Some fields of the command as a JSON object.
@@ -103,7 +98,7 @@ pub async fn alter(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     let json = selected(request, CHANGES.into_iter().chain(["index", "dryRun"]), request.model(&namespace.0).await)?;
     let altered = options::alter(request.service, &request.context, namespace, &json).await?;
-    let mut reply = reply_to(request, &altered.applied);
+    let mut reply = done(altered.index);
     let Some((old, change)) = altered.index_change else { return Ok(reply) };
     for (name, seconds) in [
         ("expireAfterSeconds_old", change.expire_after.and(old.expire_after)),
@@ -134,8 +129,7 @@ fn cap(request: &Request<'_>) -> Result<Vec<u8>> {
 }
 
 pub async fn convert_to_capped(request: &Request<'_>) -> Result<Reply> {
-    let altered = options::alter(request.service, &request.context, request.namespace()?, &cap(request)?).await?;
-    Ok(reply_to(request, &altered.applied))
+    Ok(done(options::alter(request.service, &request.context, request.namespace()?, &cap(request)?).await?.index))
 }
 
 pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
@@ -148,8 +142,10 @@ pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
 
 pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
     let (db, name) = request.namespace()?;
-    let state = request.service.read_catalog(&request.context, Need::Database(access::CHANGE_SCHEMA, &db)).await?;
+    request.context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
+    request.service.wait_until_readable(&request.context).await?;
 
+    let state = request.service.cluster.state()?;
     let mut reply = Reply::empty();
     if state.has_collection(&db, &name) {
         if state.check_stored(&db, &name).is_ok() {
@@ -161,9 +157,8 @@ pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
         reply.body.string("ns", &format!("{db}.{name}"));
     }
 
-    let applied = catalog::drop_collection(request.service, &request.context, db, name).await?;
-    reply.index = applied.index;
-    Ok(reply.with_effect(request, &applied.effect))
+    reply.index = catalog::drop_collection(request.service, &request.context, db, name).await?;
+    Ok(reply)
 }
 
 pub async fn compact(request: &Request<'_>) -> Result<Reply> {
@@ -177,7 +172,7 @@ pub async fn compact(request: &Request<'_>) -> Result<Reply> {
 pub async fn drop_database(request: &Request<'_>) -> Result<Reply> {
     let dropped = catalog::drop_database(request.service, &request.context, request.database()?).await?;
 
-    let mut reply = reply_to(request, &dropped.applied);
+    let mut reply = done(dropped.index);
     if let Some(warning) = &dropped.warning {
         reply.body.string("warning", warning);
     }
@@ -201,7 +196,7 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
     }
     match options::rename(request.service, &request.context, db, (from, to), drops_target).await {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::NAMESPACE_EXISTS)),
-        renamed => Ok(reply_to(request, &renamed?)),
+        renamed => renamed.map(done),
     }
 }
 

@@ -1,7 +1,6 @@
 //! The commands for users. A user belongs to the cluster, so a name means the same in every database.
 
 use bson::RawBsonRef;
-use jettra_client::wire::Effect;
 use serde_json::{Value, json};
 
 use super::login::MECHANISM;
@@ -80,16 +79,12 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let change = parse_change(request)?;
     change.check_new(name)?;
     create_databases(request, &change.roles).await?;
-    users::create(request.service, &request.context, name, change)
-        .await
-        .map(|effect| Reply::empty().with_effect(request, &effect))
+    users::create(request.service, &request.context, name, change).await.map(|()| Reply::empty())
 }
 
 async fn apply(request: &Request<'_>, name: &str, change: UserChange) -> Result<Reply> {
     create_databases(request, &change.roles).await?;
-    users::update(request.service, &request.context, name, change)
-        .await
-        .map(|effect| Reply::empty().with_effect(request, &effect))
+    users::update(request.service, &request.context, name, change).await.map(|()| Reply::empty())
 }
 
 pub async fn update(request: &Request<'_>) -> Result<Reply> {
@@ -109,9 +104,7 @@ pub async fn revoke(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn drop(request: &Request<'_>) -> Result<Reply> {
-    users::delete(request.service, &request.context, existing(request).await?)
-        .await
-        .map(|effect| Reply::empty().with_effect(request, &effect))
+    users::delete(request.service, &request.context, existing(request).await?).await.map(|()| Reply::empty())
 }
 
 pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
@@ -127,8 +120,7 @@ pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
     for user in &all {
         users::delete(request.service, &request.context, &user.name).await?;
     }
-    let count = all.len() as u64;
-    Ok(Reply::of(&json!({ "n": count }))?.with_effect(request, &Effect::new(count, count, None)))
+    Reply::of(&json!({ "n": all.len() }))
 }
 
 /// The users or roles that the command's first field names; `None` for the number that stands for all.

@@ -2,10 +2,8 @@
 //!
 //! - [`options`], [`database_options`], [`system_views`]: the options of collections, their defaults, and views
 //! - [`indexes`], `index_change`, [`search_indexes`], `ttl_report`: indexes
-//! - `applied`: the effect of a change
 //! - `rules`, [`violations`]: validation rules, and the documents that violate them
 
-mod applied;
 pub mod database_options;
 pub(super) mod index_change;
 pub mod indexes;
@@ -19,10 +17,8 @@ pub mod violations;
 use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
-pub use self::applied::Applied;
 use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT, MONITOR};
 use super::context::{Context, Namespace};
-use super::frame::{Need, Writing};
 use super::shared::Service;
 use crate::cluster::remaining_roles;
 use crate::document::ValueModel;
@@ -33,12 +29,12 @@ use crate::state::{Op, State};
 
 /// Lists the databases that the user may see.
 pub async fn databases(service: &Service, context: &Context) -> Result<(Vec<DatabaseInfo>, u64)> {
-    let state = service.read_catalog(context, Need::Login).await?;
+    let index = service.wait_until_readable(context).await?;
     let principal = &context.principal;
-    let mut databases = state.list_databases();
+    let mut databases = service.cluster.state()?.list_databases();
     databases
         .retain(|db| principal.has(ADMINISTER) || (db.name != SYSTEM_DATABASE && principal.can(INSPECT, &db.name)));
-    Ok((databases, state.index))
+    Ok((databases, index))
 }
 
 /// Lists a database's collections. Only administrators see the reserved ones, and those of `_system`.
@@ -47,15 +43,15 @@ pub async fn collections(
     context: &Context,
     db: &DatabaseName,
 ) -> Result<(Vec<CollectionName>, u64)> {
-    let state = service.read_catalog(context, Need::Login).await?;
+    let index = service.wait_until_readable(context).await?;
     let is_admin = context.principal.has(ADMINISTER);
     if db.is_system() && !is_admin {
-        return Ok((Vec::new(), state.index));
+        return Ok((Vec::new(), index));
     }
     context.principal.check(INSPECT, db.as_str())?;
-    let mut names = state.list_collections(db);
+    let mut names = service.cluster.state()?.list_collections(db);
     names.retain(|name| is_admin || !name.is_reserved());
-    Ok((names, state.index))
+    Ok((names, index))
 }
 
 /// `engine` is the name of a JettraDBVM engine, which is only stored.
@@ -65,17 +61,17 @@ pub async fn create_database(
     name: DatabaseName,
     engine: Option<String>,
     model: Option<ValueModel>,
-) -> Result<Applied> {
-    let writing = service.write(context, Need::Database(CREATE_DATABASE, &name))?;
+) -> Result<u64> {
+    context.principal.check(CREATE_DATABASE, name.as_str())?;
     name.check_creatable_in(model.unwrap_or(ValueModel::Json))?;
     let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or(ValueModel::Json) };
-    let applied = change(service, context, writing, op).await?;
+    let index = change(service, context, op).await?;
     match service.cluster.state()?.value_model(&name) {
         Some(existing) if model.is_some_and(|wanted| wanted != existing) => Err(Error::conflict(format!(
             "database {name} exists with the value model {}, which cannot be changed: choose another name",
             existing.as_str()
         ))),
-        _ => Ok(applied.creating(&format!("database {:?} already exists", name.as_str()))),
+        _ => Ok(index),
     }
 }
 
@@ -86,7 +82,7 @@ pub async fn create_database(
 pub async fn ensure_database(service: &Service, context: &Context, db: &DatabaseName) -> Result<ValueModel> {
     context.principal.check(INSPECT, db.as_str())?;
     if service.needs_barrier(context, db) {
-        service.read_catalog(context, Need::Database(INSPECT, db)).boxed().await?;
+        service.wait_until_readable(context).boxed().await?;
     }
     if let Some(existing) = service.local_model(context, db) {
         return Ok(existing);
@@ -107,8 +103,7 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
     }
     db.check_creatable_in(model)?;
     let context = Context { idempotency_key: Ok(None), ..context.clone() };
-    let writing = service.write(&context, Need::Database(CREATE_DATABASE, db))?;
-    change(service, &context, writing, Op::CreateDatabase { name: db.clone(), engine: None, model }).boxed().await?;
+    change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model }).boxed().await?;
     service.check_models(&context)?;
     Ok(model)
 }
@@ -173,10 +168,11 @@ pub async fn size(
     db: &DatabaseName,
     name: &CollectionName,
 ) -> Result<Option<CollectionSize>> {
-    let state = service.read_catalog(context, Need::Login).await?;
+    service.wait_until_readable(context).await?;
     if !db.is_system() {
         context.principal.check(INSPECT, db.as_str())?;
     }
+    let state = service.cluster.state()?;
     Ok(CollectionSize::of(&state, db, name).or_else(|| CollectionSize::of_views(&state, db, name)))
 }
 
@@ -189,21 +185,20 @@ pub async fn stored_size(service: &Service, context: &Context, (db, name): &Name
 
 /// The result of [`drop_database`].
 pub struct Dropped {
-    pub applied: Applied,
+    pub index: u64,
     /// Names the users who keep access to the name.
     pub warning: Option<String>,
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<Dropped> {
     let caller = &context.principal;
-    let writing = service.write(context, Need::Database(DROP_DATABASE, &name))?;
-    let applied = change(service, context, writing, Op::DeleteDatabase { name: name.clone() }).await?;
-    let applied = applied.deleting(&format!("database {:?} does not exist", name.as_str()));
+    caller.check(DROP_DATABASE, name.as_str())?;
+    let index = change(service, context, Op::DeleteDatabase { name: name.clone() }).await?;
 
     let warning = remaining_roles::warning(&service.cluster.state()?, &name, |name, user| {
         name == caller.name || caller.has(MONITOR) || caller.current_roles().may_manage(&user.roles)
     });
-    Ok(Dropped { applied, warning })
+    Ok(Dropped { index, warning })
 }
 
 pub async fn rename_database(
@@ -211,10 +206,10 @@ pub async fn rename_database(
     context: &Context,
     from: DatabaseName,
     to: DatabaseName,
-) -> Result<Applied> {
-    let writing = service.write(context, Need::ClusterFor(ADMINISTER, &from))?;
+) -> Result<u64> {
+    context.principal.require(ADMINISTER)?;
     to.check_creatable_in(ValueModel::Bson)?;
-    change(service, context, writing, Op::RenameDatabase { from, to, replaces: false }).await
+    change(service, context, Op::RenameDatabase { from, to, replaces: false }).await
 }
 
 pub async fn create_collection(
@@ -222,10 +217,9 @@ pub async fn create_collection(
     context: &Context,
     db: DatabaseName,
     name: CollectionName,
-) -> Result<Applied> {
-    let writing = service.write(context, Need::Database(CHANGE_SCHEMA, &db))?;
-    let existing = existing_collection(&db, &name);
-    Ok(change(service, context, writing, Op::CreateCollection { db, name }).await?.creating(&existing))
+) -> Result<u64> {
+    check_owner(context, &db)?;
+    change(service, context, Op::CreateCollection { db, name }).await
 }
 
 pub async fn drop_collection(
@@ -233,10 +227,9 @@ pub async fn drop_collection(
     context: &Context,
     db: DatabaseName,
     name: CollectionName,
-) -> Result<Applied> {
-    let writing = service.write(context, Need::Database(CHANGE_SCHEMA, &db))?;
-    let missing = format!("collection {:?} of {db} does not exist", name.as_str());
-    Ok(change(service, context, writing, Op::DeleteCollection { db, name }).await?.deleting(&missing))
+) -> Result<u64> {
+    check_owner(context, &db)?;
+    change(service, context, Op::DeleteCollection { db, name }).await
 }
 
 pub async fn rename_collection(
@@ -244,19 +237,19 @@ pub async fn rename_collection(
     context: &Context,
     db: DatabaseName,
     (from, to): (CollectionName, CollectionName),
-) -> Result<Applied> {
-    let writing = service.write(context, Need::Database(CHANGE_SCHEMA, &db))?;
-    change(service, context, writing, Op::RenameCollection { db, from, to }).await
+) -> Result<u64> {
+    check_owner(context, &db)?;
+    change(service, context, Op::RenameCollection { db, from, to }).await
 }
 
-fn existing_collection(db: &DatabaseName, name: &CollectionName) -> String {
-    format!("collection {:?} of {db} already exists", name.as_str())
+fn check_owner(context: &Context, db: &DatabaseName) -> Result<()> {
+    context.principal.check(CHANGE_SCHEMA, db.as_str())
 }
 
-pub(super) async fn change(service: &Service, context: &Context, writing: Writing, op: Op) -> Result<Applied> {
-    let committed = writing.propose(service, context, op).await?;
-    let applied = Applied::of(committed.outcome, committed.index)?;
+pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Result<u64> {
+    let committed = service.propose(context, op).await?;
+    committed.outcome.into_result()?;
     // Permissions follow a renamed or dropped database, and this node checks the next request against its own state.
-    service.cluster.wait_for_write(applied.index, context.call.left()).await;
-    Ok(applied)
+    service.cluster.wait_for_write(committed.index, context.call.left()).await;
+    Ok(committed.index)
 }

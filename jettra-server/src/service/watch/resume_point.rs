@@ -9,8 +9,7 @@ use super::change_selection::{self, Selection};
 use super::changes::{position_at, second_of};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::service::frame::Need;
-use crate::service::{Context, Service};
+use crate::service::{Context, Service, access};
 use crate::state::ResumeSearch;
 
 /// The resume point of a collection, a database or all that the user may read, and the log index that it reflects.
@@ -23,12 +22,15 @@ pub async fn find(
     db: Option<&DatabaseName>,
     col: Option<&CollectionName>,
 ) -> Result<(ResumePoint, u64)> {
-    let catalog = service.read_catalog(context, db.map_or(Need::Login, |db| Need::Read(db, None))).await?;
+    if let Some(db) = db {
+        access::check_read(&context.principal, db)?;
+    }
+    let index = service.wait_until_readable(context).await?;
 
     let selection = Arc::new(Selection::new(change_selection::scope(db, col), &context.principal));
     let deadline = context.call.deadline;
     let give_up_at = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-    let mut search = ResumeSearch::new(&catalog);
+    let mut search = ResumeSearch::new(&service.cluster.state()?);
 
     let oldest = loop {
         // Each step takes its turn among the streams that read the change log.
@@ -56,5 +58,5 @@ pub async fn find(
     let second = second_of(service, oldest.rev).await?;
     let is_complete = second > 0 && position_at(service, second, 0).await?.rev >= oldest.rev;
     let time = (second + u64::from(!is_complete)) * 1000;
-    Ok((ResumePoint::new(Position::after(oldest.rev), time, oldest.is_exact), catalog.index))
+    Ok((ResumePoint::new(Position::after(oldest.rev), time, oldest.is_exact), index))
 }

@@ -25,7 +25,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if let Some(plan) = review(shell, dry_run, shell.client.plan_resume(node)).await? {
         return Ok(plan);
     }
-    let (answer, effect) = shell.client.with_effect(async |client| client.resume(node).await).await?;
-    shell.note_effect(effect);
+    let answer = shell.client.resume(node).await?;
     Ok(Report::Confirmation(format!("Resumed {}", text::plain(node)), json!(answer)))
 }

@@ -1,7 +1,6 @@
 //! Sends a statement, in strict mode where that is the default: in scripts, and for writes at the prompt.
 
-use jettra_client::wire::Effect;
-use jettra_client::{Error, JettraClient, ReadOptions, StatementOutput};
+use jettra_client::{Error, ReadOptions, StatementOutput};
 
 use crate::failure::Failure;
 use crate::language::inspect;
@@ -18,7 +17,7 @@ enum Level {
 }
 
 /// The output of a statement.
-pub struct Response<T = (StatementOutput, Option<Effect>)> {
+pub struct Response<T = StatementOutput> {
     pub output: T,
     /// Whether the user has seen its warnings, and has chosen to run it.
     pub are_warnings_accepted: bool,
@@ -29,12 +28,7 @@ pub struct Response<T = (StatementOutput, Option<Effect>)> {
 /// # Errors
 /// The statement's error, or if the user declines.
 pub async fn send(shell: &Shell, database: &str, query: &BoundQuery<'_>) -> Result<Response, Failure> {
-    let run = async |options: ReadOptions| {
-        let send = async |client: JettraClient| {
-            client.stream_command_with(database, &query.text, &query.values, &options).await
-        };
-        shell.client.with_effect(send).await
-    };
+    let run = async |options| shell.client.stream_command_with(database, &query.text, &query.values, &options).await;
     send_with(shell, query, run).await
 }
 

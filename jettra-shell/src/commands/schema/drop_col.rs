@@ -1,7 +1,5 @@
 //! `drop col <name>`
 
-use jettra_client::{Document, JettraClient};
-
 use crate::commands::command::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -20,10 +18,8 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
-    let database = &shell.database()?.to_owned();
+    let database = shell.database()?;
     shell.confirm(&format!("Delete the collection {} and its documents?", text::plain(name)))?;
-    let write = async |client: JettraClient| client.collection::<Document>(database, name).drop().await;
-    let ((), effect) = shell.client.with_effect(write).await?;
-    shell.require_effect(effect, async |shell| shell.suggest_collection(name).await).await?;
+    shell.collection(name)?.drop().await?;
     Ok(Report::status(format!("Deleted collection {database}.{name}"), "deleted"))
 }
