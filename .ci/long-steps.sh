@@ -203,13 +203,13 @@ step_mongodb_applications() {
     tests/applications/run
 }
 
-# Uses the shipped programs, and so shares its build with `artifacts`.
 # The feature changes dependencies that the server shares, so only the shell's targets are selected.
 step_migrate_tests() {
     cargo build --workspace --locked
     cargo test --workspace --locked --features jettra-shell/migrate --bin jettra-shell --test migrate
 }
 
+# Uses the shipped programs, and so shares its build with `artifacts`.
 step_migrate() {
     local programs=$target/ship/programs
     packaging/build
