@@ -1,8 +1,8 @@
 //! The client, and the path of every call through it.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -17,6 +17,7 @@ use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
 use crate::transaction_handle::TransactionHandle;
 use crate::transport::Answer;
+use crate::wire::Effect;
 
 /// A client of a JettraDB node or cluster. Create one with [`builder`](JettraClient::builder), then call
 /// [`database`](JettraClient::database) to work with documents.
@@ -54,13 +55,15 @@ pub struct JettraClient {
     inner: std::result::Result<Arc<Inner>, Error>,
     /// The transaction to which this client's calls belong.
     transaction: Option<Arc<TransactionHandle>>,
+    /// The effect of the latest write, if the client belongs to a call of [`JettraClient::with_effect`].
+    effect: Option<Arc<Mutex<Option<Effect>>>>,
 }
 
 /// # State of this client
 impl JettraClient {
     /// Creates a client that fails every call with `error`.
     pub(crate) fn unusable(error: Error) -> JettraClient {
-        JettraClient { inner: Err(error), transaction: None }
+        JettraClient { inner: Err(error), transaction: None, effect: None }
     }
 
     pub(crate) fn from_parts(
@@ -70,7 +73,7 @@ impl JettraClient {
         identity: Identity,
     ) -> Result<JettraClient> {
         let inner = Inner::new(connector, settings, targets, identity)?;
-        Ok(JettraClient { inner: Ok(inner), transaction: None })
+        Ok(JettraClient { inner: Ok(inner), transaction: None, effect: None })
     }
 
     /// The URLs of the known nodes: the configured ones, then the discovered ones, which are checked only
@@ -90,26 +93,57 @@ impl JettraClient {
         self.inner.as_ref().map(|inner| inner.index.load(Ordering::Relaxed)).unwrap_or_default()
     }
 
+    /// Runs a write, and returns its result with its effect. `write` must use the client that it is given. If it writes
+    /// several times, the effect is that of the last write. It is `None` for a read, and from a node of 0.7.0 or earlier.
+    ///
+    /// # Errors
+    /// The error of `write`.
+    ///
+    /// ```no_run
+    /// # async fn claim(client: jettra_client::JettraClient) -> jettra_client::Result<()> {
+    /// let ((), effect) = client.with_effect(async |client| client.delete_document("work", "jobs", "j1").await).await?;
+    /// if effect.is_some_and(|effect| effect.changed == 1) {
+    ///     println!("this call has deleted the job");
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn with_effect<T, E>(
+        &self,
+        write: impl AsyncFnOnce(JettraClient) -> std::result::Result<T, E>,
+    ) -> std::result::Result<(T, Option<Effect>), E> {
+        let latest = Arc::new(Mutex::new(None));
+        let value = write(JettraClient { effect: Some(Arc::clone(&latest)), ..self.clone() }).await?;
+        let effect = latest.lock().unwrap_or_else(PoisonError::into_inner).take();
+        Ok((value, effect))
+    }
+
     pub(crate) fn inner(&self) -> Result<&Arc<Inner>> {
         self.inner.as_ref().map_err(Error::clone)
     }
 
     pub(crate) async fn call(&self, request: Request) -> Result<Answer> {
         let inner = self.inner()?;
-        let Some(transaction) = &self.transaction else { return inner.call(&request).await };
+        let mut response = match &self.transaction {
+            None => inner.call(&request).await?,
+            // Boxed, so that the future of every call does not contain the retry loop twice.
+            Some(transaction) => Box::pin(transaction.call(request)).await?,
+        };
 
-        // Boxed, so that the future of every call does not contain the retry loop twice.
-        Box::pin(transaction.call(request)).await
+        if let (Some(latest), Some(effect)) = (&self.effect, response.effect.take()) {
+            *latest.lock().unwrap_or_else(PoisonError::into_inner) = Some(*effect);
+        }
+        Ok(response)
     }
 
     /// Returns a clone whose calls belong to `transaction`.
     pub(crate) fn within(&self, transaction: Arc<TransactionHandle>) -> JettraClient {
-        JettraClient { inner: self.inner.clone(), transaction: Some(transaction) }
+        JettraClient { inner: self.inner.clone(), transaction: Some(transaction), effect: self.effect.clone() }
     }
 
     /// Returns a clone whose calls belong to no transaction.
     pub(crate) fn outside(&self) -> JettraClient {
-        JettraClient { inner: self.inner.clone(), transaction: None }
+        JettraClient { inner: self.inner.clone(), transaction: None, effect: self.effect.clone() }
     }
 
     pub(crate) fn transaction_handle(&self) -> Option<&TransactionHandle> {

@@ -18,12 +18,44 @@ pub(crate) const TYPE_MISMATCH: &str = "the result does not match the requested 
 /// The detail that the client adds to the conflict of a lock's check. Its value is the name of the lock.
 pub(crate) const LOST_LOCK: &str = "lostLock";
 
-/// The ends of the messages for a duplicate key, without a final number. Their beginnings can contain any id.
-const DUPLICATE_KEY_ENDINGS: [&str; 3] = [
-    " exists already, at revision ",
-    " exists but does not match the filter: nothing was written",
-    " is unique: change one of them",
-];
+/// The key that a write has tried to take. See [`Error::duplicate_key`].
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct DuplicateKey {
+    /// The name of the unique index, or `_id` if the id exists. A node of 0.7.0 does not name a unique index for a bulk
+    /// write.
+    pub index: Option<String>,
+    /// The value at each path of the index, except values over 1 KiB. In a `bson` database, they are Extended JSON.
+    ///
+    /// A `json` database reports it only for a unique index, from feature level 14 on, and to users who may read.
+    pub key: Option<Map<String, Value>>,
+}
+
+impl DuplicateKey {
+    /// Recognizes a duplicate key in a `conflict`.
+    fn decode(message: &str, details: &Map<String, Value>) -> Option<DuplicateKey> {
+        let text = |name: &str| details.get(name).and_then(Value::as_str);
+        let key = text("keyValue").or_else(|| text("key")).and_then(|json| serde_json::from_str(json).ok());
+        if let Some(index) = text("index")
+            && details.contains_key("id")
+        {
+            return Some(DuplicateKey { index: Some(index.to_owned()), key });
+        }
+
+        // The other errors may have no details. Their texts are replicated state, so no release changes them. Only the
+        // end of a text is reliable, because its beginning can contain any id.
+        let first_failure = details.get("errors").and_then(|errors| errors[0]["message"].as_str());
+        let message = first_failure.unwrap_or(message).trim_end_matches(|c: char| c.is_ascii_digit());
+        if message.ends_with(" is unique: change one of them") {
+            return Some(DuplicateKey { index: None, key });
+        }
+
+        let is_taken_id = details.contains_key("keyPattern")
+            || message.ends_with(" exists already, at revision ")
+            || message.ends_with(" exists but does not match the filter: nothing was written");
+        is_taken_id.then(|| DuplicateKey { index: Some("_id".to_owned()), key })
+    }
+}
 
 /// Why a call failed.
 ///
@@ -152,12 +184,14 @@ impl Error {
     /// Whether a write failed because its `_id`, or a key of a unique index, already exists. For a bulk write, this
     /// refers to the first failed operation.
     pub fn is_duplicate_key(&self) -> bool {
-        let Error::Server { code: ErrorCode::Conflict, message, details, .. } = self else { return false };
-        let first_failure = details.get("errors").and_then(|errors| errors[0]["message"].as_str());
+        self.duplicate_key().is_some()
+    }
 
-        // Only some of these errors have details. Their texts are replicated state, so no release changes them.
-        let message = first_failure.unwrap_or(message).trim_end_matches(|c: char| c.is_ascii_digit());
-        details.contains_key("keyPattern") || DUPLICATE_KEY_ENDINGS.iter().any(|ending| message.ends_with(ending))
+    /// The index and the key, if [`is_duplicate_key`](Error::is_duplicate_key) is true. They tell a program with several
+    /// unique indexes which value was taken.
+    pub fn duplicate_key(&self) -> Option<DuplicateKey> {
+        let Error::Server { code: ErrorCode::Conflict, message, details, .. } = self else { return None };
+        DuplicateKey::decode(message, details)
     }
 
     /// Whether a guarded batch or transaction failed because its [lock](crate::Lock) is no longer held.

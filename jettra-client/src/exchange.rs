@@ -316,7 +316,8 @@ impl<'a> Exchange<'a> {
 
     /// Backs off before the next round of attempts. Returns the call's error if too little time would remain afterwards.
     async fn pause(&mut self, at_least: Duration, failure: &Failure) -> Result<()> {
-        let pause = retry::pause(self.pauses, random()).max(at_least);
+        // Clients that were told the same wait must not return together.
+        let pause = at_least + retry::pause(self.pauses, random());
         // A call such as a backup has a deadline of a day, but should report rejections within the usual deadline.
         let is_patient = self.request.attempt.is_some() && !self.request.is_long();
         // Allow for the connect timeout: a shorter attempt could not show that the request was never sent.

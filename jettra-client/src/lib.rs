@@ -219,7 +219,7 @@ pub use client::JettraClient;
 #[cfg(feature = "client")]
 pub use document::{Document, DocumentBody};
 #[cfg(feature = "client")]
-pub use error::{Error, Result};
+pub use error::{DuplicateKey, Error, Result};
 #[cfg(feature = "client")]
 pub use identities::Identities;
 #[cfg(feature = "client")]

@@ -13,7 +13,7 @@ use crate::options::Condition;
 use crate::request::Request;
 use crate::retry::{Failure, Refusal};
 use crate::tls_failure::{self, Caller};
-use crate::wire::{ErrorBody, ErrorCode};
+use crate::wire::{Effect, ErrorBody, ErrorCode};
 
 /// The maximum number of characters of a non-JSON error page that an error message quotes.
 const MAX_QUOTED_CHARS: usize = 200;
@@ -43,6 +43,8 @@ pub(crate) struct Answer {
     pub(crate) url: String,
     /// The header `X-Jettra-Warning`.
     pub(crate) warning: Option<String>,
+    /// The header `X-Jettra-Effect`.
+    pub(crate) effect: Option<Box<Effect>>,
     pub(crate) signs: ResponseMetadata,
     /// The unread response of a streaming request. `body` is then empty.
     pub(crate) opened: Option<Opened>,
@@ -133,6 +135,7 @@ async fn send(request: &Request, way: AttemptContext<'_>) -> Result<Answer, Atte
             cursor: None,
             url,
             warning: None,
+            effect: None,
             signs,
             opened,
         });
@@ -146,7 +149,8 @@ async fn send(request: &Request, way: AttemptContext<'_>) -> Result<Answer, Atte
         let next = text(&headers, "x-jettra-next").map(str::to_owned);
         let warning = text(&headers, "x-jettra-warning").map(str::to_owned);
         let cursor = text(&headers, "x-jettra-cursor").map(str::to_owned);
-        return Ok(Answer { body, rev: etag(&headers), next, cursor, url, warning, signs, opened: None });
+        let effect = text(&headers, "x-jettra-effect").and_then(|json| serde_json::from_str(json).ok());
+        return Ok(Answer { body, rev: etag(&headers), next, cursor, url, warning, effect, signs, opened: None });
     }
     Err(AttemptError::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
 }

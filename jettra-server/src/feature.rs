@@ -30,6 +30,8 @@ pub const VIEW_LEVELS: u64 = 14;
 /// From this level on, no member has the libraries of 0.7.0, so definitions may use the patterns and schemas whose results
 /// have changed since. The error for `propertyNames: false` quotes the name.
 pub const LIBRARY_UPDATES: u64 = 14;
+/// From this level on, the error of a unique index reports the key in a `json` database too.
+pub const DUPLICATE_KEYS: u64 = 14;
 
 static SUPPORTED: AtomicU64 = AtomicU64::new(LEVEL);
 

@@ -2,7 +2,7 @@
 //
 //   api.get(path, query) · post(path, body, query) · put · patch · delete(path, query)   → the answer's JSON
 //   api.request(method, path, { query, body, headers, signal, timeout, keepsSession, read })
-//         → { data, text, etag, index, next, warning, status }: `text` keeps numbers as the node wrote them, `etag` is a revision,
+//         → { data, text, etag, index, next, warning, effect, status }: `text` keeps numbers as the node wrote them, `etag` is a revision,
 //         `next` is where the next page begins; read(answer) → text: takes a large answer in pieces;
 //         keepsSession: a 401 is about a password that was sent, and not about the token
 //   api.stream(path, { query, headers, signal, silence, onEvent, onOpen, onDown })
@@ -216,7 +216,8 @@ export const api = {
     const number = (name) => Number(answer.headers.get(name)?.replace(/^W\/|"/g, "")) || null;
     const next = answer.headers.get("x-jettra-next");
     const warning = answer.headers.get("x-jettra-warning");
-    return { get data() { return parse(text); }, text, etag: number("etag"), index: number("x-jettra-index"), next, warning, status: answer.status };
+    const effect = JSON.parse(answer.headers.get("x-jettra-effect") ?? "null");
+    return { get data() { return parse(text); }, text, etag: number("etag"), index: number("x-jettra-index"), next, warning, effect, status: answer.status };
   },
   get: async (path, query) => (await api.request("GET", path, { query })).data,
   post: async (path, body, query) => (await api.request("POST", path, { body, query })).data,
@@ -225,6 +226,9 @@ export const api = {
   delete: async (path, query, headers) => (await api.request("DELETE", path, { query, headers })).data,
   stream,
 };
+
+// The sentence about a write that had nothing to do, or else `done`.
+export const effectOf = ({ effect }, done) => (effect?.note ? `Note: ${effect.note}.` : done);
 
 function parse(text) {
   try {

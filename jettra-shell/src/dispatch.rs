@@ -3,7 +3,6 @@
 use jettra_client::{ValueModel, nearest};
 
 use crate::commands::{self, Command};
-use crate::effects;
 use crate::failure::Failure;
 use crate::output::{self, Report, pretty};
 use crate::parameters::IdForm;
@@ -96,10 +95,7 @@ impl Shell {
         let arguments: Vec<&str> =
             converted.iter().zip(arguments).map(|(json, text)| json.as_deref().unwrap_or(text)).collect();
 
-        let claim = effects::claim_of(self, command.name, &arguments);
-        let check = self.check(claim).await?;
         let report = (command.run)(self, &arguments).await?;
-        self.conclude(check).await?;
         let Report::Document(document) = &report else { return Ok(report) };
 
         let is_typed = self.shows_constructors().await;

@@ -13,7 +13,6 @@
 //! | `terminal`, `script` | the two sources of statements: an interactive terminal; arguments, files and pipes |
 //! | `repeat` | runs a statement at intervals |
 //! | `dispatch` | runs a statement, and tracks whether it fails a transaction |
-//! | `effects` | compares the confirmation of a command with its effect |
 //! | `results` | prints the results and errors of a script |
 //! | `parameters` | binds the values of `--arg` and `--argjson` |
 //! | `parse` | splits input into statements and words |
@@ -35,7 +34,6 @@ mod commands;
 mod config;
 mod cursor;
 mod dispatch;
-mod effects;
 mod failure;
 mod language;
 mod lock;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jettra_client::wire::Login;
+use jettra_client::wire::{Effect, Login};
 
 use super::{Auth, Principal, token};
 use crate::cluster::{Call, Consistency};
@@ -79,7 +79,7 @@ impl Auth {
     ///
     /// # Errors
     /// `not_found`, and the errors of a write.
-    pub async fn end_login(&self, call: &Call, id: &str) -> Result<()> {
+    pub async fn end_login(&self, call: &Call, id: &str) -> Result<Effect> {
         self.cluster.ready_to_read(call, Consistency::Linearizable, None).await?;
         let known = self.cluster.state()?.token(id).map_err(|e| Error::internal(e.to_string()))?;
         let token = known.ok_or_else(|| {
@@ -89,10 +89,12 @@ impl Auth {
             ))
         })?;
         if token.ended {
-            return Ok(());
+            let note = format!("no active login has the token id {id}, so nothing was revoked");
+            return Ok(Effect::unchanged(0, note));
         }
         let until_ms = token::remembered_until(&self.cluster.state()?, self.cluster.time_ms());
-        self.run((call, None), Op::TokenEnd { id: token.id, user: token.user, until_ms }).await
+        let rev = self.commit((call, None), Op::TokenEnd { id: token.id, user: token.user, until_ms }).await?;
+        Ok(Effect::new(1, 1, Some(rev)))
     }
 
     /// Replaces the signing key, which revokes all tokens.

@@ -1,5 +1,7 @@
 //! Creates, changes and deletes users.
 
+use jettra_client::wire::Effect;
+
 use super::{ADMIN, Auth, OldPasswordOptions, Principal, RoleChange, password};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::quote_truncated;
@@ -48,6 +50,21 @@ impl UserChange {
         self.roles.apply(None)
     }
 
+    /// The effect of this change on a user who was already as requested.
+    fn without_effect(&self) -> Effect {
+        let RoleChange { role, databases, roles, revoke, grant } = &self.roles;
+        let sets_roles = role.is_some() || databases.is_some() || roles.is_some() || !grant.is_empty();
+
+        let (found, note) = if !sets_roles && !revoke.is_empty() {
+            (0, "the user has no such role, so nothing was revoked; list the roles with: show users")
+        } else if !sets_roles && self.old_password.discard == Some(true) {
+            (1, "the user has no retained password, so nothing was discarded")
+        } else {
+            (1, "the user's roles and databases were already as requested, so nothing was changed")
+        };
+        Effect::unchanged(found, note.to_owned())
+    }
+
     /// The value of [`NewUser::keeps_logins`]. A grant interrupts nothing, whether or not that was requested.
     fn keeps_logins(&self, old: &Roles, new: &Roles) -> Result<bool> {
         let loses_nothing = || old.list().iter().all(|grant| new.covers(grant));
@@ -90,7 +107,7 @@ impl Auth {
         call: KeyedCall<'_>,
         name: &str,
         change: UserChange,
-    ) -> Result<()> {
+    ) -> Result<Effect> {
         // The checks below need the current users.
         self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
         let state = self.cluster.state()?;
@@ -109,9 +126,9 @@ impl Auth {
         let secret = change.password.unwrap_or_default();
         let password_hash = self.verifier.hash(&secret).await?;
         let user = NewUser::new(name.to_owned(), roles, password_hash.clone());
-        self.run(call, Op::SetUser { user, only_if_no_admin: false, expected: Some(0) }).await?;
+        let rev = self.commit(call, Op::SetUser { user, only_if_no_admin: false, expected: Some(0) }).await?;
         self.store_verifier(name, &secret, password_hash).await;
-        Ok(())
+        Ok(Effect::new(0, 1, Some(rev)))
     }
 
     /// Changes a user. After a concurrent change, it starts again until the call's deadline.
@@ -124,11 +141,11 @@ impl Auth {
         call: KeyedCall<'_>,
         name: &str,
         change: UserChange,
-    ) -> Result<()> {
+    ) -> Result<Effect> {
         let old_password = change.old_password.check(change.password.is_some())?;
         let mut new_hash = None;
         let mut permit = None;
-        loop {
+        let effect = loop {
             self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
             let old = self.known(name)?;
             check_manager(caller, name, &old.roles)?;
@@ -144,6 +161,10 @@ impl Auth {
                 new_hash = Some(self.hash_new(secret, &old.password_hash, old_password).await?);
             }
 
+            // `apply` stores the user in any case, but only if `old` is still current.
+            let discards = old_password == OldPassword::Discard && self.valid_retained(&old).is_some();
+            let is_changed = change.password.is_some() || discards || roles != *old.roles;
+
             let user = NewUser {
                 name: name.to_owned(),
                 keeps_logins: change.keeps_logins(&old.roles, &roles)?,
@@ -152,8 +173,9 @@ impl Auth {
                 old_password,
             };
             let op = Op::SetUser { user, only_if_no_admin: false, expected: Some(old.changed) };
-            match self.run(call.clone(), op).await {
-                Ok(()) => break,
+            match self.commit(call.clone(), op).await {
+                Ok(rev) if is_changed => break Effect::new(1, 1, Some(rev)),
+                Ok(_) => break change.without_effect(),
                 Err(error) if !error.has_cause(Cause::RevisionMismatch) => return Err(error),
                 Err(error) if call.0.left().is_zero() => return Err(Error::busy(error.message())),
                 Err(error) if permit.is_none() => {
@@ -162,22 +184,23 @@ impl Auth {
                 }
                 Err(_) => {}
             }
-        }
+        };
         drop(permit);
 
         if let Some((secret, password_hash)) = change.password.zip(new_hash) {
             self.store_verifier(name, &secret, password_hash).await;
         }
-        Ok(())
+        Ok(effect)
     }
 
     /// Removes a user.
     ///
     /// # Errors
     /// `not_found`; `conflict` for the last administrator; `forbidden`.
-    pub async fn delete_user(&self, caller: &Principal, call: KeyedCall<'_>, name: &str) -> Result<()> {
+    pub async fn delete_user(&self, caller: &Principal, call: KeyedCall<'_>, name: &str) -> Result<Effect> {
         check_manager(caller, name, &self.known(name)?.roles)?;
-        self.run(call, Op::DeleteUser { name: name.to_owned() }).await
+        let rev = self.commit(call, Op::DeleteUser { name: name.to_owned() }).await?;
+        Ok(Effect::new(1, 1, Some(rev)))
     }
 
     fn known(&self, name: &str) -> Result<User> {
@@ -187,11 +210,17 @@ impl Auth {
         })
     }
 
-    pub(super) async fn run(&self, (call, request): KeyedCall<'_>, op: Op) -> Result<()> {
+    pub(super) async fn run(&self, call: KeyedCall<'_>, op: Op) -> Result<()> {
+        self.commit(call, op).await.map(drop)
+    }
+
+    /// Runs a command, and returns its revision.
+    pub(super) async fn commit(&self, (call, request): KeyedCall<'_>, op: Op) -> Result<u64> {
         let done = self.cluster.write(call, &Command { request, op }).await?;
+        let rev = done.outcome.rev;
         done.outcome.into_result()?;
         // The next request to this node must see the change.
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
-        Ok(())
+        Ok(rev)
     }
 }

@@ -35,7 +35,7 @@ pub use self::local::task_table::Task;
 pub use self::local::{addresses, cluster_id, identity};
 pub use self::membership::formation::survey::FormationRequest;
 pub use self::membership::join::JoinRequest;
-pub use self::routing::admission::{count_rejection, missed_deadline, queue_full};
+pub use self::routing::admission::{count_rejection, missed_deadline};
 pub use self::routing::assumed_models::AssumedModels;
 pub use self::routing::call::Call;
 pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};

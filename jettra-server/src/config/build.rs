@@ -7,12 +7,15 @@ use std::time::Duration;
 
 use tracing_subscriber::EnvFilter;
 
+use super::effective::{Config, LogFormat};
+use super::error::ConfigError;
 use super::keys::{self, Key};
 use super::memory;
+use super::mongo_version::MongoVersion;
+use super::source::Source;
 use super::timings::Timings;
-use super::types::is_loopback;
+use super::types::{NodeUrl, Secret, is_loopback};
 use super::values::{FileText, Flags, Values};
-use super::{Config, ConfigError, Loaded, LogFormat, MongoVersion, NodeUrl, Secret};
 use crate::storage::EngineKind;
 use crate::sys::fd_limit;
 
@@ -52,6 +55,21 @@ impl Config {
 /// The least default of `CacheBytes`. It is also that of sled, whose cache does not follow the size of the data.
 const SMALL_CACHE_BYTES: usize = 24 * MIB;
 
+/// A configuration, with the sources of its values and the warnings from loading it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Loaded {
+    /// The effective configuration.
+    pub config: Config,
+    /// One-line warnings for the operator, for example about unknown keys or settings that have no effect.
+    pub warnings: Vec<String>,
+    /// An informational message that requires no action: the list of obsolete keys that were ignored.
+    pub note: Option<String>,
+    /// The source of each configured value, by key name. Keys with their default value are absent.
+    pub sources: BTreeMap<&'static str, Source>,
+    /// The path of the configuration file, if one was read.
+    pub file: Option<PathBuf>,
+}
+
 impl Loaded {
     /// Sizes the default cache for the engine of an existing data directory, which may not be `StorageEngine`.
     pub(crate) fn adapt_to(&mut self, engine: EngineKind) {
@@ -65,8 +83,11 @@ fn default_cache_bytes(engine: EngineKind, memory: usize) -> usize {
     if engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { (memory / 32).max(SMALL_CACHE_BYTES) }
 }
 
-pub(super) fn defaults() -> Config {
-    defaults_within(memory::default_total())
+impl Default for Config {
+    /// A standalone node on port 8080 with its data in `data`.
+    fn default() -> Self {
+        defaults_within(memory::default_total())
+    }
 }
 
 /// The defaults of a node whose total is `memory`.

@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use super::build::Loaded;
+use super::effective::Config;
+use super::error::ConfigError;
 use super::keys::{DATA_DIR, KEYS, Key, Kind};
-use super::values::{FileText, Flags, Source};
-use super::{Config, ConfigError, Loaded, variables};
+use super::source::Source;
+use super::values::{FileText, Flags};
+use super::variables;
 use crate::sys::secret_file;
 
 const FILE_NAME: &str = "config.json";

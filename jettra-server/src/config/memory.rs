@@ -3,9 +3,10 @@
 //! The process, the storage and `apply` have fixed parts. Clients share the rest, and the older settings limit what one
 //! kind of work takes of it.
 
-use super::keys::MIN_TOTAL_BYTES;
+use super::effective::Config;
+use super::error::ConfigError;
+use super::keys::{self, MIN_TOTAL_BYTES};
 use super::values::Values;
-use super::{Config, ConfigError, keys};
 use crate::limits;
 use crate::sys::memory::Limits;
 

@@ -1,8 +1,8 @@
 //! Keys that no longer exist. Ignoring one would silently change the results of statements, so it stops the start.
 
-use super::ConfigError;
+use super::error::ConfigError;
 use super::keys::{Key, Kind};
-use super::values::Source;
+use super::source::Source;
 
 /// The `help` of each key is its remedy.
 pub(crate) const REMOVED_KEYS: &[&Key] = &[

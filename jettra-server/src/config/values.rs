@@ -1,15 +1,15 @@
 //! Merges the file, the environment and the flags, and records the source of each value.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::ConfigError;
+use super::error::ConfigError;
 use super::keys::{KEYS, Key, Kind};
 use super::removed::{self, REMOVED_KEYS};
+use super::source::Source;
 use super::types::Secret;
 use super::variables;
 
@@ -20,33 +20,6 @@ const FEDERATED_SERVERS: &str = "FederatedServers";
 const OBSOLETE_KEYS: [&str; 4] = ["Role", "SessionTimeout", "ClusterID", "Mode"];
 /// The prefixes of other obsolete keys.
 const OBSOLETE_PREFIXES: [&str; 2] = ["system_", "admin"];
-
-/// The source of a configuration value.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Source {
-    /// The key was not set.
-    Default,
-    /// A `config.json`.
-    File(PathBuf),
-    /// An environment variable.
-    Env(&'static str),
-    /// An environment variable that does not belong to any key.
-    Environment,
-    /// A command-line flag, named without the dashes.
-    Flag(&'static str),
-}
-
-impl fmt::Display for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Source::Default => f.write_str("by default"),
-            Source::File(path) => write!(f, "in {}", path.display()),
-            Source::Env(name) => write!(f, "from {name}"),
-            Source::Environment => f.write_str("in the environment"),
-            Source::Flag(name) => write!(f, "from --{name}"),
-        }
-    }
-}
 
 /// The path and content of a configuration file.
 #[derive(Debug, Clone)]

@@ -35,9 +35,16 @@ impl Parsed {
         match statement {
             Statement::Modify { collection, modification } => {
                 let condition = &mut modification.condition;
-                if may_read {
-                    let assignments = &references.assignments;
-                    types = TypeCheck::of_write(collection, condition, assignments, confirmations, is_enforced);
+                if may_read && let Some(test) = condition.sql() {
+                    types = TypeCheck::of_write(
+                        collection,
+                        test,
+                        &condition.subqueries,
+                        &references.assignments,
+                        confirmations,
+                        is_enforced,
+                        condition.filter().model(),
+                    );
                 }
                 condition.guard = WriteGuard::new(references, Some(collection), level, types.clone());
             }

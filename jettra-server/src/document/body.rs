@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use bytes::Bytes;
-use jettra_client::wire::ErrorCode;
 
 use super::extended;
 use super::json::{Fields, push_string, unquote};
@@ -15,7 +14,7 @@ use super::parsing::semantics::Semantics;
 use super::value::compose::ObjectWriter;
 use super::value::{private_keys, zero_names};
 use super::{DocumentId, json};
-use crate::error::{Error, Result};
+use crate::error::{Error, ImpliedCause, Result};
 
 /// A checked, compact JSON object that may not have an `_id` yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -256,18 +255,10 @@ pub(super) fn checked_object(
     Ok(CheckedObject { json, has_private_key: scanned.has_private_key })
 }
 
-/// `apply` stores the error that begins with this text, so the text identifies it and no detail can be added.
-const TOO_LARGE_START: &str = "the document has ";
-
 /// The error for a document that exceeds the size limit.
 pub fn too_large(bytes: usize, max_bytes: usize) -> Error {
-    Error::too_large(format!("{TOO_LARGE_START}{bytes} bytes and the limit is {max_bytes}; split it"))
-        .with("limit", max_bytes as u64)
-}
-
-/// Whether `error` is about the size of one document, and not that of a whole write.
-pub fn is_too_large(error: &Error) -> bool {
-    error.code() == ErrorCode::TooLarge && error.message().starts_with(TOO_LARGE_START)
+    let message = format!("{}{bytes} bytes and the limit is {max_bytes}; split it", ImpliedCause::DOCUMENT_TOO_LARGE);
+    Error::too_large(message).implying(ImpliedCause::DocumentTooLarge).with("limit", max_bytes as u64)
 }
 
 fn not_json(error: json::JsonError) -> Error {

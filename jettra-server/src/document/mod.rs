@@ -44,7 +44,7 @@ pub mod validation;
 pub mod value;
 pub mod vector;
 
-pub use body::{Document, IdentifiedDocument, is_too_large, too_large};
+pub use body::{Document, IdentifiedDocument, too_large};
 pub use collation::{Collate, Collation};
 pub use environment::Environment;
 pub use filter::Filter;

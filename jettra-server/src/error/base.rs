@@ -4,6 +4,7 @@ use jettra_client::wire::{ErrorBody, ErrorCode, ErrorDetail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::implied::ImpliedCause;
 use super::rejection::KeyRejection;
 
 /// An error for a client. It is plain, serializable data, so it can be stored in the replicated state and sent between
@@ -17,8 +18,8 @@ pub struct Error(Box<Inner>);
 #[serde(from = "ErrorDetail")]
 struct Inner {
     detail: ErrorDetail,
-    /// Not serialized; see [`KeyRejection::decode`].
-    key_rejection: Option<KeyRejection>,
+    /// Not serialized; see [`ImpliedCause::decode`].
+    implied_cause: Option<ImpliedCause>,
 }
 
 impl Serialize for Inner {
@@ -29,7 +30,7 @@ impl Serialize for Inner {
 
 impl From<ErrorDetail> for Inner {
     fn from(detail: ErrorDetail) -> Self {
-        Inner { key_rejection: KeyRejection::decode(detail.code, &detail.message), detail }
+        Inner { implied_cause: ImpliedCause::decode(detail.code, &detail.message), detail }
     }
 }
 
@@ -40,7 +41,7 @@ impl Error {
     /// Creates an error. `message` should say what is wrong, with which value, and what to do next.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         let detail = ErrorDetail { code, message: message.into(), details: Map::new() };
-        Error(Box::new(Inner { detail, key_rejection: None }))
+        Error(Box::new(Inner { detail, implied_cause: None }))
     }
 
     /// Adds the detail field `name` to the error.
@@ -50,24 +51,36 @@ impl Error {
         self
     }
 
+    /// Removes the detail field `name`.
+    pub(crate) fn remove_detail(&mut self, name: &str) {
+        self.0.detail.details.retain(|other, _| other != name);
+    }
+
     /// The same details, such as the number of documents written, with the code and message of `other`.
     #[must_use]
     pub fn recast(mut self, other: &Error) -> Self {
         self.0.detail.code = other.code();
         self.0.detail.message = other.message().to_owned();
-        self.0.key_rejection = other.0.key_rejection;
+        self.0.implied_cause = other.0.implied_cause;
         self
     }
 
     #[must_use]
-    pub(crate) fn with_key_rejection(mut self, rejection: KeyRejection) -> Self {
-        self.0.key_rejection = Some(rejection);
+    pub(crate) fn implying(mut self, cause: ImpliedCause) -> Self {
+        self.0.implied_cause = Some(cause);
         self
+    }
+
+    pub(crate) fn implied_cause(&self) -> Option<ImpliedCause> {
+        self.0.implied_cause
     }
 
     /// Why the key of the request was rejected, if it was.
     pub(crate) fn key_rejection(&self) -> Option<KeyRejection> {
-        self.0.key_rejection
+        match self.implied_cause() {
+            Some(ImpliedCause::Key(rejection)) => Some(rejection),
+            _ => None,
+        }
     }
 
     /// The error's code.

@@ -85,7 +85,7 @@ struct Admitted {
 impl Exchange<'_> {
     async fn run(&mut self, submitter: Option<Arc<Submitter>>, parts: &mut Parts, body: Body) -> Result<HttpResponse> {
         let route = self.route;
-        // No route reads the body of a GET, so it takes no memory while the request waits.
+        // No route reads the body of a GET, so it is not charged to the memory budget.
         let body = (route.method != Method::GET).then_some(body);
 
         let admitted = self.admit(parts).await?;

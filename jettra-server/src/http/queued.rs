@@ -2,7 +2,6 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 
 use futures_util::future::BoxFuture;
@@ -10,22 +9,19 @@ use futures_util::future::BoxFuture;
 use super::request::Query;
 use super::response::HttpResponse;
 use super::route::{Kind, Route};
-use super::routes::{BATCH, BULK_SAVE, COMMAND};
+use super::routes::{BATCH, BULK_SAVE, COMMAND, COMMIT};
 use crate::limits;
-use crate::service::budgets::write_queue::{Applicant, Submitter};
+use crate::service::budgets::write_queue::{Applicant, STANDING, Submitter};
 use crate::sys::task;
 
-/// A `POST /api/docs` of this size is a bulk write.
-const MIN_BULK_BYTES: usize = 2 << 10;
-
-/// Whether a request to the route may enter the queue.
-pub(super) fn may_wait(route: &Route) -> bool {
-    route.kind == Kind::WriteOne || [BULK_SAVE, BATCH, COMMAND].contains(&route.path)
+/// Whether a request to the route may be a write that has to finish after a disconnect.
+pub(super) fn may_outlive_client(route: &Route) -> bool {
+    route.kind == Kind::WriteOne || [BULK_SAVE, BATCH, COMMAND, COMMIT].contains(&route.path)
 }
 
 /// Describes a write without parsing its body. `None` for other requests, and for a statement, which enters once it is parsed.
 pub(super) fn applicant<'a>(route: &Route, query: &'a Query, body: &'a [u8]) -> Option<Applicant<'a>> {
-    if !may_wait(route) || route.path == COMMAND {
+    if route.kind != Kind::WriteOne && ![BULK_SAVE, BATCH].contains(&route.path) {
         return None;
     }
     let objects = || body.iter().filter(|byte| **byte == b'{').take(limits::BULK_DOCUMENTS).count();
@@ -33,7 +29,6 @@ pub(super) fn applicant<'a>(route: &Route, query: &'a Query, body: &'a [u8]) -> 
         db: query.get("db").or_else(|| first_database(body)).unwrap_or_default(),
         bytes: body.len(),
         operations: if route.kind == Kind::WriteOne { 1 } else { objects() },
-        is_bulk: route.path == BULK_SAVE && body.len() >= MIN_BULK_BYTES,
         ..Applicant::default()
     })
 }
@@ -44,7 +39,7 @@ fn first_database(body: &[u8]) -> Option<&str> {
     str::from_utf8(body[name..].split(|byte| *byte == b'"').nth(3)?).ok()
 }
 
-/// The response to a write. A disconnect drops it, and a task then takes over if the write must finish.
+/// The response to a request that may be a write. A disconnect drops it, and a task then takes over.
 pub(super) struct Detachable {
     /// `None` once it has completed.
     pub response: Option<BoxFuture<'static, HttpResponse>>,
@@ -64,10 +59,16 @@ impl Future for Detachable {
 
 impl Drop for Detachable {
     fn drop(&mut self) {
-        let must_finish = self.submitter.must_finish.load(Relaxed) && !std::thread::panicking();
-        if let Some(response) = self.response.take().filter(|_| must_finish) {
-            self.submitter.departure.cancel();
-            task::spawn(response);
-        }
+        let Some(mut response) = self.response.take().filter(|_| !std::thread::panicking()) else { return };
+        let submitter = self.submitter.clone();
+        submitter.leave();
+
+        task::spawn(async move {
+            // A client may close right after sending, before its request is known to be a write.
+            let has_ended = tokio::time::timeout(STANDING, &mut response).await.is_ok();
+            if !has_ended && submitter.must_finish() {
+                response.await;
+            }
+        });
     }
 }

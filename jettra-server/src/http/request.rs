@@ -25,6 +25,7 @@ use crate::document::value::private_keys;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::frame::Deadline;
 use crate::service::{Context, Namespace, ReadLevel, ReadOptions};
 use crate::state::{Condition, RequestKey};
 
@@ -179,14 +180,13 @@ impl Request {
         let RequestHead { method, path, query, headers } = head;
         let context = Context {
             submitter: None,
+            turn: None,
             principal,
             call,
-            has_timeout: query.get("timeout").is_some(),
+            deadline: Deadline::new(query.get("timeout").is_some()),
             transaction: query.non_empty("tx"),
             read_options: query.read_options(),
             idempotency_key: Ok(None),
-            work_deadline: None,
-            stall: None,
             session: None,
             max_bson_bytes: None,
         };

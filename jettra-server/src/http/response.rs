@@ -7,7 +7,7 @@ use axum::http::header::{CONTENT_TYPE, ETAG, IntoHeaderName, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use jettra_client::wire::{ErrorCode, StatusAnswer};
+use jettra_client::wire::{Effect, ErrorCode, StatusAnswer};
 use serde::Serialize;
 use smol_str::{ToSmolStr as _, format_smolstr};
 
@@ -17,6 +17,7 @@ use crate::http::header_names::INDEX;
 use crate::net::connection::Connection;
 use crate::service::Service;
 use crate::service::budgets::permit::Permit;
+use crate::service::catalog::Applied;
 use crate::service::documents::Written;
 use crate::service::query::QueryResult;
 use crate::service::stream::{Chunk, ChunkStream, Output};
@@ -91,10 +92,24 @@ impl Response {
         Self::query(result, |output| Ok(Self::output(output)))
     }
 
-    /// Adds the log index of a write, and the indexes that were created for it.
+    /// Adds the header `X-Jettra-Effect`.
     #[must_use]
-    pub fn written(self, written: &Written) -> Self {
-        let (response, created) = (self.index(written.index), &written.created_indexes);
+    pub fn effect(self, effect: &Effect) -> Self {
+        self.header("x-jettra-effect", effect.to_header())
+    }
+
+    /// Adds the log index and the effect of a change of the catalog.
+    #[must_use]
+    pub fn applied(self, applied: &Applied) -> Self {
+        self.index(applied.index).effect(&applied.effect)
+    }
+
+    /// Adds the log index and the effect of a write that has changed `changed` documents, and the indexes that were
+    /// created for it.
+    #[must_use]
+    pub fn written(self, written: &Written, changed: usize) -> Self {
+        let response = self.index(written.index).effect(&written.effect(changed));
+        let created = &written.created_indexes;
         if created.is_empty() { response } else { response.header("x-jettra-indexes", created.join(", ")) }
     }
 

@@ -52,12 +52,12 @@ impl Router {
         let mut meters = self.table.get(request.uri().path()).into_iter().flatten();
         if let Some(meter) = meters.find(|meter| meter.route.method == *request.method()) {
             let (parts, body) = request.into_parts();
-            if !queued::may_wait(meter.route) {
+            if !queued::may_outlive_client(meter.route) {
                 return serve(self.app.clone(), meter.clone(), info, None, parts, body).boxed();
             }
 
             let connection = info.connection.has_streams().then_some(info.ends.peer);
-            let submitter = Arc::new(Submitter::new(connection, meter.route.path == routes::BULK_SAVE));
+            let submitter = Arc::new(Submitter::new(connection));
             let response = serve(self.app.clone(), meter.clone(), info, Some(submitter.clone()), parts, body).boxed();
             return Detachable { response: Some(response), submitter }.boxed();
         }

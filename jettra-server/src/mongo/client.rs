@@ -1,10 +1,12 @@
 //! The client of a connection, and its login.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
+use super::server::Server;
+use super::topology::ReplicaSet;
 use crate::auth::{Basis, Origin, Principal, ScramExchange, ScramLogin};
 use crate::error::{Error, Result};
 use crate::net::connection::Connection;
@@ -19,6 +21,8 @@ pub struct Client {
     pub login: Mutex<Login>,
     /// Whether its queries are audited as exports.
     pub is_export_tool: AtomicBool,
+    /// Whether its handshake had `loadBalanced`. Its next connection may reach any node.
+    pub is_load_balanced: AtomicBool,
     /// When the current message arrived, less the time for which it has waited for memory.
     pub received: Mutex<tokio::time::Instant>,
     pub submitter: Arc<Submitter>,
@@ -50,9 +54,15 @@ impl Client {
             channel,
             login: Mutex::default(),
             is_export_tool: AtomicBool::new(false),
+            is_load_balanced: AtomicBool::new(false),
             received: Mutex::new(tokio::time::Instant::now()),
             submitter: Arc::default(),
         }
+    }
+
+    /// The replica set that the node presents to this client, or `None` if it presents a router.
+    pub fn replica_set<'a>(&self, server: &'a Server) -> Option<&'a ReplicaSet> {
+        server.replica_set.as_ref().filter(|_| !self.is_load_balanced.load(Ordering::Relaxed))
     }
 
     /// The user that the client acts for.

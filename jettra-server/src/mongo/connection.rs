@@ -11,8 +11,8 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use super::client::{Channel, Client, Login};
-use super::failure::{self, Recovery};
-use super::frame::{HEADER_BYTES, Header, Message};
+use super::failure::{self, Cause, Effect, Recovery};
+use super::frame::{self, HEADER_BYTES, Header, Message};
 use super::memory::{self, RawBody, SMALL_MESSAGE_BYTES};
 use super::server::Server;
 use super::{commands, dispatch, fields};
@@ -21,7 +21,7 @@ use crate::error::Error;
 use crate::limits;
 use crate::net::acceptor::Accepted;
 use crate::net::connection::{Connection, Wire};
-use crate::service::budgets::upload::Received;
+use crate::service::budgets::upload::{MAX_DISCARD_TIME, MAX_DISCARDED_BYTES, Received};
 
 const READ_BUFFER_BYTES: usize = 4 << 10;
 
@@ -83,19 +83,29 @@ async fn converse(
             (Bytes::from(body), None)
         } else {
             let announced = Instant::now();
-            match Box::pin(memory::receive(server, client, &header, &mut stream)).await {
+            let wants_reply = frame::wants_reply(stream.buffer());
+            let mut rest = (&mut stream).take(header.body_bytes as u64);
+            let received = Box::pin(memory::receive(server, client, &header, &mut rest)).await;
+            let unread = rest.limit();
+            match received {
                 Ok(Received { bytes, permit, upload_time }) => {
                     *client.received.lock() = announced + upload_time;
                     (bytes, Some(permit))
                 }
-                Err(error) => return reject(&mut stream, &header, error).await,
+                // The driver repeats the message, possibly on this connection.
+                Err(error) if wants_reply && Cause::of(&error) == Cause::BUSY => {
+                    send_rejection(&mut stream, &header, &error).await?;
+                    discard(&mut stream, unread).await?;
+                    continue;
+                }
+                Err(error) => return reject(&mut stream, &header, unread, error).await,
             }
         };
         server.counters.requests.add(1);
         server.counters.bytes_in.add(head.len() + body.len());
         let message = match Message::parse(&header, &body) {
             Ok(message) => message,
-            Err(error) => return reject(&mut stream, &header, error).await,
+            Err(error) => return reject(&mut stream, &header, 0, error).await,
         };
 
         // A monitor counts as idle, and holds no part of the memory budget.
@@ -104,11 +114,11 @@ async fn converse(
             serve_monitor(server, client, &mut stream, &header, &message, interval).await?;
             continue;
         }
-        // A query ends when its client disconnects. A write runs to its end.
+        // A query ends when its client disconnects. A write runs to its end, unless the write queue drops it.
         let is_canceled = async {
             let has_left = message.wants_reply && stream.fill_buf().await.map_or(true, <[u8]>::is_empty);
             if has_left {
-                client.submitter.departure.cancel();
+                client.submitter.leave();
             }
             has_left && dispatch::is_query(&message)
         };
@@ -139,7 +149,7 @@ async fn serve_monitor(
     let mut version = topology_version(message.body.as_bytes());
     loop {
         tokio::select! {
-            () = topology_changed(server, version) => {}
+            () = topology_changed(server, client, version) => {}
             () = tokio::time::sleep(interval) => {}
             () = server.service.cluster.local.lifecycle.draining() => {}
             // The client has closed the connection.
@@ -156,11 +166,31 @@ async fn serve_monitor(
     }
 }
 
-/// Answers a message that was not executed, and ends the connection, since the next message cannot be found.
-async fn reject(stream: &mut (impl AsyncWrite + Unpin), header: &Header, error: Error) -> io::Result<()> {
-    stream.write_all(&header.reply(&failure::reply(&error, "", Recovery::RetryWrite).finish())).await?;
+/// Answers a message that was not executed, and ends the connection once the client has sent its `unread` bytes.
+async fn reject(
+    stream: &mut (impl AsyncBufRead + AsyncWrite + Unpin),
+    header: &Header,
+    unread: u64,
+    error: Error,
+) -> io::Result<()> {
+    send_rejection(stream, header, &error).await?;
     stream.shutdown().await?;
+    discard(stream, unread.min(MAX_DISCARDED_BYTES)).await.ok();
     Err(io::Error::other(error))
+}
+
+async fn send_rejection(stream: &mut (impl AsyncWrite + Unpin), header: &Header, error: &Error) -> io::Result<()> {
+    let reply = failure::reply(error, "", Recovery::RetryWrite, Effect::None).finish();
+    stream.write_all(&header.reply(&reply)).await?;
+    stream.flush().await
+}
+
+/// Skips the rest of a rejected message, because a driver reads the reply only after it has sent everything.
+async fn discard(stream: &mut (impl AsyncBufRead + Unpin), bytes: u64) -> io::Result<()> {
+    let mut rest = stream.take(bytes);
+    let mut sink = tokio::io::sink();
+    timeout(MAX_DISCARD_TIME, tokio::io::copy_buf(&mut rest, &mut sink)).await??;
+    Ok(())
 }
 
 /// How long to delay each reply, if `message` is an awaitable `hello` from a driver that already knows this process.
@@ -189,8 +219,8 @@ fn topology_version(document: &[u8]) -> Option<i64> {
 }
 
 /// Completes once a monitor that knows this version needs a new reply. A router's topology never changes.
-async fn topology_changed(server: &Server, version: Option<i64>) {
-    match server.replica_set.as_ref().zip(version) {
+async fn topology_changed(server: &Server, client: &Client, version: Option<i64>) {
+    match client.replica_set(server).zip(version) {
         Some((set, version)) => set.changed_since(version).await,
         None => std::future::pending().await,
     }

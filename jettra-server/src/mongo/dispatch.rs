@@ -11,8 +11,8 @@ use super::cluster_time::ClusterTime;
 use super::commands::{self, Command, Kind};
 use super::counters::Class;
 use super::encode::Writer;
-use super::failure::{self, Cause, Recovery, fail, unsupported};
-use super::fields::{Fields, GENERIC};
+use super::failure::{self, Cause, Effect, Recovery, fail, unsupported};
+use super::fields::{Fields, GENERIC, integer};
 use super::first_write;
 use super::frame::{MAX_DOCUMENTS, Message};
 use super::memory::{self, RawBody};
@@ -25,14 +25,12 @@ use crate::dialect::command::time_limit;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::parsing::context::cut;
-use crate::error::{Error, Result};
+use crate::error::{self, Error, Result};
 use crate::service::budgets::write_queue::{Applicant, Pass};
+use crate::service::frame::Deadline;
 use crate::service::{Context, ReadLevel, ReadOptions, Service, access, transactions};
 use crate::sys::memory::Charge;
 use crate::{limits, transaction};
-
-/// A command with this many documents or statements is a bulk write, unless it has `w: 0`.
-const MIN_BULK_OPERATIONS: usize = 32;
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
@@ -50,6 +48,8 @@ fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
 struct Progress {
     command: &'static str,
     recovery: Recovery,
+    /// What a failure at this point leaves behind, unless the error itself reports a partial write.
+    effect: Effect,
     transaction: Option<String>,
     /// Empty until the client is authenticated.
     user: SmolStr,
@@ -57,7 +57,13 @@ struct Progress {
 
 impl Progress {
     fn new() -> Self {
-        Progress { command: "unknown", recovery: Recovery::None, transaction: None, user: SmolStr::default() }
+        Progress {
+            command: "unknown",
+            recovery: Recovery::None,
+            effect: Effect::None,
+            transaction: None,
+            user: SmolStr::default(),
+        }
     }
 }
 
@@ -71,7 +77,7 @@ pub fn is_query(message: &Message<'_>) -> bool {
 pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, raw: Option<RawBody<'_>>) -> Vec<u8> {
     let fields = match Fields::of(message.body) {
         Ok(fields) => fields,
-        Err(error) => return failure::reply(&error, "", Recovery::None).finish(),
+        Err(error) => return failure::reply(&error, "", Recovery::None, Effect::None).finish(),
     };
     let started = Instant::now();
     let mut progress = Progress::new();
@@ -83,6 +89,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
         }
         Err(error) => {
             server.counters.failures.add(1);
+            let effect = if error.has_cause(error::Cause::PartlyApplied) { Effect::Possible } else { progress.effect };
             let local = &server.service.cluster.local;
             let mut error = local.explain_own_wait(local.retryable_if_corrupt(error));
             if is_user_changed(&error) {
@@ -95,7 +102,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
 
             let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
             let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
-            (failure::reply(&error, &namespace, progress.recovery), 0, false, Cause::of(&error).name())
+            (failure::reply(&error, &namespace, progress.recovery, effect), 0, false, Cause::of(&error).name())
         }
     };
     if let Some(consensus) = server.service.cluster.running() {
@@ -105,7 +112,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
             if is_complete && index > 0 { ClusterTime::of_entry(&server.service, index).await.ok() } else { None };
         write_times(&mut body, own.unwrap_or(latest), latest);
     }
-    if let Some(id) = progress.transaction.filter(|_| server.replica_set.is_none()) {
+    if let Some(id) = progress.transaction.filter(|_| client.replica_set(server).is_none()) {
         body.document("recoveryToken");
         body.string("transaction", &id);
         body.end();
@@ -152,6 +159,10 @@ async fn run(
         _ if command.name == "getMore" => Recovery::ResumeStream,
         _ => Recovery::None,
     };
+    if progress.recovery == Recovery::RetryTransaction {
+        // A failed statement aborts its transaction.
+        progress.effect = Effect::Possible;
+    }
     let service = &server.service;
     // Covers `hello` and the buffered rows of a cursor, which need no state.
     service.cluster.local.check_not_fenced()?;
@@ -176,13 +187,15 @@ async fn run(
     }
     // No client waits for such a query, so a disconnect cannot end it.
     if !message.wants_reply && command.kind != Kind::Write {
-        context.work_deadline = context.work_deadline.min(Some(Instant::now() + limits::SCAN));
+        context.deadline.shorten_work(Instant::now() + limits::SCAN);
     }
 
     match (&session, command.kind) {
         (Some(session), Kind::Read | Kind::Write) if is_transaction => {
             let hints = || first_write::identify(fields, message);
-            context.transaction = Some(server.transactions.enter(service, &context, session, hints).await?);
+            let has_session_key = client.replica_set(server).is_some();
+            context.transaction =
+                Some(server.transactions.enter(service, &context, session, has_session_key, hints).await?);
             progress.transaction.clone_from(&context.transaction);
         }
         (Some(session), Kind::Write) => {
@@ -204,7 +217,12 @@ async fn run(
     let admitted = admit(service, client, &mut context, command, fields, message, raw).await;
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
     let result = match admitted {
-        Ok(_held) => run_counted(command, &request).await,
+        Ok(_held) => {
+            if may_fail_after_effect(command, fields) {
+                progress.effect = Effect::Possible;
+            }
+            run_counted(command, &request).await
+        }
         Err(error) => Err(error),
     };
     // A failed statement leaves its transaction open, and its error keeps the service's code.
@@ -217,6 +235,25 @@ async fn run(
         transactions::abandon(service, &request.context, id).await;
     }
     result.map_err(|error| name_time_limit(service, &request.context, error))
+}
+
+/// Whether the handler of a command can change something, and then fail with an error that does not report it.
+fn may_fail_after_effect(command: &Command, fields: &Fields<'_>) -> bool {
+    match command.name {
+        // A failure closes the cursor.
+        "getMore" => true,
+        "aggregate" => has_output_stage(fields),
+        "explain" | "listCollections" | "listDatabases" | "listIndexes" => false,
+        "collStats" | "dataSize" | "dbHash" | "dbStats" => false,
+        _ => !matches!(command.kind, Kind::Read | Kind::Write),
+    }
+}
+
+/// Whether a pipeline ends with a stage that writes.
+fn has_output_stage(fields: &Fields<'_>) -> bool {
+    let Some(stages) = fields.get("pipeline").and_then(RawBsonRef::as_array) else { return false };
+    let last = stages.into_iter().map_while(Result::ok).last().and_then(RawBsonRef::as_document);
+    last.is_some_and(|stage| ["$out", "$merge"].into_iter().any(|name| matches!(stage.get(name), Ok(Some(_)))))
 }
 
 /// Waits for the turn of a write, and for the memory of any decoded command.
@@ -242,12 +279,18 @@ async fn admit<'a>(
         bytes: bytes.len(),
         growth_bytes: memory::growth_bytes(bytes),
         operations,
-        is_bulk: operations >= MIN_BULK_OPERATIONS && message.wants_reply && !bytes.is_empty(),
+        is_unacknowledged: is_unacknowledged(fields, message),
         permit,
     };
     context.submitter.get_or_insert_with(|| client.submitter.clone());
     let (charge, pass) = service.admit_write(context, applicant).await?;
     Ok((Some(charge), pass))
+}
+
+/// Whether a write has `w: 0`. Drivers also ask for no reply then.
+fn is_unacknowledged(fields: &Fields<'_>, message: &Message<'_>) -> bool {
+    let members = fields.get("writeConcern").and_then(|concern| concern.as_document()?.get("w").ok()?);
+    !message.wants_reply || members.and_then(integer) == Some(0)
 }
 
 /// The documents or statements of a write.
@@ -259,9 +302,9 @@ fn count_operations(command: &Command, fields: &Fields<'_>, message: &Message<'_
 
 /// Reports the end of `maxTimeMS` or of its default with the code that drivers do not retry.
 fn name_time_limit(service: &Service, context: &Context, error: Error) -> Error {
-    let has_expired = context.work_deadline.is_some_and(|deadline| deadline <= Instant::now());
+    let has_expired = context.deadline.is_work_overdue();
     let is_time_limit = match Cause::of(&error) {
-        Cause::TIMEOUT => context.has_timeout || has_expired,
+        Cause::TIMEOUT => context.deadline.is_chosen() || has_expired,
         // A driver would take this for a change of the leader.
         Cause::NO_LEADER => error.code() == ErrorCode::NoLeader && has_expired && service.cluster.has_leader(),
         _ => false,
@@ -270,7 +313,7 @@ fn name_time_limit(service: &Service, context: &Context, error: Error) -> Error 
         return error;
     }
 
-    let default = if context.has_timeout { "" } else { " (its default is the node's MongoMaxTimeMs)" };
+    let default = if context.deadline.is_chosen() { "" } else { " (its default is the node's MongoMaxTimeMs)" };
     // Programs match on MongoDB's words.
     fail(Cause::MAX_TIME_EXPIRED, format!("operation exceeded time limit{default}: {}", error.message()))
 }
@@ -372,10 +415,9 @@ fn context(
     Ok(Context {
         principal,
         call,
-        has_timeout: limit.is_some(),
-        work_deadline: Some(start + work_time),
-        stall: None,
+        deadline: Deadline::new(limit.is_some()).with_work_until(start + work_time),
         submitter: None,
+        turn: None,
         transaction: None,
         session: fields.document("lsid")?.map(session_id),
         read_options: Ok(read_options),
@@ -405,8 +447,8 @@ fn inherit(context: &mut Context, statement: &Context, command: &Command, fields
         context.read_options.clone_from(&statement.read_options);
     }
 
-    if statement.has_timeout {
-        context.set_deadline(statement.call.deadline);
+    if statement.deadline.is_chosen() {
+        context.deadline.choose(&mut context.call, statement.call.deadline);
     }
     Ok(())
 }

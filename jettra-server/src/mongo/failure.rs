@@ -8,8 +8,8 @@ use crate::dialect::command;
 pub use crate::dialect::command::unsupported;
 use crate::document::extended::Typed;
 use crate::document::index::fault::IndexFault;
-use crate::document::{ValueModel, json, update};
-use crate::error::{self, CollectionFault, Error, KeyRejection, ValueFault};
+use crate::document::{ValueModel, json};
+use crate::error::{self, CollectionFault, Error, ImpliedCause, KeyRejection, ValueFault};
 
 /// The name of a code that has only a number.
 const LOCATION: &str = "Location";
@@ -135,7 +135,7 @@ impl Cause {
         named.copied().or_else(located).unwrap_or(match error.code() {
             _ if error.key_rejection() == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
             _ if error.has_cause(error::Cause::Killed) => Cause::INTERRUPTED,
-            ErrorCode::BadRequest if update::is_element_conflict(error) => Cause::CONFLICTING_OPERATORS,
+            _ if error.implied_cause() == Some(ImpliedCause::ElementConflict) => Cause::CONFLICTING_OPERATORS,
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,
@@ -203,6 +203,23 @@ impl Recovery {
     }
 }
 
+/// Whether a failed command has changed anything: data, a cursor or a transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Effect {
+    None,
+    Possible,
+}
+
+/// The labels of MongoDB's client backpressure specification. With the first, a driver pauses before any retry. With
+/// both, it repeats a command of any kind.
+fn overload_labels(cause: Cause, effect: Effect) -> &'static [&'static str] {
+    match effect {
+        _ if cause != Cause::BUSY => &[],
+        Effect::None => &["SystemOverloadedError", "RetryableError"],
+        Effect::Possible => &["SystemOverloadedError"],
+    }
+}
+
 /// Writes the code and the message of an error into the open document.
 pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
     let cause = Cause::of(error);
@@ -235,15 +252,39 @@ pub fn write_brief_error(out: &mut Writer, error: &Error) {
 }
 
 /// The reply to a command that has failed.
-pub fn reply(error: &Error, namespace: &str, recovery: Recovery) -> Writer {
+pub fn reply(error: &Error, namespace: &str, recovery: Recovery, effect: Effect) -> Writer {
     let mut out = Writer::new();
     out.scalar("ok", Typed::Double(0.0));
     write_error(&mut out, error, namespace);
-    let labels = recovery.labels(Cause::of(error));
+    let cause = Cause::of(error);
+    let labels = [recovery.labels(cause), overload_labels(cause, effect)].concat();
     if !labels.is_empty() {
         out.array("errorLabels");
         labels.iter().enumerate().for_each(|(n, label)| out.string(n, label));
         out.end();
     }
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn labels(error: &Error, recovery: Recovery, effect: Effect) -> Vec<String> {
+        let reply = bson::Document::from_reader(&reply(error, "", recovery, effect).finish()[..]).unwrap();
+        let labels = reply.get_array("errorLabels").into_iter().flatten();
+        labels.map(|label| label.as_str().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn an_overload_is_retryable_only_without_an_effect() {
+        let busy = Error::busy("busy");
+        assert_eq!(labels(&busy, Recovery::None, Effect::None), ["SystemOverloadedError", "RetryableError"]);
+        assert_eq!(labels(&busy, Recovery::None, Effect::Possible), ["SystemOverloadedError"]);
+        assert_eq!(
+            labels(&busy, Recovery::RetryTransaction, Effect::Possible),
+            ["TransientTransactionError", "SystemOverloadedError"]
+        );
+        assert_eq!(labels(&Error::no_leader("no leader"), Recovery::RetryWrite, Effect::None), ["RetryableWriteError"]);
+    }
 }

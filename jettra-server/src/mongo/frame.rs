@@ -168,3 +168,8 @@ impl<'a> Message<'a> {
         })
     }
 }
+
+/// Whether the first bytes of a message's body show that its sender waits for a reply.
+pub fn wants_reply(start: &[u8]) -> bool {
+    start.first_chunk().is_some_and(|flags| u32::from_le_bytes(*flags) & MORE_TO_COME == 0)
+}

@@ -21,6 +21,7 @@ use crate::error::{Error, Result};
 use crate::query::logical::CommandTime;
 use crate::query::views::MAX_VIEW_DEPTH;
 use crate::service::execute::{Delivery, Outcome, execute};
+use crate::service::frame::Need;
 use crate::service::watch::tail;
 use crate::service::{Context, Namespace, Service, access, catalog};
 
@@ -93,7 +94,7 @@ impl<'a> Request<'a> {
     pub async fn parser(&self, model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
         let mut time = None;
         if !model.is_json() && (self.mentions_cluster_time() || self.view_mentions_cluster_time()) {
-            self.service.wait_until_readable(&self.context).boxed().await?;
+            self.service.read_catalog(&self.context, Need::Login).boxed().await?;
             let consensus = self.service.cluster.consensus()?;
             let recent = ClusterTime::recent(&consensus.state(), consensus.applied_index());
             time = Some(CommandTime { cluster_time: Some((recent.seconds, recent.increment)), ..CommandTime::now() });

@@ -1,6 +1,7 @@
 //! Logical sessions: the idempotency keys of retryable writes, and the transactions that sessions run on this node.
 //!
-//! Drivers send all statements of a transaction to one node. Only a commit or an abort may reach another one, with the
+//! Drivers send all statements of a transaction to one node, and behind a load balancer on one connection.
+//! Only a commit or an abort may reach another one, with the
 //! `recoveryToken` that names the transaction. In a replica set there is no such token, and the commit has the session's key.
 
 use std::collections::HashMap;
@@ -108,11 +109,13 @@ impl Transactions {
     }
 
     /// The id of the transaction that a statement belongs to. Begins it if the statement is the first.
+    /// With `has_session_key`, its commit is identified by the session instead of a recovery token.
     pub async fn enter(
         &self,
         service: &Arc<Service>,
         context: &Context,
         session: &Session,
+        has_session_key: bool,
         statement_hints: impl FnOnce() -> Option<Hints>,
     ) -> Result<String> {
         if !session.starts_transaction {
@@ -122,7 +125,7 @@ impl Transactions {
         if let Some(last) = self.last(context, &session.id) {
             transactions::abandon(service, context, &last.id).await;
         }
-        let commit_key = service.config.mongo_replica_set.is_some().then(|| session.key(&context.principal));
+        let commit_key = has_session_key.then(|| session.key(&context.principal));
         let options = transaction::Options {
             checks_statements: true,
             commit_key,

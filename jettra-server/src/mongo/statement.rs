@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bson::{RawBsonRef, RawDocument, RawDocumentBuf};
+use jettra_client::wire::Effect;
 
 use super::client::{Channel, Client};
 use super::commands::{self, Kind};
@@ -11,7 +12,7 @@ use super::dispatch;
 use super::encode::Writer;
 use super::fields::Fields;
 use super::frame::Message;
-use super::request::Reply;
+use super::request::{Reply, Request};
 use super::server::Server;
 use crate::auth::Origin;
 use crate::dialect::DatabaseCommand;
@@ -20,6 +21,9 @@ use crate::document::ValueModel;
 use crate::error::{Error, Result};
 use crate::service::{Context, statements};
 
+/// The field in which a handler passes the effect of a write to [`run_statement`].
+const EFFECT: &str = "$effect";
+
 /// The reply to a command in mongosh text.
 pub struct StatementReply {
     pub json: Vec<u8>,
@@ -27,6 +31,19 @@ pub struct StatementReply {
     pub index: Option<u64>,
     /// It is not part of `json`, which scripts read.
     pub warning: Option<String>,
+    /// The effect of a write.
+    pub effect: Option<Effect>,
+}
+
+impl Reply {
+    /// Adds the effect of a write for mongosh text. A driver gets only MongoDB's fields.
+    #[must_use]
+    pub(super) fn with_effect(mut self, request: &Request<'_>, effect: &Effect) -> Reply {
+        if matches!(request.client.channel, Channel::Statement(_)) {
+            self.body.string(EFFECT, &effect.to_header());
+        }
+        self
+    }
 }
 
 /// Runs a command for the caller in `context`. A transaction must belong to this node.
@@ -90,28 +107,31 @@ fn check_supported(server: &Server, fields: &Fields<'_>) -> Result<()> {
 fn render(mut reply: Reply, command: &DatabaseCommand) -> Result<StatementReply> {
     reply.body.count("ok", 1);
     let bytes = reply.body.finish();
-    let (result, warning) = split_warning(RawDocument::from_bytes(&bytes).map_err(decode::invalid)?)?;
+    let body = RawDocument::from_bytes(&bytes).map_err(decode::invalid)?;
+    let (without_effect, effect) = split_field(body, EFFECT)?;
+    let effect = effect.and_then(|json| serde_json::from_str(&json).ok());
+    let (result, warning) = split_field(&without_effect, "warning")?;
     let whole = RawBsonRef::Document(&result);
     let selected = command.result_path.iter().copied().try_fold(whole, child).unwrap_or(RawBsonRef::Null);
 
     // A reply may have types that a `json` database lacks, such as timestamps.
     let json =
         decode::to_json(selected, Target::data(command.model)).or_else(|_| decode::to_json(selected, Target::Bson))?;
-    Ok(StatementReply { json, index: Some(reply.index).filter(|index| *index > 0), warning })
+    Ok(StatementReply { json, index: Some(reply.index).filter(|index| *index > 0), warning, effect })
 }
 
-/// Separates the field `warning` from the rest of a reply.
-fn split_warning(reply: &RawDocument) -> Result<(Cow<'_, RawDocument>, Option<String>)> {
-    let Ok(warning) = reply.get_str("warning") else { return Ok((Cow::Borrowed(reply), None)) };
+/// Separates a string field from the rest of a reply.
+fn split_field<'a>(reply: &'a RawDocument, wanted: &str) -> Result<(Cow<'a, RawDocument>, Option<String>)> {
+    let Ok(text) = reply.get_str(wanted) else { return Ok((Cow::Borrowed(reply), None)) };
 
     let mut rest = RawDocumentBuf::new();
     for field in reply {
         let (name, value) = field.map_err(decode::invalid)?;
-        if name.as_str() != "warning" {
+        if name.as_str() != wanted {
             rest.append(name, value);
         }
     }
-    Ok((Cow::Owned(rest), Some(warning.to_owned())))
+    Ok((Cow::Owned(rest), Some(text.to_owned())))
 }
 
 fn child<'a>(parent: RawBsonRef<'a>, name: &str) -> Option<RawBsonRef<'a>> {

@@ -73,7 +73,6 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Time to send a request body", Time(Reported("bodySeconds"))),
         ("`timeout=`, and `maxTimeMS` in mongosh text; a larger value is reduced to this", Time(Reported("requestSeconds"))),
         ("Concurrent requests on one HTTP/2 connection", Count(Reported("http2Streams"))),
-        ("Bulk writes that wait on a node after their clients have disconnected", Count(Private("service/budgets/write_queue/order.rs", "MAX_ABANDONED"))),
         ("Body of a request that needs no credentials, such as a login", Bytes(size(limits::PUBLIC_BODY))),
         ("Characters of an `Idempotency-Key`, and bytes of the id in `Jettra-Session`", Count(Private("http/request.rs", "MAX_KEY_LENGTH"))),
         ("Stored results that a session has not acknowledged", Bytes(Private("state/apply/requests.rs", "MAX_OUTCOME_BYTES"))),

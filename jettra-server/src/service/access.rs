@@ -1,6 +1,6 @@
 //! Access control: short names for the permissions, and the checks on databases and collections.
 //!
-//! Every operation of the service checks its caller. A protocol may use the same checks to reject a request
+//! Every operation checks its caller through its [frame](super::frame). A protocol may use the same checks to reject a request
 //! before it reads or parses a large body.
 
 use std::cell::Cell;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 
-use super::budgets::write_queue::{LastApplied, Submitter};
+use super::budgets::write_queue::{Submitter, Turn};
+use super::frame::Deadline;
 use super::sessions::SessionId;
 use crate::auth::Principal;
 use crate::cluster::{Call, Consistency};
@@ -26,13 +26,8 @@ pub struct Context {
     pub principal: Principal,
     /// The deadline, the request id, and whether the request may be forwarded to the leader.
     pub call: Call,
-    /// Whether the caller chose the deadline. Otherwise long operations use their own default.
-    pub has_timeout: bool,
-    /// The deadline of queries and searches, which replaces their default timeouts. Each wait for the cluster still ends
-    /// with the deadline of `call`.
-    pub work_deadline: Option<Instant>,
-    /// Set if the write has waited in the queue while the cluster committed nothing. That counts towards its default timeout.
-    pub stall: Option<LastApplied>,
+    /// The time limits from which the deadline of `call` follows.
+    pub deadline: Deadline,
     /// The id of the transaction that the operation belongs to.
     pub transaction: Option<String>,
     /// The driver's session, with which the operation and its cursor can be killed.
@@ -46,16 +41,11 @@ pub struct Context {
     pub max_bson_bytes: Option<usize>,
     /// Set if the request may be a write whose client can disconnect.
     pub submitter: Option<Arc<Submitter>>,
+    /// Set once a write has passed the write queue.
+    pub turn: Option<Turn>,
 }
 
 impl Context {
-    /// Adds a deadline that the caller chose. It replaces the default ones, but not an earlier one of the caller.
-    pub fn set_deadline(&mut self, deadline: Instant) {
-        self.call.deadline = if self.has_timeout { self.call.deadline.min(deadline) } else { deadline };
-        self.work_deadline = Some(self.call.deadline);
-        self.has_timeout = true;
-    }
-
     /// The context for reading the source of a write. Whichever consistency the client uses for its reads, a write must
     /// copy neither stale documents nor quarantined ones.
     pub(super) fn for_copying(&self) -> Context {

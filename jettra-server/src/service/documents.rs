@@ -4,23 +4,24 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use jettra_client::wire::Effect;
 use serde::{Deserialize, Serialize};
 
+use super::access;
 use super::activity::subject::Subject;
 use super::budgets::permit::{Payer, Permit, SMALL_RESPONSE_BYTES};
 use super::catalog::rules;
 use super::context::{Context, Namespace};
-use super::quarantine::Extent;
+use super::frame::{Barrier, Documents, Extent, Need};
 use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
-use super::shared::{Service, internal};
-use super::{access, transactions};
+use super::shared::Service;
 use crate::cluster::redaction::without_key_holder;
 use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
-use crate::state::{Action, CommandResult, Doc, Halt, Op, Pin, ReadFootprint, State, Version, Write, WriteResult};
+use crate::state::{Action, CommandResult, Doc, Op, Pin, ReadFootprint, Version, Write, WriteResult};
 use crate::sys::memory::Class;
 
 /// The result of a write or a batch.
@@ -43,6 +44,16 @@ impl Written {
     /// The result of a single write.
     pub fn single(&self) -> Result<&WriteResult> {
         self.results.last().ok_or_else(|| unexpected_result(false))
+    }
+
+    /// The number of writes whose document existed.
+    pub fn found(&self) -> u64 {
+        self.results.iter().filter(|result| result.existed).count() as u64
+    }
+
+    /// The effect, if `changed` of the writes have changed their document.
+    pub fn effect(&self, changed: usize) -> Effect {
+        Effect::new(self.found(), changed as u64, Some(self.rev))
     }
 }
 
@@ -106,8 +117,8 @@ pub async fn save_many(
         .unzip();
     let mut written = write_batch(service, context, writes).await?;
     // A retry returns the ids that the first attempt generated.
-    for (position, result) in positions.into_iter().zip(written.results.drain(..)) {
-        ids[position] = result.id;
+    for (position, result) in positions.into_iter().zip(&mut written.results) {
+        ids[position] = std::mem::take(&mut result.id);
     }
     Ok((winners.into_iter().map(|n| ids[n].clone()).collect(), Some(written)))
 }
@@ -119,23 +130,15 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         Op::Batch(writes) => writes,
         _ => return Err(Error::internal("the command is not a document write")),
     };
-    for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
-        let permission = if run.iter().all(Write::is_insert) { access::INSERT } else { access::WRITE };
-        access::check_change(&context.principal, permission, &run[0].db, &run[0].col)?;
-    }
+    let writing = service.write(context, Need::Writes(writes))?;
     if let Some(owner) = relay::owner(service, context) {
         return owner.call(service, context, Operation::write(op)?).await;
     }
-    if let Some(entered) = transactions::enter(service, context).await? {
-        for write in writes {
-            service.check_sound(Extent::Collection(&write.db, write.col.as_str()))?;
-        }
-
+    if let Some(session) = writing.enter(service, context, writes.iter().map(extent_of)).await? {
         // No index is created for new rules here, because it would outlive a rollback.
-        rules::check_new(service, writes)?;
+        rules::check_new(service, writing, writes)?;
         let may_read = writes.iter().all(|write| context.principal.can(access::READ, write.db.as_str()));
-        let (writes, index, key) = (writes.to_vec(), entered.pin.index().unwrap_or(0), context.key()?);
-        let session = entered.session();
+        let (writes, index, key) = (writes.to_vec(), session.pin.index().unwrap_or(0), context.key()?);
         // Other writes may process a stored document of any size.
         let is_short = writes.iter().all(Write::is_insert) && session.is_short(&writes);
 
@@ -151,9 +154,9 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         let (results, is_replayed) = added.map_err(|error| if may_read { error } else { without_key_holder(error) })?;
         return Ok(Written { results, rev: 0, index, created_indexes: Vec::new(), is_replayed });
     }
-    let created_indexes = rules::prepare_new(service, &context.call, writes).await?;
+    let created_indexes = rules::prepare_new(service, writing, &context.call, writes).await?;
     let has_writes = !writes.is_empty();
-    let committed = service.propose(context, op).await?;
+    let committed = writing.propose(service, context, op).await?;
     let (rev, is_replayed) = (committed.outcome.rev, committed.outcome.replayed);
     match committed.outcome.into_result()? {
         CommandResult::Written(results) if is_replayed && has_writes && results.is_empty() => {
@@ -164,6 +167,10 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         }
         _ => Err(unexpected_result(is_replayed)),
     }
+}
+
+fn extent_of(write: &Write) -> Extent<'_> {
+    Extent::Collection(&write.db, write.col.as_str())
 }
 
 /// Reads a document of a collection or a view. That of a view has revision 0.
@@ -208,29 +215,31 @@ pub(super) async fn get_stored(
     (db, col): Namespace,
     id: DocumentId,
 ) -> Result<Lookup> {
-    access::check_read(&context.principal, &db)?;
-    service.check_name(context, &db, &col).await?;
+    let reading = service.read(context, Need::Read(&db, Some(&col))).await?;
     if let Some(owner) = relay::owner(service, context) {
         let operation = Operation::Get { db: db.to_string(), col: col.to_string(), id: id.to_string() };
         let RelayedDocument { index, document } = owner.call(service, context, operation).await?;
         let document = document.map(|(rev, json)| StoredDocument { rev, body: relay::bytes_of(json), permit: None });
         return Ok(Lookup { index, document });
     }
-    if let Some(entered) = transactions::enter(service, context).await? {
-        service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
-        let index = entered.pin.index().unwrap_or(0);
-        let found = service.blocking(move || entered.session().document(&(db, col), id.as_str())).await?;
-        return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
-    }
 
     let reach = |at: &Pin| ReadFootprint::of_document(at, &db, &col, &id);
-    let mut index = service.wait_for_documents(context, Some(&reach)).await?;
-    service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
+    let extent = Extent::Collection(&db, col.as_str());
+    let documents = match reading.visible_documents(extent, Barrier::Footprint(&reach)).await? {
+        (documents, None) => documents,
+        (_, Some(session)) => {
+            let index = session.pin.index().unwrap_or(0);
+            let found = service.blocking(move || session.document(&(db, col), id.as_str())).await?;
+            return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
+        }
+    };
+
+    let mut index = documents.index;
     let overlay = service.cluster.status.renderer.overlay(&db, &col)?.remove(id.as_str());
-    let mut document = read_within_budget(service, context, move |state| state.get(&db, &col, &id)).await?;
+    let mut document = read_within_budget(service, context, &documents, move |from| from.get(&db, &col, &id)).await?;
     if let Some(document) = &mut document {
         // The document may have been written after the wait.
-        index = index.max(service.cluster.state()?.index_of(document.rev));
+        index = index.max(documents.index_of(document.rev));
         if let Some(body) = overlay {
             document.body = body;
         }
@@ -245,11 +254,10 @@ pub async fn versions(
     (db, col): Namespace,
     id: DocumentId,
 ) -> Result<(Vec<Version>, u64)> {
-    access::check_read(&context.principal, &db)?;
-    service.check_name(context, &db, &col).await?;
-    let index = service.wait_until_readable(context).await?;
-    service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
-    let versions = service.read_state(move |state| state.versions(&db, &col, &id)).await?;
+    let reading = service.read(context, Need::Read(&db, Some(&col))).await?;
+    let documents = reading.documents(Extent::Collection(&db, col.as_str()), Barrier::Requested).await?;
+    let index = documents.index;
+    let versions = service.blocking(move || documents.versions(&db, &col, &id)).await?;
     service.check_models(context)?;
     Ok((versions, index))
 }
@@ -262,12 +270,11 @@ pub async fn version(
     id: DocumentId,
     version: Version,
 ) -> Result<Lookup> {
-    access::check_read(&context.principal, &db)?;
-    service.check_name(context, &db, &col).await?;
-    let index = service.wait_until_readable(context).await?;
-    service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
-    let read = move |state: &State| state.version(&db, &col, &id, version);
-    let document = read_within_budget(service, context, read).await?;
+    let reading = service.read(context, Need::Read(&db, Some(&col))).await?;
+    let documents = reading.documents(Extent::Collection(&db, col.as_str()), Barrier::Requested).await?;
+    let index = documents.index;
+    let read = move |from: &Documents| from.version(&db, &col, &id, version);
+    let document = read_within_budget(service, context, &documents, read).await?;
     Ok(Lookup { index, document: document.map(|document| StoredDocument { rev: version.rev, ..document }) })
 }
 
@@ -275,16 +282,20 @@ pub async fn version(
 async fn read_within_budget(
     service: &Service,
     context: &Context,
-    read: impl Fn(&State) -> Result<Option<Doc>, Halt> + Clone + Send + 'static,
+    documents: &Documents,
+    read: impl Fn(&Documents) -> Result<Option<Doc>> + Clone + Send + 'static,
 ) -> Result<Option<StoredDocument>> {
     let payer = Payer { service, class: Class::Response, quota: service.quotas.responses.of(&context.principal) };
     let mut reserved: Option<(usize, Permit)> = None;
     loop {
-        let state = service.cluster.state()?;
-        let found =
-            if state.is_busy() { service.read_state(read.clone()).await? } else { read(&state).map_err(internal)? };
+        let found = if documents.is_busy() {
+            let (read, documents) = (read.clone(), documents.clone());
+            service.blocking(move || read(&documents)).await?
+        } else {
+            read(documents)?
+        };
         // The database may have been replaced since the read barrier.
-        context.call.models.check(&state)?;
+        context.call.models.check(documents)?;
         let Some(Doc { rev, body, .. }) = found else { return Ok(None) };
         let bytes = body.len();
         if bytes <= SMALL_RESPONSE_BYTES {

@@ -2,7 +2,7 @@
 //!
 //! A protocol builds a [`Context`] for each request, calls a function of one of these modules, and renders the typed result.
 //!
-//! - [`access`]: the roles that operations require; every operation checks them itself
+//! - [`frame`]: the checks with which every read and write begins; [`access`]: the roles that operations require
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
 //! - [`documents`], [`updates`], [`bulk`], [`query`], [`cursors`], [`transactions`]: reads and writes
 //! - `models`: the value model in which a request is parsed; `sql_names`: the checks of names in SQL
@@ -12,7 +12,7 @@
 //! - [`steps`]: an update or a delete whose client requests each step
 //! - [`catalog`], [`describe`]: databases, collections, indexes and rules, and the fields of a collection
 //! - [`watch`]: the change feed; [`backups`], [`restore`]: backups, restores and undo
-//! - [`admin`], [`activity`]: administration, and running operations; `quarantine`: collections that differ from the majority
+//! - [`admin`], [`activity`]: administration, and running operations
 //! - [`budgets`], [`stream`]: the resources that requests share
 
 pub mod access;
@@ -28,11 +28,11 @@ pub mod cursors;
 pub mod describe;
 pub mod documents;
 pub mod execute;
+pub mod frame;
 mod inspection;
 mod job;
 mod models;
 pub mod output;
-mod quarantine;
 pub mod queries;
 pub mod query;
 pub mod relay;

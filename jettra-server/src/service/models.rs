@@ -11,7 +11,7 @@ use jettra_client::wire::ErrorCode;
 use super::{Context, Service, relay};
 use crate::cluster::Consistency;
 use crate::document::extended::id;
-use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 
 /// How often a request starts again. Each time needs another drop or creation of its database.
@@ -54,14 +54,6 @@ impl Service {
         let found = self.lookup(context, db);
         context.call.models.assume(db, found);
         found
-    }
-
-    /// Rejects the read of a collection whose name is invalid in the model of its database.
-    pub(super) async fn check_name(&self, context: &Context, db: &DatabaseName, col: &CollectionName) -> Result<()> {
-        if col.check_in(ValueModel::Json).is_ok() {
-            return Ok(());
-        }
-        col.check_in(self.model(context, db).boxed().await.unwrap_or(context.call.models.default_model()))
     }
 
     /// Whether this node must catch up before it looks up the model of `db`.

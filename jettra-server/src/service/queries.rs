@@ -2,7 +2,7 @@
 
 use super::context::{Context, Namespace};
 use super::execute::{Delivery, Outcome, execute};
-use super::quarantine::Extent;
+use super::frame::{Barrier, Extent, Need};
 use super::query::rows::{QueryResult, ReadPosition};
 use super::query::sources;
 use super::query::spec::{CountSpec, FindSpec, parse_filter};
@@ -61,14 +61,12 @@ pub async fn count(
         && spec.at.is_none()
         && context.transaction.is_none()
     {
-        access::check_read(&context.principal, &db)?;
-        service.check_name(context, &db, &col).await?;
+        let reading = service.read(context, Need::Read(&db, Some(&col))).await?;
         let reach = |at: &Pin| sources::resolve(at, &db, vec![col.as_str().to_owned()]);
-        let index = service.wait_for_documents(context, Some(&reach)).await?;
-        service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
-        let position = Some(ReadPosition { index, rev: None });
-        if service.cluster.state()?.check_stored(&db, &col).is_ok() {
-            return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
+        let documents = reading.documents(Extent::Collection(&db, col.as_str()), Barrier::Footprint(&reach)).await?;
+        if documents.check_stored(&db, &col).is_ok() {
+            let position = Some(ReadPosition { index: documents.index, rev: None });
+            return Ok(QueryResult { value: documents.count(&db, &col), position, next: None });
         }
     }
     execute_count(service, context, (db, col), spec, false).await?.into_count()

@@ -5,7 +5,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -16,7 +15,7 @@ use super::budgets::query_slots::{QuerySlots, Slot};
 use super::budgets::write_queue::WriteQueue;
 use super::contention::registry::Attempts;
 use super::contention::shapes;
-use super::context::{Context, ReadLevel};
+use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
 use super::query::snapshots::Snapshots;
@@ -26,7 +25,7 @@ use super::sessions::SessionOwner;
 use super::sql_names::cache::EvidenceCache;
 use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
-use crate::cluster::{Cluster, Reach};
+use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{DocumentId, ValueModel};
@@ -37,7 +36,7 @@ use crate::raft::Committed;
 use crate::service::budgets::inline::TIME_SLICE;
 use crate::service::budgets::query_pool::QueryPool;
 use crate::service::budgets::quotas::Quotas;
-use crate::state::{Command, Halt, Op, Outcome, State};
+use crate::state::{Halt, Op, Outcome, State};
 use crate::sys::environment::Environment;
 use crate::sys::log_level::LogControl;
 use crate::sys::memory::{Class, Memory};
@@ -92,36 +91,8 @@ impl Context {
     /// The context for the next step of a long operation: the default timeout applies to each step.
     pub(super) fn renewed(&self, service: &Service) -> Context {
         let mut context = self.clone();
-        let timeout = if self.has_timeout { limits::TIMEOUT } else { service.config.request_timeout };
-
-        // Steps that change nothing commit nothing either, so a stall counts only without a leader.
-        let stall = self.stall.filter(|_| !service.cluster.has_leader());
-        let start = stall.map_or_else(Instant::now, |stall| stall.last_seen(service));
-        context.call.deadline = match self.work_deadline {
-            Some(deadline) => deadline.min(start + timeout),
-            None if self.has_timeout => self.call.deadline,
-            None => start + timeout,
-        };
+        context.call.deadline = self.deadline.of_step(&self.call, &service.config, &service.cluster);
         context
-    }
-
-    /// The deadline of the search for the documents of an update. A configured `RequestTimeoutMs` limits it for all clients.
-    pub(super) fn search_deadline(&self, service: &Service) -> Instant {
-        let may_run_long = self.has_timeout || service.config.request_timeout == limits::REQUEST_TIMEOUT;
-        self.work_deadline.filter(|_| may_run_long).unwrap_or(self.call.deadline)
-    }
-
-    /// Excludes the duration of a search from the time that the request may wait for the cluster.
-    pub(super) fn discount_search(&mut self, service: &Service, elapsed: Duration) {
-        self.call.deadline = self.search_deadline(service).min(self.call.deadline + elapsed);
-    }
-
-    /// Excludes the wait for the start of a write from its default timeout.
-    pub(super) fn discount_wait(&mut self, waited: Duration) {
-        if !self.has_timeout {
-            let deadline = self.call.deadline + waited;
-            self.call.deadline = deadline.min(self.work_deadline.unwrap_or(deadline));
-        }
     }
 
     /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
@@ -203,65 +174,19 @@ impl Service {
         found.map_err(|_| Error::internal("the search for the documents was aborted"))?
     }
 
-    /// Waits until this node's state is as recent as the context requires. Returns a log index that a read then reflects.
-    ///
-    /// # Errors
-    /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached),
-    /// `conflict` (the request was parsed in an outdated value model).
-    pub async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
-        self.wait_for_documents(context, None).await
-    }
-
-    /// Like [`Self::wait_until_readable`]. With a `reach`, the caller may read only those documents and their definitions,
-    /// and must report at least the returned index.
-    pub(super) async fn wait_for_documents(&self, context: &Context, reach: Option<Reach<'_>>) -> Result<u64> {
-        let options = context.read_options.clone()?;
-        let index =
-            self.cluster.ready_to_read_within(&context.call, options.consistency(), options.min_index, reach).await?;
-        self.check_models(context)?;
-        Ok(index)
-    }
-
-    /// Replaces [`Self::wait_until_readable`] for a read whose command follows, if the result is not `None`. The caller must
-    /// put the result into [`Call::term`](crate::cluster::Call::term), and confirm every outcome that is not committed.
-    pub(super) async fn catch_up_unconfirmed(&self, context: &Context) -> Result<Option<u64>> {
-        let options = context.read_options.clone()?;
-        if options.level != ReadLevel::Linearizable {
-            return Ok(None);
-        }
-        let term = self.cluster.catch_up_unconfirmed(&context.call, options.min_index).await?;
-        Ok(term.filter(|_| self.check_models(context).is_ok()))
-    }
-
     /// The limits on the documents that a request writes.
     pub(super) fn document_limit(&self, context: &Context, model: ValueModel) -> Result<DocumentLimit> {
         let (feature_level, max_bytes) = (self.cluster.state()?.feature_level(), self.config.max_body_bytes);
         Ok(DocumentLimit { model, feature_level, max_bytes, max_bson_bytes: context.max_bson_bytes })
     }
 
-    /// Reads the state on a blocking thread, because the read may go to disk.
+    /// Reads metadata on a blocking thread, because the read may go to disk.
     pub(super) async fn read_state<T: Send + 'static>(
         &self,
         read: impl FnOnce(&State) -> Result<T, Halt> + Send + 'static,
     ) -> Result<T> {
         let state = self.cluster.state()?;
         self.blocking(move || read(&state).map_err(internal)).await
-    }
-
-    /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
-    pub(super) async fn propose(&self, context: &Context, op: Op) -> Result<Committed> {
-        if let Some(db) = op.replaced_database() {
-            self.overtake_waiting_writes(&context.call, db.as_str()).boxed().await;
-        }
-
-        let command = Command { request: context.key()?, op };
-        let timer = self.time_step(context);
-        let committed = self.cluster.write(&context.call, &command).await;
-        timer.stop(&committed);
-
-        let committed = committed?;
-        self.record_wait(context, &command.op, &committed);
-        Ok(committed)
     }
 
     /// Reports the time that a command has waited for leases, if any.
@@ -287,18 +212,6 @@ impl Service {
         let Some(key) = context.key()? else { return Ok(None) };
         let now_ms = self.cluster.time_ms();
         self.read_state(move |state| state.decided_outcome(&key, now_ms)).await
-    }
-
-    /// Rejects a key that another request has used. `apply` does so only at the command that has the key, so a request
-    /// must call this if other commands can take effect without that one.
-    pub(super) async fn reject_reused_key(&self, context: &Context) -> Result<()> {
-        if context.transaction.is_some() || context.key()?.is_none() {
-            return Ok(());
-        }
-
-        self.wait_until_readable(&context.for_copying().renewed(self)).await?;
-        let error = self.earlier_outcome(context).await?.and_then(|outcome| outcome.result.err());
-        error.filter(|error| error.key_rejection().is_some()).map_or(Ok(()), Err)
     }
 
     pub(super) fn running_scans(&self) -> usize {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{Effect, ErrorCode};
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
@@ -18,6 +18,7 @@ use super::catalog::indexes;
 use super::context::Context;
 pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
+use super::frame::Need;
 use super::query::rows::{QueryResult, ReadPosition};
 use super::relay::{self, Operation, Owner, RelayedStatement};
 use super::shared::Service;
@@ -53,6 +54,8 @@ pub enum Execution {
         warnings: Vec<String>,
         /// The columns of the rows, if they were requested and the statement determines them.
         columns: Option<Vec<ResultColumn>>,
+        /// The effect of a write.
+        effect: Option<Box<Effect>>,
     },
     /// The statement is a database command, which the caller must run.
     Delegated(DatabaseCommand),
@@ -136,7 +139,7 @@ impl Source {
         }
 
         access::check_any(&context.principal, &self.db)?;
-        let deadline = context.work_deadline.unwrap_or(context.call.deadline);
+        let deadline = context.deadline.of_work(&context.call);
         let parse = async move {
             let mut charge = None;
             loop {
@@ -211,7 +214,7 @@ pub async fn run(
     let source = Source::new(db, text, parameters)?;
     let cost = source.cost;
     if let Some(owner) = relay::owner(service, context) {
-        service.overtake_waiting_writes(&context.call, source.db.as_str()).await;
+        service.write(context, Need::Relayed(&source.db))?;
         return run_on_owner(service, context, &owner, source).boxed().await;
     }
 
@@ -223,6 +226,7 @@ pub async fn run(
     let types = parsed.add_guard(level, may_sample);
 
     let mut columns = None;
+    let mut effect = None;
     let (value, warnings) = match parsed.value {
         Action::Operation(statement, settings) => {
             let mut context = with_settings(context, written_database(&statement, &source.db), settings);
@@ -251,6 +255,7 @@ pub async fn run(
 
             let checked = check.around(execution).await;
             let (outcome, warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
+            effect = outcome.effect().map(Box::new);
             (result_of(outcome).map_err(|error| name_time_limit(error, settings.time_limit))?, warnings)
         }
         _ if matches!(options.layout, Layout::Csv { .. }) => return Err(needs_rows()),
@@ -261,7 +266,7 @@ pub async fn run(
         Action::Command(command) => return Ok(Execution::Delegated(command)),
         Action::NeedsIndexes(_) | Action::NeedsAliases(_) => return Err(Error::internal("a name was not resolved")),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings, columns })
+    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings, columns, effect })
 }
 
 /// The columns that [`run`] would return, if the statement determines them. Nothing is executed.
@@ -315,7 +320,8 @@ fn written_database<'a>(statement: &'a Statement, own: &'a DatabaseName) -> &'a 
 pub(super) fn with_settings<'a>(context: &'a Context, db: &DatabaseName, settings: Settings) -> Cow<'a, Context> {
     let mut context = Cow::Borrowed(context);
     if let Some(limit) = settings.time_limit {
-        context.to_mut().set_deadline(Instant::now() + limit.min(limits::TIMEOUT));
+        let Context { deadline, call, .. } = context.to_mut();
+        deadline.choose(call, Instant::now() + limit.min(limits::TIMEOUT));
     }
     // For other users the option has no effect, since they could not remove the validator either.
     if settings.bypasses_validation && context.principal.can(access::CHANGE_SCHEMA, db.as_str()) {
@@ -352,6 +358,8 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
     };
     let mut response = owner.call::<RelayedStatement>(service, context, operation).await?;
     let warnings = std::mem::take(&mut response.warnings);
+    // An owner that runs 0.7.0 sends no effect.
+    let effect = response.effect.take().or_else(|| response.write.as_ref().map(|summary| Box::new(summary.effect())));
     let value = match response {
         RelayedStatement { rows: Some(rows), .. } => StatementResult::Rows(rows.map(relay::output_of)),
         RelayedStatement { value: Some(value), .. } => StatementResult::Value(value.map(relay::output_of)),
@@ -359,12 +367,12 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
         RelayedStatement { write: Some(summary), .. } => StatementResult::Write(summary),
         _ => return Err(Outcome::unexpected()),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types }, warnings, columns: None })
+    Ok(Execution::Done { result: Converted { value, loses_types }, warnings, columns: None, effect })
 }
 
 fn result_of(outcome: Outcome) -> Result<StatementResult> {
     Ok(match outcome {
-        Outcome::Rows(rows) => StatementResult::Rows(rows),
+        Outcome::Rows(rows) | Outcome::Returned(rows, _) => StatementResult::Rows(rows),
         Outcome::Value(value) => StatementResult::Value(value),
         Outcome::Count(count) => StatementResult::Count(count),
         Outcome::Modified(result) => StatementResult::Value(QueryResult {
@@ -386,9 +394,8 @@ pub async fn parse_value(
     text: &str,
     is_query: bool,
 ) -> Result<Converted<Vec<u8>>> {
-    context.principal.check(super::access::INSPECT, db.as_str())?;
     // The caller may store the result, so the model must be current.
-    service.wait_until_readable(context).await?;
+    service.read_catalog(context, Need::Database(access::INSPECT, db)).await?;
     let model = service.local_model(context, db).unwrap_or(ValueModel::Json);
     let cost = ParseCost { bytes: text.len(), patterns: 0 };
     let _permit = service.admit_parse(cost, context.call.left()).await?;

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::access::CHANGE_SCHEMA;
 use super::budgets::work::COMMAND_COPIES;
 use super::contention::{Hints, attempts};
-use super::context::{Context, ReadLevel};
+use super::context::Context;
+use super::frame::{Need, in_use};
 use super::relay::{Operation, Owner};
 use super::shared::Service;
 use crate::cluster::{Call, Consistency};
@@ -18,7 +19,7 @@ use crate::error::{Cause, Error, KeyRejection, Result};
 use crate::planted::inject;
 use crate::probes::probe;
 use crate::state::{AuthContext, Command, CommandResult, Models, Op, RequestKey};
-use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
+use crate::transaction::{self, Commit, Options, Transaction, key};
 
 /// The interval between two checks for expired transactions.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -58,43 +59,6 @@ pub async fn expire_periodically(service: Arc<Service>) {
         service.activity.maintain();
         metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
     }
-}
-
-/// Locks the context's transaction, if it has one, for one operation.
-///
-/// # Errors
-/// `not_found` if the transaction has ended: the operation must not run outside it.
-pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option<Entered>> {
-    let Some(id) = &context.transaction else { return Ok(None) };
-    let options = context.read_options.clone()?;
-    if options.level != ReadLevel::Linearizable {
-        return Err(Error::bad_request("consistency: reads in a transaction are always linearizable: leave it out"));
-    }
-    if let Some(name) = options.min_index.map(|_| "min_index").or(options.max_lag.map(|_| "max_lag")) {
-        let message = format!("{name}: a transaction reads the revision at which it began: leave it out");
-        return Err(Error::bad_request(message));
-    }
-    let transaction = service.transactions.find(id, context.call.by.as_ref())?;
-    service.transactions.check_room()?;
-    // The commit validates reads against the changes since the snapshot, so fail early if those are compacted.
-    if transaction.rev() < service.cluster.state()?.oldest_change_position().unwrap_or(0) {
-        service.transactions.end(id, "the changes since it began were compacted");
-        return Err(Error::new(
-            ErrorCode::Compacted,
-            "transaction is too old: the changes since it began have been compacted; retry in a new transaction",
-        ));
-    }
-    // This lock serializes the transaction's statements with each other, and with its commit and rollback.
-    let mut entered = tokio::time::timeout(context.call.left(), transaction.enter()).await.map_err(|_| in_use())?;
-    let models = context.call.models.get();
-    service.cluster.state()?.check_models(&models, Some(&entered.pin))?;
-    entered.assume(&models);
-    entered.bypasses_validation = context.call.bypasses_validation;
-    Ok(Some(entered))
-}
-
-fn in_use() -> Error {
-    Error::busy("another request of this transaction is in progress: wait for its response")
 }
 
 /// Begins a transaction that this node owns. If `hints` predict a conflict, it first waits for a lease.
@@ -153,7 +117,7 @@ pub async fn commit_by_key(
     }
     // Whichever reaches the log first, this fence or the commit, takes the key, and the other gets its outcome.
     let fence = Command { request: Some(key), op: Op::Batch(Vec::new()) };
-    let outcome = service.cluster.write(&context.call, &fence).await?.outcome;
+    let outcome = service.write(context, Need::Login)?.send(service, context, &context.call, &fence).await?.outcome;
     // Only the fence's empty batch yields `Written`. Any other result is the replayed outcome of the commit.
     match outcome.result? {
         CommandResult::Written(_) => {
@@ -360,7 +324,8 @@ async fn outcome(service: &Service, context: &Context, id: &str, fences: bool) -
         probe!(CommitFenced);
         // An empty commit takes the transaction's key, so the real commit is applied before it or never.
         let op = Op::Commit { since: 0, reads: Vec::new(), writes: Vec::new() };
-        service.cluster.write(&context.call, &Command { request: Some(transaction::end_key(id, by)), op }).await?;
+        let fence = Command { request: Some(transaction::end_key(id, by)), op };
+        service.write(context, Need::Login)?.send(service, context, &context.call, &fence).await?;
         // Read again, because the commit may have reached the log before the fence.
         outcome = recorded().await?;
     }
@@ -392,15 +357,4 @@ async fn may_be_forgotten(service: &Service, context: &Context, id: &str) -> Res
 /// Whether a transaction is open on this node and runs no statement.
 pub fn is_idle(service: &Service, id: &str) -> bool {
     service.transactions.is_idle(id)
-}
-
-/// Whether an earlier attempt of a write was applied, in its transaction or on this node.
-pub(super) async fn was_applied(service: &Service, context: &Context) -> Result<bool> {
-    let Some(key) = context.key()? else { return Ok(false) };
-    match enter(service, &context.renewed(service)).await {
-        // A failed attempt is not recorded.
-        Ok(Some(entered)) => Ok(entered.session().once(Some(&key), || Err(Error::not_found("no attempt"))).is_ok()),
-        Ok(None) => service.was_applied(context).await,
-        Err(_) => Ok(false),
-    }
 }

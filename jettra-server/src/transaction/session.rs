@@ -284,7 +284,9 @@ impl Session {
             None
         };
         write.check(old.as_ref().map(|(rev, _)| *rev), model)?;
-        let existed = old.is_some();
+        // A blind write reports what its snapshot has, and still does not conflict with a change of the document.
+        let is_blind = !is_derived && write.condition.is_none();
+        let existed = if is_blind { self.peek(&place, id.as_str())?.is_some() } else { old.is_some() };
 
         let body = match &write.action {
             Action::Save(document) | Action::Rewrite(document) => Some(document.json.clone()),

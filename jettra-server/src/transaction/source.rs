@@ -30,6 +30,7 @@ use crate::storage::Order;
 impl Session {
     /// A database as the transaction sees it now. It records what is read, and does not show later writes, so a cursor
     /// can keep it.
+    #[allow(clippy::disallowed_methods, reason = "a session comes from a frame")]
     pub fn database(&self, db: DatabaseName, model: ValueModel) -> Database {
         // System collections change all the time, and cannot be written in a transaction.
         if db.is_system() {

@@ -13,6 +13,7 @@ use crate::storage::Order;
 
 impl Session {
     /// Fails if a document of a finished statement has a duplicate key or invalid geometry. No read is recorded.
+    #[allow(clippy::disallowed_methods, reason = "a session comes from a frame")]
     pub(super) fn check_unique(&self, writes: &[Write]) -> Result<()> {
         for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
             let (place, model) = ((run[0].db.clone(), run[0].col.clone()), self.model(&run[0].db));

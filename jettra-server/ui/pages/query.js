@@ -195,6 +195,7 @@ export function queryPage(main, { route }) {
       show(asked, answer, performance.now() - began);
       const warnings = (answer.warning?.split(" | ") ?? []).map((text) => h("p", { class: "callout warn" }, readableWarning(text)));
       if (warnings.length) result.prepend(h("div", { id: "query-warning", role: "status" }, warnings));
+      if (answer.effect?.note) result.prepend(h("p", { id: "query-effect", class: "callout", role: "status" }, `Note: ${answer.effect.note}.`));
       noteMissing(asked, warnings);
     } catch (error) {
       clearTimeout(showing);

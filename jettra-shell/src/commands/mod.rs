@@ -6,6 +6,7 @@ mod backup;
 mod cluster;
 mod command;
 mod documents;
+mod effect;
 mod files;
 mod help;
 mod query;
@@ -16,13 +17,12 @@ mod session;
 pub mod typed;
 mod users;
 
-pub use command::{Argument, Command, checked_name, is_reserved};
+pub use command::{Argument, Command, checked_name};
 pub use documents::id::constructor_len;
 pub use files::{expand_home, is_standard_input};
 pub use help::group_names;
 use jettra_client::nearest;
 pub use query::fields::sample_paths;
-pub use query::missing_collection::nearest_name;
 
 use crate::failure::Failure;
 use crate::parse::Word;

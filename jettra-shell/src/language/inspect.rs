@@ -28,6 +28,16 @@ pub fn is_sql_write(query: &str) -> bool {
     }
 }
 
+/// Whether the author of a statement expects that it may have no effect, so that neither a note nor `--must-find` applies.
+pub fn may_do_nothing(query: &str) -> bool {
+    let has = |word: &str| syntax::tokens(query, Language::Sql).any(|token| token.is(word));
+    match first_word(query).as_str() {
+        "db" => methods(query).iter().any(|method| matches!(*method, "runCommand" | "adminCommand")),
+        "create" | "drop" => has("if") && has("exists"),
+        _ => has("into"),
+    }
+}
+
 /// The methods that a mongosh query calls.
 pub fn methods(query: &str) -> Vec<&str> {
     let tokens = tokens(query, Language::of(query));

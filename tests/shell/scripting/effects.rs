@@ -127,6 +127,23 @@ async fn must_find_fails_exactly_the_writes_that_find_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn exactly_one_of_several_concurrent_deletes_finds_the_document() {
+    let (_node, user) = node_with_both_models().await;
+    for options in [&[][..], &["--atomic"][..]] {
+        let arguments = [options, &["--script", "--must-find", "--db", "json", "-c", "delete jobs x"]].concat();
+        for _ in 0..5 {
+            user.value("json", "insert jobs {_id: 'x'}").await;
+            let delete = || user.run(&arguments);
+            let ended: [Ended; 4] = tokio::join!(delete(), delete(), delete(), delete()).into();
+
+            let mut codes = ended.each_ref().map(|ended| ended.code);
+            codes.sort_unstable();
+            assert_eq!(codes, [0, 5, 5, 5], "{ended:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_note_does_not_make_a_transaction_conflict() {
     let (_node, user) = node_with_both_models().await;
     let mut shell = user.shell(&["--script", "--format", "value", "--db", "json"]);
@@ -135,7 +152,7 @@ async fn a_note_does_not_make_a_transaction_conflict() {
 
     user.value("json", "insert c {_id: 'a'}").await;
     shell.send("commit\n").await;
-    assert!(notes(&shell.end().await)[0].contains("does not exist outside this transaction"));
+    assert!(notes(&shell.end().await)[0].contains("document a of c does not exist"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

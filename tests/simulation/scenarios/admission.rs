@@ -160,7 +160,7 @@ fn a_write_that_is_not_admitted_by_its_deadline_is_never_applied() {
 }
 
 #[test]
-fn a_waiting_write_runs_after_its_client_disconnects() {
+fn a_started_write_runs_after_its_client_disconnects() {
     simulate(async |world| {
         let cluster = start(&world).await;
         during_burst(&cluster.nodes[0], async {
@@ -177,7 +177,27 @@ fn a_waiting_write_runs_after_its_client_disconnects() {
 }
 
 #[test]
-fn a_disconnect_does_not_free_the_memory_of_a_waiting_write() {
+fn a_commit_runs_after_its_client_disconnects() {
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        let leader = &cluster.nodes[0];
+        let tx = leader.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
+        let document = json!({ "_id": "a", "expensive": "x".repeat(200_000) });
+        leader.post(&format!("/api/doc?db=bulk&col=committed&tx={tx}"), document).await.ok();
+
+        during_burst(leader, async {
+            let commit = leader.request("POST", &format!("/api/tx/commit?txID={tx}"));
+            assert!(send(commit.timeout(COST / 4)).await.is_err());
+        })
+        .await;
+        leader.get("/api/doc?db=bulk&col=committed&id=a").await.ok();
+    });
+}
+
+#[test]
+fn the_started_writes_of_clients_that_left_are_limited() {
+    const SENT: u64 = 100;
+
     simulate(async |world| {
         let cluster = start_with(&world, json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 })).await;
         let leader = &cluster.nodes[0];
@@ -186,15 +206,15 @@ fn a_disconnect_does_not_free_the_memory_of_a_waiting_write() {
         send(save()).await.unwrap().ok();
 
         during_burst(leader, async {
-            for _ in 0..100 {
-                if let Ok(answer) = send(save().timeout(COST / 4)).await {
-                    answer.error("busy");
-                    return;
-                }
+            for _ in 0..SENT {
+                assert!(send(save().timeout(COST / 4)).await.is_err());
             }
-            panic!("no write was rejected");
         })
         .await;
+
+        sleep(SENT as u32 * COST).await;
+        let stored = leader.get("/api/count?db=bulk&col=large").await.ok()["count"].as_u64().unwrap();
+        assert!(stored < SENT / 2, "{stored} writes have run");
     });
 }
 

@@ -1,4 +1,4 @@
-//! Bulk saves that wait on the node that receives them, while they exceed the cluster's capacity.
+//! Writes that wait on the node that receives them, while they exceed the cluster's capacity.
 
 use std::time::Duration;
 
@@ -27,11 +27,15 @@ async fn start(world: &World) -> Cluster {
 }
 
 /// Returns false if the client gives up after `patience`. Any reply must report success.
-async fn save(node: &Node, col: &str, patience: Duration) -> bool {
-    let mut documents = vec![json!({ "text": "x".repeat(50) }); DOCUMENTS];
+async fn save_many(node: &Node, col: &str, count: usize, patience: Duration) -> bool {
+    let mut documents = vec![json!({ "text": "x".repeat(50) }); count];
     documents[0]["expensive"] = true.into();
     let request = node.request("POST", &format!("/api/docs?db=shop&col={col}")).json(&json!(documents));
     send(request.timeout(patience)).await.map(|answer| answer.ok()).is_ok()
+}
+
+async fn save(node: &Node, col: &str, patience: Duration) -> bool {
+    save_many(node, col, DOCUMENTS, patience).await
 }
 
 async fn stored_saves(node: &Node, col: &str) -> usize {
@@ -61,16 +65,26 @@ fn patient_clients_outwait_their_default_timeout_and_the_disconnects_of_others()
 }
 
 #[test]
-fn abandoned_bulk_saves_run_while_no_client_waits_behind_them() {
-    const CLIENTS: usize = 60;
+fn abandoned_writes_of_any_size_are_dropped_unless_they_have_started() {
+    const CLIENTS: usize = 300;
 
     simulate(async |world| {
         let cluster = start(&world).await;
         let follower = &cluster.nodes[1];
-        join_all((0..CLIENTS).map(|_| save(follower, "abandoned", SECOND / 2))).await;
+        for node in &cluster.nodes {
+            node.machine.disk().set_slow_commands("expensive", COST / 5);
+        }
 
-        sleep(2 * CLIENTS as u32 * COST).await;
-        assert_eq!(stored_saves(follower, "abandoned").await, CLIENTS);
+        // The window has room for 200 single writes, or for 22 of the others. Some more start while the clients wait.
+        for (documents, started) in [(1, 200), (DOCUMENTS, 22)] {
+            let col = format!("abandoned_{documents}");
+            join_all((0..CLIENTS).map(|_| save_many(follower, &col, documents, SECOND / 2))).await;
+
+            sleep(CLIENTS as u32 * COST / 5).await;
+            let count = follower.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].as_u64().unwrap();
+            assert_eq!(count as usize % documents, 0);
+            assert!((started..started + 40).contains(&(count as usize / documents)), "{count} of {col}");
+        }
     });
 }
 
@@ -147,14 +161,13 @@ impl Overtaker {
 }
 
 #[test]
-fn an_abandoned_bulk_save_never_follows_a_later_drop_or_transaction() {
+fn an_abandoned_write_never_follows_a_later_drop_or_transaction() {
     simulate(async |world| {
         let cluster = start(&world).await;
         let node = &cluster.nodes[1];
         for overtaker in [Overtaker::Drop, Overtaker::Transaction, Overtaker::BatchOfTwoDatabases] {
-            // The recent one runs first, and the other is dropped.
-            for (patience, stored) in [(SECOND / 2, 0), (SECOND / 50, DOCUMENTS)] {
-                let col = format!("{overtaker:?}_{stored}");
+            for patience in [SECOND / 2, SECOND / 50] {
+                let col = format!("{overtaker:?}_{}", patience.as_millis());
                 node.post(&format!("/api/doc?db=shop&col={col}"), json!({})).await.ok();
                 let tx = node.post("/api/tx/begin", json!({})).await.ok()["txID"].as_str().unwrap().to_owned();
 
@@ -169,7 +182,7 @@ fn an_abandoned_bulk_save_never_follows_a_later_drop_or_transaction() {
 
                 sleep(2 * SECOND).await;
                 let count = node.get(&format!("/api/count?db=shop&col={col}")).await.ok()["count"].clone();
-                assert_eq!(count, added.map_or(0, |added| 1 + stored + added), "{col}");
+                assert_eq!(count, added.map_or(0, |added| 1 + added), "{col}");
             }
         }
     });

@@ -319,3 +319,28 @@ async fn strangers_who_take_every_connection_keep_neither_members_nor_administra
     stop.store(true, Ordering::Relaxed);
     strangers.join().unwrap();
 }
+
+/// Like Python's `urllib`, the client sends a body that exceeds the buffers of the sockets before it reads anything.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_response_reaches_a_client_that_is_still_sending_its_body() {
+    let node = Node::standalone(json!({ "MaxBodyBytes": 1 << 20 })).await;
+    let body = format!("{{}}\nnot JSON\n{}", "{}\n".repeat(8 << 20));
+    let expect = |target: &str, status: u16| {
+        let mut connection = TcpStream::connect(("127.0.0.1", node.port)).unwrap();
+        let head = format!("{target} HTTP/1.1\r\nHost: localhost\r\nConnection: close");
+        let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        connection.write_all(request.as_bytes()).unwrap_or_else(|error| panic!("{target}: {error}"));
+
+        let response = String::from_utf8(rest(&mut connection)).unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{target}: {response}");
+    };
+
+    expect("POST /api/import?db=t&col=c&format=ndjson", 422);
+    expect("POST /api/doc?db=t&col=c", 413);
+    expect("POST /api/doc?db=t&col=c&unknown=1", 400);
+    expect("POST /api/unknown", 404);
+    expect("GET /livez", 200);
+
+    node.post("/api/change-password", json!({ "newPassword": "correct horse battery" })).await.ok();
+    expect("POST /api/doc?db=t&col=c", 401);
+}

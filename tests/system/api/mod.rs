@@ -13,6 +13,7 @@ mod dates;
 mod definition_reads;
 mod describe;
 mod documents;
+mod effects;
 mod eviction;
 mod import_export;
 mod indexes;

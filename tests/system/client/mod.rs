@@ -3,6 +3,7 @@
 mod bson_types;
 mod calls;
 mod cluster_identity;
+mod duplicates;
 mod examples;
 mod queries;
 mod row_streams;

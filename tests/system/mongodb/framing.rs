@@ -157,3 +157,13 @@ async fn oversized_and_deeply_nested_messages_are_rejected() {
     }
     assert_unharmed(&node).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rejection_reaches_a_client_that_is_still_sending() {
+    let node = Node::with_mongo_port().await;
+    let message = insert().sequence("documents", &encode(&doc! { "text": "x".repeat(24 << 20) }));
+
+    let mut connection = connect(&node).await;
+    connection.exchange(&message).await.unwrap().error(wire::code::TOO_LARGE);
+    assert_unharmed(&node).await;
+}

@@ -10,6 +10,7 @@
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
+//! - `load_balancer`: clients with `loadBalanced=true`
 //! - `dumps`: the commands and database names of a whole-server restore
 //! - `users`: the user commands; `roles`: roles on both ports; `counters`, `monitoring`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
@@ -56,6 +57,7 @@ mod late_copies;
 mod leases;
 mod limits;
 mod listings;
+mod load_balancer;
 mod login;
 mod long_ids;
 mod migration_checks;

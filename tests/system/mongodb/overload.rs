@@ -12,6 +12,7 @@ use crate::common::{Cluster, LIMIT, Node, eventually, free_ports};
 use crate::overload::stalls::Disks;
 
 const BATCH: usize = 200;
+const SMALL_BATCH: usize = 30;
 const CLIENTS: usize = 32;
 const DROPPED: &str = r#"jettra_admission_rejected_total{reason="abandoned"}"#;
 const MAX_TIME_EXPIRED: i64 = 50;
@@ -42,10 +43,13 @@ async fn send_and_close(node: &Node, message: &Message) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn disconnects_fail_no_patient_client_and_lose_only_abandoned_bulk_writes() {
+async fn disconnects_fail_no_patient_client_and_lose_no_unacknowledged_write() {
     let (node, disks) = start(json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 })).await;
+    let mut unacknowledged = insert("unacknowledged", BATCH);
+    unacknowledged.insert("writeConcern", doc! { "w": 0 });
     let abandoned = [
-        Message::new("shop", insert("small", 31)),
+        Message::new("shop", insert("small", SMALL_BATCH)),
+        Message::new("shop", unacknowledged),
         Message::new("shop", insert("unacknowledged", BATCH)).more_to_come(),
         Message::new("shop", insert("bulk", BATCH)),
     ];
@@ -67,11 +71,9 @@ async fn disconnects_fail_no_patient_client_and_lose_only_abandoned_bulk_writes(
 
     eventually(LIMIT, "every write is applied or counted as dropped", async || {
         let dropped = node.metric::<usize>(DROPPED).await?;
-        let mut stored = Vec::new();
-        for collection in ["awaited", "bulk", "small", "unacknowledged"] {
-            stored.push(count(&node, collection).await);
-        }
-        let expected = [sent * BATCH, (sent - dropped) * BATCH, sent * 31, sent * BATCH];
+        let abandoned = count(&node, "bulk").await / BATCH + count(&node, "small").await / SMALL_BATCH;
+        let stored = [count(&node, "awaited").await, count(&node, "unacknowledged").await, abandoned];
+        let expected = [sent * BATCH, 2 * sent * BATCH, 2 * sent - dropped];
         if stored == expected { Ok(()) } else { Err(format!("{stored:?} of {expected:?}")) }
     })
     .await;
@@ -89,17 +91,31 @@ async fn an_early_rejection_applies_to_writes_of_any_size_and_writes_nothing() {
         while !has_rejected {
             assert!(Instant::now() < deadline, "no write of {size} was rejected");
             let write = async |_| connect(&node).await.run("shop", insert("awaited", size)).await;
-            for reply in disks.stall_at_start_of(join_all((0..8 * CLIENTS).map(write))).await {
+            for reply in disks.stall_at_start_of(join_all((0..12 * CLIENTS).map(write))).await {
                 if reply.is_ok() {
                     stored += size;
                 } else {
                     assert!(reply.error(code::TEMPORARILY_UNAVAILABLE).contains("RejectWritesEarly"));
+                    assert!(reply.has_label("SystemOverloadedError") && reply.has_label("RetryableError"), "{reply}");
                     has_rejected = true;
                 }
             }
         }
     }
     assert_eq!(count(&node, "awaited").await, stored);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_early_rejection_spares_unacknowledged_writes() {
+    let (node, disks) = start(json!({ "RejectWritesEarly": true })).await;
+    let message = Message::new("shop", insert("unacknowledged", BATCH)).more_to_come();
+    disks.stall_at_start_of(join_all((0..CLIENTS).map(|_| send_and_close(&node, &message)))).await;
+
+    eventually(LIMIT, "every write is applied", async || {
+        let stored = count(&node, "unacknowledged").await;
+        if stored == CLIENTS * BATCH { Ok(()) } else { Err(stored.to_string()) }
+    })
+    .await;
 }
 
 /// Kills the leader and a follower, and returns the position of the third node once it knows of no leader.

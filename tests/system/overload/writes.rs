@@ -68,27 +68,29 @@ async fn a_read_of_a_missing_database_conflicts_with_its_creation_in_the_other_m
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_writes_of_clients_that_left_still_run() {
-    const ROUNDS: i32 = 40;
+async fn a_write_that_need_not_wait_runs_although_its_client_closes_right_after_sending() {
     let node = Node::with_mongo_port().await;
-    let insert = |round: i32| {
-        let documents: Vec<_> = (0..200).map(|n| doc! { "_id": round * 200 + n }).collect();
-        Message::new("shop", doc! { "insert": "items", "documents": documents })
-    };
     connect(&node).await.run("shop", doc! { "create": "items" }).await.ok();
+    let has_documents = async |expected: usize| {
+        eventually(LIMIT, "the documents are stored", async || {
+            let count = node.get("/api/count?db=shop&col=items").await.ok()["count"].clone();
+            if count == expected { Ok(()) } else { Err(format!("{count} of {expected}")) }
+        })
+        .await;
+    };
 
-    let abandon = async |round| {
+    let mut sent = 0;
+    for count in [1, 30, 4_000] {
         // Protected mode can identify the user of a socket only while it is open.
         let mut connection = connect(&node).await;
         connection.run("shop", doc! { "count": "items" }).await.ok();
-        connection.send(&insert(round)).await.unwrap();
-    };
-    join_all((0..ROUNDS).map(abandon)).await;
-    eventually(LIMIT, "all documents are stored", async || {
-        let count = node.get("/api/count?db=shop&col=items").await.ok()["count"].clone();
-        if count == ROUNDS * 200 { Ok(()) } else { Err(count.to_string()) }
-    })
-    .await;
+        let insert = doc! { "insert": "items", "documents": vec![doc! { "n": 1 }; count] };
+        connection.send(&Message::new("shop", insert)).await.unwrap();
+        drop(connection);
+
+        sent += count;
+        has_documents(sent).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -180,3 +180,27 @@ async fn no_statement_copies_a_quarantined_collection_and_its_member_repairs_its
     assert_eq!(eventually(LIMIT, "the member has fetched the state", repaired).await["value"], RIGHT);
     cluster.digests_agree().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_check_or_report_reads_a_quarantined_collection() {
+    let mut cluster = Cluster::start(3).await;
+    quarantine(&mut cluster.nodes[2], "prices").await;
+    let [sound, _, damaged] = &cluster.nodes[..] else { unreachable!() };
+
+    let ttl_index = json!({ "db": "shop", "col": "prices", "field": "until", "expireAfterSeconds": 60 });
+    let update = json!({ "command": "UPDATE prices SET value = 'new' WHERE _id = '1'" });
+    for (path, body) in [
+        ("/api/index?dry_run=true", ttl_index),
+        ("/api/import?db=shop&col=prices&format=ndjson&mode=merge&dry_run=true", json!({ "_id": "1", "more": 1 })),
+        ("/api/import?db=shop&col=prices&format=ndjson&mode=insert", json!({ "_id": "2", "value": "other" })),
+        ("/api/command?db=shop&strict=true", update),
+    ] {
+        let rejected = damaged.post(path, &body).await;
+        assert!(rejected.status == 503 && rejected.body.contains("differs"), "{path}: {}", rejected.body);
+
+        sound.post(path, &body).await.ok();
+    }
+
+    // The member still takes these requests for other collections.
+    damaged.post("/api/import?db=shop&col=orders&format=ndjson&mode=insert", json!({ "_id": "1" })).await.ok();
+}

@@ -11,8 +11,7 @@ use super::addresses::Address;
 use super::identity::Membership;
 use super::lifecycle::Repair;
 use super::node::LocalNode;
-use super::oversized::SEARCH_TIME;
-use super::repair::{blocking, fetch_state_within};
+use super::repair::{SEARCH_TIME, blocking, fetch_state_within};
 use crate::raft::{LogStore, StateStore, Suspect};
 use crate::sys::fatal::{FatalError, fatal_entry_steps};
 

@@ -20,11 +20,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::addresses::Address;
+use super::avoided_entry;
 use super::identity::Membership;
 use super::lifecycle::Repair;
 use super::node::LocalNode;
-use super::oversized::{self, SEARCH_TIME};
-use super::repair::{blocking, fetch_state_within, sources};
+use super::repair::{SEARCH_TIME, blocking, fetch_state_within, sources};
 use crate::feature;
 use crate::peers::Target;
 use crate::raft::{LogStore, StateStore};
@@ -67,7 +67,7 @@ pub async fn check(
         blocking(local, move |_| searched.library_dependent_definitions().map_err(|halt| halt.fault())).await?;
     if definitions.is_empty() {
         // If the entry is still pending, `fetch` has found that this node must apply it.
-        if !oversized::is_changed_entry_pending(local, store).await {
+        if !avoided_entry::is_changed_entry_pending(local, store).await {
             state.halt_at_library_changes();
         }
         return Ok(());

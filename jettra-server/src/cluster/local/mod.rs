@@ -5,9 +5,11 @@
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `refetch`: replaces a state that differs from the others'
-//! - `upgrade`: the stage of an old directory's upgrade; `release_age`: how long the members have run this release
+//! - `upgrade`: the steps of an old directory's upgrade; `upgrade_stage`: how far it is, and what that allows
+//! - `release_age`: how long the members have run this release
 //! - `leftovers`: the copies of data that repairs and recoveries leave behind
 //! - `oversized`: gets past an entry for which this node lacks the memory; `fatal_entry`: past one that kills it
+//! - `avoided_entry`: the record of the entry at which `apply` has halted
 //! - `library_changes`: stays equal to members whose libraries are older
 //! - `liveness`: which other members are known to be down
 //! - `maintenance`: checkpoints and log purging
@@ -23,6 +25,7 @@
 //! - `data_dir`: blocking work on the data directory; `json_file`: the form of its small files
 
 pub mod addresses;
+mod avoided_entry;
 pub mod clock;
 pub mod cluster_id;
 pub mod copies;
@@ -57,4 +60,5 @@ pub mod task_failures;
 pub mod task_table;
 pub mod timeouts;
 pub mod upgrade;
+pub mod upgrade_stage;
 pub mod write_throttle;

@@ -16,7 +16,7 @@ use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
 use super::task_failures::TaskFailures;
-use super::upgrade::Upgrade;
+use super::upgrade_stage::Upgrade;
 use crate::cluster::health::Health;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};

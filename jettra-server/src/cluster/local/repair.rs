@@ -19,12 +19,12 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::addresses::{Address, Addresses};
+use super::avoided_entry;
 use super::identity::Membership;
 use super::incident::Incident;
 use super::lifecycle::Repair;
 use super::node::LocalNode;
 use super::options::Options;
-use super::oversized;
 use crate::peers::Target;
 use crate::probes::probe;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
@@ -33,6 +33,9 @@ use crate::sys::fatal::{FatalError, Kind, salvage_steps};
 /// The first and the longest pause between two rounds of requests. A failed transfer may have read most of the sender's disk.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(10);
+/// How long a start looks for a member that has applied an entry that this node must skip. A transfer that has
+/// begun may take longer.
+pub(super) const SEARCH_TIME: Duration = Duration::from_secs(10);
 /// Restarts within one incident, after which the node exits: repairs evidently do not help.
 const MAX_RESTARTS: u32 = 3;
 
@@ -51,7 +54,7 @@ pub async fn record_fault(local: &LocalNode, log: &LogStore, store: &StateStore,
     if let Some(halt) = store.avoided_entry() {
         // A halt during the start is reported nowhere else, because the node restarts instead of exiting.
         tracing::warn!(%fault, "this node must fetch its state from another member");
-        return oversized::record(local, halt).await;
+        return avoided_entry::record(local, halt).await;
     }
 
     let is_in_state = store.fault().as_ref() == Some(fault);

@@ -63,7 +63,7 @@ impl Changes {
         // The command has only the name. Forwarded, it could delete a successor that the next leader has registered.
         let call = Call { forward: false, ..Call::internal(CHANGE_TIMEOUT) };
         let command = Command::new(Op::ClusterDeregister { id: NodeName::parse(name)? });
-        self.writer.submit(&call, &command).await?.outcome.into_result().map(drop)
+        self.writer.commit_or_recall(&call, &command).await?.outcome.into_result().map(drop)
     }
 
     /// Takes the lock that serializes membership changes, or fails with `busy` after `limit`.

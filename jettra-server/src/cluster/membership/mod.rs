@@ -4,6 +4,7 @@
 //! - `changes`: the queue that serializes changes
 //! - `plan`: computes the verdict, as a pure function; `assess`: gathers its input
 //! - `operations`: deregister, stop, pause, resume and transfer; `replicas`: promote and demote; `upgrade`: the feature level
+//! - `reply`: whether a call has changed its member
 //! - `leadership`: leadership transfer
 //! - `register`, `handshake`: the leader's side of a join; `join_requests`: nodes that ask to join
 //! - `join`: the joining node's side; `replacement`: a member that has lost its log
@@ -27,6 +28,7 @@ pub mod plan;
 pub mod register;
 pub mod replacement;
 mod replicas;
+mod reply;
 pub mod upgrade;
 
 use std::sync::Arc;

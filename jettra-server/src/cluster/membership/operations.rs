@@ -11,6 +11,7 @@ use super::assess::assess;
 use super::changes::Changes;
 use super::leadership::{transfer_if_target, transfer_leadership};
 use super::plan::Action;
+use super::reply;
 use crate::cluster::local::moves::WaitingMove;
 use crate::cluster::local::node::{LocalNode, urls_meant_by};
 use crate::cluster::routing::forward::Attempt;
@@ -231,8 +232,9 @@ pub async fn pause_node(
     assess(&changes.local, &consensus, Action::Pause(doc.raft_id)).await.permit(false)?;
     changes.events.record_intent(principal, "pause", &doc.id).await?;
     set_paused(changes, &doc, true).await?;
+    let paused = reply::with_status("paused", doc.paused.then(|| format!("{} was already paused", doc.id)));
     if doc.raft_id != consensus.id() {
-        return Ok(Ok(json!({"status": "paused"})));
+        return Ok(Ok(paused));
     }
     // A paused node must not lead. The pause is committed first, so the next leader knows of it; a failed transfer
     // undoes it.
@@ -243,7 +245,7 @@ pub async fn pause_node(
              GET /api/cluster)",
         ));
     }
-    Ok(Ok(json!({"status": "paused"})))
+    Ok(Ok(paused))
 }
 
 pub async fn resume_node(
@@ -258,7 +260,7 @@ pub async fn resume_node(
     assess(&changes.local, consensus, Action::Resume(doc.raft_id)).await.permit(false)?;
     changes.events.record_intent(principal, "resume", &doc.id).await?;
     set_paused(changes, &doc, false).await?;
-    Ok(json!({"status": "resumed"}))
+    Ok(reply::with_status("resumed", (!doc.paused).then(|| format!("{} was not paused", doc.id))))
 }
 
 async fn set_paused(changes: &Changes, doc: &MemberDoc, paused: bool) -> Result<()> {

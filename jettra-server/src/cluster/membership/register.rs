@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{ErrorCode, Status};
 use serde_json::{Value, json};
 use tracing::Instrument as _;
 
@@ -16,6 +16,7 @@ use super::handshake::{cannot_register, identify_joiner, itself, send_membership
 use super::leadership::not_leading;
 use super::plan::{Action, Verdict};
 use super::replacement::remove_predecessor;
+use super::reply;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::node_url::normalize_url;
 use crate::cluster::routing::call::NODE_PRINCIPAL;
@@ -130,6 +131,14 @@ pub async fn register(
         changes.local.moves.approve(&url);
     }
 
+    // The registration of an inactive member may end its wait after a move.
+    let note = match changes.local.find_member(&url)?.filter(|doc| doc.status != Status::Inactive) {
+        _ if principal == NODE_PRINCIPAL => None,
+        Some(doc) if doc.replica => Some(format!("{} was already a read replica", doc.id)),
+        Some(doc) if doc.voter == Some(true) => Some(format!("{} was already a voter", doc.id)),
+        _ => None,
+    };
+
     let (node, at, principal) = (changes.clone(), url.clone(), principal.to_owned());
     let joining = async move {
         // The lock is released before the node catches up, so a slow node does not block other changes.
@@ -172,7 +181,8 @@ pub async fn register(
     let name = match tokio::time::timeout(limits::JOIN, joining).await {
         Ok(done) => match done.map_err(|e| Error::internal(e.to_string()))?? {
             Joined::Member { name, .. } => {
-                return Ok(json!({"status": "registered", "node": member_view(&changes.local, &name)?}));
+                let registered = json!({"status": "registered", "node": member_view(&changes.local, &name)?});
+                return Ok(reply::with_note(registered, note));
             }
             Joined::Waiting { name, why } => {
                 let message = format!(

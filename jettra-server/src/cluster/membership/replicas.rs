@@ -10,6 +10,7 @@ use super::changes::Changes;
 use super::leadership::transfer_if_target;
 use super::plan::Action;
 use super::register::wait_until_joined;
+use super::reply;
 use crate::cluster::routing::forward::Attempt;
 use crate::document::NodeName;
 use crate::error::Result;
@@ -35,10 +36,13 @@ pub async fn promote(
         }
         doc
     };
+    let was_voter = !doc.replica && doc.voter == Some(true);
+    let note = was_voter.then(|| format!("{} was already a voter", doc.id));
+
     // The lock must be free during the wait, because `tasks::promotion` takes it to change the Raft membership.
     let waiting = wait_until_joined(&changes.local, &consensus, &doc.id, doc.raft_id);
     match tokio::time::timeout(limits::JOIN.min(limit), waiting).await {
-        Ok(done) => done.map(|()| json!({"status": "promoted"})),
+        Ok(done) => done.map(|()| reply::with_status("promoted", note)),
         Err(_) => {
             let message = "the node will vote when it has caught up: watch lagEntries in GET /api/cluster";
             Ok(json!({"status": "joining", "message": message}))
@@ -69,7 +73,7 @@ pub async fn demote(
     if consensus.raft_status().voters().contains(&doc.raft_id) {
         consensus.demote(doc.raft_id, limit).await?;
     }
-    Ok(Ok(json!({"status": "demoted"})))
+    Ok(Ok(reply::with_status("demoted", doc.replica.then(|| format!("{} was already a read replica", doc.id)))))
 }
 
 async fn set_replica(changes: &Changes, doc: &MemberDoc, replica: bool, call: &str, principal: &str) -> Result<()> {

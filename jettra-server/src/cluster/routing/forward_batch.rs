@@ -84,16 +84,6 @@ async fn call(batch: Vec<Waiting>) {
             Ok(results) => results.next().unwrap_or_else(|| Err(wrong_answer())).map_err(PeerError::Refused),
             Err(error) => Err(error.clone()),
         };
-        if let Err(Ok(Forwarded::Deferred)) = waiting.reply.send(result) {
-            task::spawn(send_abandoned(waiting.peer, waiting.call));
-        }
-    }
-}
-
-/// Sends a deferred command again whose client has disconnected.
-async fn send_abandoned(peer: Arc<Peer>, call: Envelope<Forward>) {
-    let limit = Duration::from_millis(call.body.limit_ms);
-    if let Err(error) = peer.call_json::<Forwarded>("/raft/rpc/forward", &call, limit).await {
-        tracing::debug!(%error, "a write failed after its client had disconnected");
+        waiting.reply.send(result).ok();
     }
 }

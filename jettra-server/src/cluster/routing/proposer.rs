@@ -15,9 +15,8 @@ use super::messages::Forwarded;
 use crate::cluster::local::clock::ClusterClock;
 use crate::error::{Error, Result};
 use crate::raft::{Committed, Consensus};
-use crate::state::{Command, Op, stamp};
+use crate::state::{Op, stamp};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
-use crate::sys::task;
 
 /// A command that has passed its checks.
 pub struct Proposal<'a> {
@@ -28,8 +27,6 @@ pub struct Proposal<'a> {
     pub term: Option<u64>,
     pub transport: Transport,
     pub deadline: Instant,
-    /// Whether it is a step of a job that cleans up when it is canceled. The step must not follow that cleanup.
-    pub is_step: bool,
 }
 
 impl Proposal<'_> {
@@ -44,7 +41,6 @@ impl Proposal<'_> {
 }
 
 /// Puts commands into the log in their turn.
-#[derive(Clone)]
 pub struct Proposer {
     pub admission: Arc<Admission>,
     pub gate: Arc<Gate>,
@@ -57,28 +53,26 @@ impl Proposer {
         check_upgraded(consensus, user, proposal.op)?;
 
         // Admission comes first, so that no lease has to wait for the commands in its queue.
-        let mut ticket = self.request_admission(consensus, user, proposal)?;
+        let mut ticket = self.request_admission(consensus, user, proposal);
 
-        if ticket.as_ref().is_some_and(Ticket::is_waiting) {
+        if let Some(ticket) = ticket.as_mut().filter(|ticket| ticket.is_waiting()) {
             if proposal.is_deferrable() {
                 return Ok(Ok(Forwarded::Deferred));
             }
-            let queued = QueuedWrite { proposer: self, consensus, proposal, ticket };
-            ticket = match queued.wait().boxed().await? {
-                Ok(admitted) => admitted,
-                Err(not_leader) => return Ok(Err(not_leader)),
-            };
+            if let Err(not_leader) = ticket.wait(consensus).boxed().await? {
+                return Ok(Err(not_leader));
+            }
         }
         self.propose_admitted(consensus, proposal, ticket).await
     }
 
-    fn request_admission(&self, consensus: &Consensus, user: &str, proposal: &Proposal<'_>) -> Result<Option<Ticket>> {
-        let Some(demand) = Demand::of(user, proposal.op, proposal.unstamped.len()) else { return Ok(None) };
+    fn request_admission(&self, consensus: &Consensus, user: &str, proposal: &Proposal<'_>) -> Option<Ticket> {
+        let demand = Demand::of(user, proposal.op, proposal.unstamped.len())?;
         // Other writers may be waiting for the holder of a lease.
         if proposal.lease.is_some() {
-            return Ok(Some(self.admission.force(demand)));
+            return Some(self.admission.force(demand));
         }
-        self.admission.request(consensus, demand, proposal.deadline).map(Some)
+        Some(self.admission.request(consensus, demand, proposal.deadline))
     }
 
     async fn propose_admitted(
@@ -116,32 +110,6 @@ impl Proposer {
         let is_lease_expired = permit.is_lease_expired;
         Ok(done.map(|committed| Forwarded::Committed(Committed { waited, is_lease_expired, ..committed })))
     }
-
-    /// Completes a queued write whose caller has gone.
-    async fn resume(
-        &self,
-        consensus: &Consensus,
-        mut ticket: Ticket,
-        unstamped: &Bytes,
-        term: Option<u64>,
-        deadline: Instant,
-    ) -> Attempt<Forwarded> {
-        if let Err(not_leader) = ticket.wait(consensus).await? {
-            return Ok(Err(not_leader));
-        }
-
-        let (command, _) = Command::decode(unstamped).map_err(|e| Error::internal(e.to_string()))?;
-        let proposal = Proposal {
-            op: &command.op,
-            unstamped,
-            lease: None,
-            term,
-            transport: Transport::Alone,
-            deadline,
-            is_step: false,
-        };
-        self.propose_admitted(consensus, &proposal, Some(ticket)).await
-    }
 }
 
 /// Keeps every command but the raise out of an old log, and those of clients from a leader whose data may differ.
@@ -152,40 +120,4 @@ fn check_upgraded(consensus: &Consensus, user: &str, op: &Op) -> Result<()> {
         false => user == NODE_PRINCIPAL || !state.is_upgrading(consensus.id()),
     };
     if is_allowed { Ok(()) } else { Err(Error::unavailable("the leader is upgrading its data directory: try again")) }
-}
-
-/// A write that waits for admission. A client need not wait for its response, so a task takes over if this is dropped.
-struct QueuedWrite<'a> {
-    proposer: &'a Proposer,
-    consensus: &'a Arc<Consensus>,
-    proposal: &'a Proposal<'a>,
-    /// `None` once the wait is over.
-    ticket: Option<Ticket>,
-}
-
-impl QueuedWrite<'_> {
-    async fn wait(mut self) -> Attempt<Option<Ticket>> {
-        let Some(ticket) = &mut self.ticket else { return Ok(Ok(None)) };
-        let admitted = ticket.wait(self.consensus).await;
-        let ticket = self.ticket.take();
-        Ok(admitted?.map(|()| ticket))
-    }
-}
-
-impl Drop for QueuedWrite<'_> {
-    fn drop(&mut self) {
-        let Some(ticket) = self.ticket.take().filter(|_| !self.proposal.is_step) else { return };
-        let proposer = self.proposer.clone();
-        let consensus = self.consensus.clone();
-        let unstamped = self.proposal.unstamped.clone();
-        let term = self.proposal.term;
-        let deadline = self.proposal.deadline;
-
-        task::spawn(async move {
-            let _memory = ticket.charge_abandoned();
-            if let Err(error) = proposer.resume(&consensus, ticket, &unstamped, term, deadline).await {
-                tracing::debug!(%error, "a write failed after its client had disconnected");
-            }
-        });
-    }
 }

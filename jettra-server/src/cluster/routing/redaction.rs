@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::call::Call;
 use crate::document::extended::id::for_client;
+use crate::document::index::duplicate_key::JSON_KEY;
 use crate::document::{DatabaseName, DocumentId, ValueModel};
 use crate::error::Error;
 use crate::state::{CommandResult, Index, IndexState, Op, Outcome, Permission, State};
@@ -54,18 +55,20 @@ pub(super) fn hide_key_holders(state: &State, call: &Call, op: &Op, outcome: &mu
     let own: BTreeSet<String> = written.iter().map(shown).collect();
 
     for error in outcomes.iter_mut().filter_map(|outcome| outcome.result.as_mut().err()) {
+        error.remove_detail(JSON_KEY);
         if error.unique_key_holder().is_some_and(|holder| !own.contains(holder)) {
             *error = without_key_holder(error.clone());
         }
     }
 }
 
-/// Hides the other document of a duplicate key. Any other error stays as it is.
-pub fn without_key_holder(error: Error) -> Error {
+/// Hides the other document of a duplicate key, and the key in a `json` database. Any other error stays as it is.
+pub fn without_key_holder(mut error: Error) -> Error {
     if error.unique_key_holder().is_none() {
         return error;
     }
 
+    error.remove_detail(JSON_KEY);
     let anonymous = Error::conflict("another document has the same key in a unique index: change the key");
     error.recast(&anonymous).with("id", HIDDEN)
 }

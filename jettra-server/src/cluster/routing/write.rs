@@ -72,13 +72,17 @@ impl Writer {
     /// Proposes `op` as an internal operation, through the leader, and returns its result.
     pub async fn propose(self: &Arc<Self>, op: Op) -> Result<CommandResult> {
         let call = Call::internal(Duration::from_secs(10));
-        self.submit(&call, &Command::new(op)).await?.outcome.into_result()
+        self.commit_or_recall(&call, &Command::new(op)).await?.outcome.into_result()
     }
 
     /// Proposes a command, and returns the recorded outcome if it is a retry that is rejected before it reaches the log.
-    pub fn submit<'a>(self: &'a Arc<Self>, call: &'a Call, command: &'a Command) -> BoxFuture<'a, Result<Committed>> {
+    pub fn commit_or_recall<'a>(
+        self: &'a Arc<Self>,
+        call: &'a Call,
+        command: &'a Command,
+    ) -> BoxFuture<'a, Result<Committed>> {
         Box::pin(async move {
-            let done = self.commit(call, command).await;
+            let done = self.commit_renewing_access(call, command).await;
             // No commit has confirmed the read from which a rejected command was computed.
             if let Some(term) = call.term
                 && done.as_ref().is_err_and(may_depend_on_data)
@@ -134,13 +138,13 @@ impl Writer {
         read.await.ok()?
     }
 
-    /// Proposes `command` on the leader and waits until it is applied there.
-    pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+    /// Proposes a command, and again if its user has changed meanwhile but still has the permissions that it needs.
+    pub async fn commit_renewing_access(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         let renew = || call.renewed(&self.local.state().ok()?).filter(|_| is_renewable(&command.op));
         let mut renewed = renew();
         loop {
             let attempt = renewed.as_deref().unwrap_or(call);
-            let done = self.commit_within_memory(attempt, command).await;
+            let done = self.commit_reserving_memory(attempt, command).await;
             let error = done.as_ref().map_or_else(Some, |done| done.outcome.last_error());
             if !error.is_some_and(|error| error.has_cause(Cause::UserChanged)) {
                 return done;
@@ -155,26 +159,27 @@ impl Writer {
         }
     }
 
-    async fn commit_within_memory(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+    /// Proposes a command, and reserves memory on every member if `apply` needs more than any entry may use.
+    async fn commit_reserving_memory(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         // An attempt that lacks memory would use up the lease, and the next one would conflict again.
         if call.lease.is_some() && document_bytes(command) > MAX_UNRESERVED_LEASED_BYTES {
-            return self.commit_large(call, command).boxed().await;
+            return self.commit_with_reservation(call, command).boxed().await;
         }
 
         let allowance = if call.may_split { Allowance::Splittable } else { Allowance::Ordinary };
 
-        let done = self.commit_once(call, command, allowance).await?;
-        if needs_memory(&done) { self.commit_large(call, command).boxed().await } else { Ok(done) }
+        let done = self.send_to_leader(call, command, allowance).await?;
+        if needs_memory(&done) { self.commit_with_reservation(call, command).boxed().await } else { Ok(done) }
     }
 
     /// Proposes a command again with ever larger reservations. An attempt that exceeds one has written and recorded nothing.
-    async fn commit_large(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+    async fn commit_with_reservation(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         let mut exceeded = self.local.environment.tunables.shared.entry_memory;
         loop {
             let mut reservation = self.entry_memory.reserve(call, exceeded).await?;
             probe!(MemoryReserved);
             reservation.index = None;
-            let done = self.commit_once(call, command, reservation.allowance()).await?;
+            let done = self.send_to_leader(call, command, reservation.allowance()).await?;
             reservation.index = Some(done.index);
             if !needs_memory(&done) {
                 return Ok(done);
@@ -185,7 +190,8 @@ impl Writer {
         }
     }
 
-    async fn commit_once(self: &Arc<Self>, call: &Call, command: &Command, memory: Allowance) -> Result<Committed> {
+    /// Checks and encodes a command, proposes it here or forwards it, and waits until the leader has applied it.
+    async fn send_to_leader(self: &Arc<Self>, call: &Call, command: &Command, memory: Allowance) -> Result<Committed> {
         if command.op.check_names(&|_| ValueModel::Json).is_err() || !command.op.bson_database_names().is_empty() {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
@@ -210,7 +216,6 @@ impl Writer {
                 term,
                 transport: Transport::Alone,
                 deadline: call.deadline,
-                is_step: call.is_step,
             };
             match self.proposer.propose(&consensus, &call.principal, &proposal).await {
                 // The command must not be forwarded.
@@ -310,8 +315,7 @@ impl Writer {
 
         library_changes::check(&consensus.state(), &command.op)?;
         self.throttle(unstamped.len(), limit).await;
-        let proposal =
-            Proposal { op: &command.op, unstamped: &unstamped, lease, term: None, transport, deadline, is_step: false };
+        let proposal = Proposal { op: &command.op, unstamped: &unstamped, lease, term: None, transport, deadline };
         self.proposer.propose(consensus, &who.principal, &proposal).await
     }
 }

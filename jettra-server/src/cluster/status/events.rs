@@ -129,7 +129,7 @@ impl EventLog {
         let request =
             RequestKey::Key { principal: NODE_PRINCIPAL.to_owned(), key, hash: event.kind.as_str().to_owned() };
         let command = Command { request: Some(request), op: Op::ClusterEvent(event.clone()) };
-        self.writer.submit(call, &command).await?.outcome.into_result().map(drop)
+        self.writer.commit_or_recall(call, &command).await?.outcome.into_result().map(drop)
     }
 
     /// Returns the JSON of the events that match `query` and the filter `passes`, from this node's local state.

@@ -56,5 +56,5 @@ impl PeriodicTask for CapacityRecorder {
 async fn report(cx: &TaskContext, name: &str, capacity: u64) -> Result<u64> {
     let change = NodeChange { entry_capacity: Some(capacity), ..NodeChange::of(NodeName::parse(name)?) };
     let command = Command::new(Op::ClusterUpdateNode { nodes: vec![change] });
-    Ok(cx.writer.submit(&Call::internal(PROPOSE_TIMEOUT), &command).await?.index)
+    Ok(cx.writer.commit_or_recall(&Call::internal(PROPOSE_TIMEOUT), &command).await?.index)
 }

@@ -200,7 +200,7 @@ fn is_first_after_upgrade(members: &[MemberDoc]) -> bool {
 /// Proposes a check, and returns its index.
 pub(super) async fn propose(cx: &TaskContext, forward: bool) -> Option<u64> {
     let call = Call { forward, ..Call::internal(PROPOSE_TIMEOUT) };
-    let submitted = cx.writer.submit(&call, &Command::new(Op::DigestCheck)).await;
+    let submitted = cx.writer.commit_or_recall(&call, &Command::new(Op::DigestCheck)).await;
     match cx.local.failures.track(&Task::DIGEST_CHECK, submitted) {
         Ok(committed) => Some(committed.index),
         Err(e) => {

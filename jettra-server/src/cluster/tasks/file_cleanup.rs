@@ -81,7 +81,7 @@ impl FileCleanup {
         }
 
         let command = Command::new(Op::History(HistoryOp::ReportCleanup { raft_id: consensus.id(), progress, seen }));
-        let committed = cx.writer.submit(&Call::internal(PROPOSE_TIMEOUT), &command).await;
+        let committed = cx.writer.commit_or_recall(&Call::internal(PROPOSE_TIMEOUT), &command).await;
         self.reported_at = committed.map_err(|error| io::Error::other(error.to_string()))?.index;
         Ok(())
     }

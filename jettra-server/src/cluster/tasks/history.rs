@@ -52,7 +52,7 @@ impl PeriodicTask for WindowKeeper {
         } else {
             return;
         };
-        let submitted = cx.writer.submit(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await;
+        let submitted = cx.writer.commit_or_recall(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await;
         if let Err(error) = cx.local.failures.track(&Task::RECOVERY_WINDOW, submitted) {
             tracing::debug!(%error, "the recovery window was not advanced; retrying");
         }

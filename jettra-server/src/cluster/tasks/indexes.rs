@@ -82,7 +82,7 @@ impl PeriodicTask for IndexBuilds {
 
 /// Proposes a step, and returns whether it changed anything.
 pub(super) async fn propose(cx: &TaskContext, op: Op) -> Result<bool> {
-    let done = cx.writer.submit(&Call::internal(STEP_TIMEOUT), &Command::new(op)).await;
+    let done = cx.writer.commit_or_recall(&Call::internal(STEP_TIMEOUT), &Command::new(op)).await;
     let result = done.and_then(|done| done.outcome.into_result());
     let result =
         result.inspect_err(|error| tracing::debug!(%error, "an index build or expiry step failed; retrying"))?;

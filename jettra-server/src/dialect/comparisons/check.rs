@@ -9,55 +9,35 @@ use parking_lot::Mutex;
 
 use super::assignment::Assignment;
 use super::collect::Collector;
-use super::comparison::{Comparison, Demand, Source};
+use super::comparison::{Comparison, Source};
 use super::decision::{Leaf, leaves};
-use super::kinds::Kinds;
+use super::statement::{Statement, Target};
 use super::survey::Survey;
 use super::tally::Tally;
 use crate::dialect::diagnostics::{Confirmations, Evidence, Probe, References, Warning};
-use crate::dialect::operation::Condition;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::Select;
-use crate::document::value::Kind;
+use crate::dialect::select::{Select, Subqueries};
 use crate::document::{CollectionName, ValueModel};
 
 /// A handle that the statement and the caller who reports its warnings share. By default it checks nothing.
 #[derive(Debug, Clone, Default)]
 pub struct TypeCheck(Option<Arc<Statement>>);
 
-#[derive(Debug)]
-pub(super) struct Statement {
-    /// Each with whether a sample has shown that it needs no search.
-    comparisons: Vec<(Comparison, AtomicBool)>,
-    pub target: Option<Target>,
-    pub model: ValueModel,
-    /// Whether a warning is an error.
-    pub is_enforced: bool,
-    pub warnings: Mutex<Vec<Warning>>,
-}
-
-/// The collection of an `UPDATE` or a `DELETE`.
-#[derive(Debug)]
-pub(super) struct Target {
-    pub source: Source,
-    pub condition: Scalar,
-}
-
 impl TypeCheck {
+    /// The check of an `UPDATE` or a `DELETE` whose `WHERE` is `test`.
     pub(in crate::dialect) fn of_write(
         collection: &CollectionName,
-        condition: &Condition,
+        test: &Scalar,
+        subqueries: &Subqueries,
         assignments: &[Assignment],
         confirmations: &Confirmations,
         is_enforced: bool,
+        model: ValueModel,
     ) -> TypeCheck {
-        let Some(test) = condition.sql() else { return TypeCheck::default() };
-        let model = condition.filter().model();
-
         // A write by id that changes nothing needs no reason, and so need not read its document on this node.
         let is_by_id = leaves(test).iter().any(Leaf::requires_one_id);
         let is_checked = |leaf: &Leaf<'_>| !(is_by_id && leaf.rejects_mismatch(model));
-        let comparisons = Collector::of_write(collection, test, &condition.subqueries, assignments, is_checked, model);
+        let comparisons = Collector::of_write(collection, test, subqueries, assignments, is_checked, model);
 
         let target =
             || Some(Target { source: Source { number: 0, collection: collection.clone() }, condition: test.clone() });
@@ -136,31 +116,5 @@ impl TypeCheck {
 
     pub fn take_warnings(&self) -> Vec<Warning> {
         self.0.as_ref().map(|statement| std::mem::take(&mut *statement.warnings.lock())).unwrap_or_default()
-    }
-}
-
-impl Statement {
-    fn is_settled_by(&self, comparison: &Comparison, evidence: &BTreeMap<Probe, Evidence>) -> bool {
-        let sampled = comparison.operands.each_ref().map(|operand| evidence.get(&operand.probe()?));
-        // A query does not read the same sample again for a field that it lacks.
-        if self.target.is_none() && !self.is_enforced && sampled.iter().flatten().any(|evidence| !evidence.is_found) {
-            return comparison.operands.iter().all(|operand| operand.field().is_some());
-        }
-
-        let kinds = |side: usize| match comparison.operands[side].constant(self.model) {
-            Some(constant) => Some(Kinds::of(constant, comparison.reading(side))),
-            None => Some(Kinds::stored(sampled[side]?.first_type?)),
-        };
-        // The forms of times can be compared only in the documents.
-        let has_times = sampled.iter().flatten().any(|evidence| evidence.is_first_a_time)
-            || (kinds(0) == Some(Kinds::stored(Kind::String))
-                && comparison.operands[1].constant(self.model).is_some_and(super::has_time_order));
-
-        match comparison.demand {
-            Demand::Path => sampled[0].is_some_and(|evidence| evidence.is_found),
-            Demand::Assignment => kinds(0) == Some(Kinds::stored(Kind::String)),
-            Demand::Relation(_) if has_times => false,
-            _ => kinds(0).zip(kinds(1)).is_some_and(|(one, other)| one.is_comparable(other)),
-        }
     }
 }

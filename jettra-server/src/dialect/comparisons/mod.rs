@@ -8,7 +8,7 @@
 //! - `assignment`: those in `SET`; `spelling`: those that allow for two types; `pairing`: the comparisons of two operands
 //! - `comparison`: one of them, and its warning; `kinds`: the sets of types; `time_text`: times that are compared as text
 //! - `tally`: the values that one comparison has met; `survey`: the search for them; `decision`: whether they matter
-//! - `check`: the state that the attempts of one statement share
+//! - `statement`: the state that the attempts of one statement share; `check`: the handle to it
 
 mod assignment;
 mod check;
@@ -19,6 +19,7 @@ mod kinds;
 mod origin;
 mod pairing;
 mod spelling;
+mod statement;
 mod survey;
 mod tally;
 mod time_text;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::check::{Statement, Target};
 use super::comparison::{Site, Source};
 use super::decision::Decision;
+use super::statement::{Statement, Target};
 use super::tally::{Need, Tally};
 use crate::dialect::diagnostics::{Strictness, strict_error};
 use crate::document::{CollectionName, Filter};

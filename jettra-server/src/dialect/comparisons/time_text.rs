@@ -1,6 +1,5 @@
 //! Times that are compared as text. Their order is chronological only if both are written in the same form.
 
-use super::comparison::is_equality;
 use crate::document::date::Moment;
 use crate::document::expression::sql::Relation;
 use crate::document::value::{Kind, Value};
@@ -130,7 +129,7 @@ pub(super) fn risk(a: &str, relation: Relation, b: &str) -> Risk {
     if !local_a.bytes().zip(local_b.bytes()).all(|(a, b)| is_alike(a, b)) {
         return Risk::Any;
     }
-    if !is_equality(relation) && split_year_last(a).is_some() {
+    if !matches!(relation, Relation::Equal | Relation::NotEqual) && split_year_last(a).is_some() {
         return Risk::Any;
     }
     if offset_a != offset_b {

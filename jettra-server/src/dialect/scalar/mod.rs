@@ -6,14 +6,13 @@
 
 mod lower;
 mod redact;
-mod superset;
+pub(super) mod superset;
 #[cfg(test)]
 mod tests;
 
 pub(super) use crate::document::expression::sql::{
     Arithmetic as Operator, Constants, Conversion, FUNCTIONS, Like, Relation, Type,
 };
-pub(super) use superset::superset;
 
 use crate::document::expression::sql::{Definition, Listing, similarity_of};
 use crate::document::parsing::table::{self, Entry};

@@ -7,7 +7,8 @@ use bytes::Bytes;
 
 use super::conjuncts::{self, Places};
 use super::tree::{Block, Member, Source};
-use crate::dialect::scalar::{Relation, Scalar, Test, superset};
+use crate::dialect::scalar::superset::superset;
+use crate::dialect::scalar::{Relation, Scalar, Test};
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::error::Result;

@@ -8,7 +8,7 @@ use super::fields::FieldFinder;
 use super::planner::Planner;
 use super::tree::{Block, Item, Member, Query, Source};
 use crate::dialect::data_type::{DataType, ResultColumn, result_columns};
-use crate::dialect::scalar::superset;
+use crate::dialect::scalar::superset::superset;
 use crate::document::{Sort, ValueModel};
 use crate::error::Result;
 use crate::planted::inject;

@@ -8,6 +8,9 @@ use crate::document::value::Value;
 use crate::document::value::compose::ObjectWriter;
 use crate::error::Error;
 
+/// The detail with the duplicate key in a `json` database, as JSON text. Unlike `keyValue`, it is not Extended JSON.
+pub(crate) const JSON_KEY: &str = "key";
+
 /// The error for the document `id`, whose key in a unique index belongs to `other`. Without `key`, it reports the first
 /// value at each path.
 pub(crate) fn unique_violation(
@@ -29,7 +32,7 @@ pub(crate) fn unique_violation(
     let error = Error::conflict(message)
         .because(crate::error::Cause::IndexConflict, name.clone())
         .with("id", crate::document::extended::id::for_client(other, None, model));
-    match document.filter(|_| model.is_bson()) {
+    match document {
         Some(document) if let Some(key) = key => duplicate_entry(error, index, model.value(document), key),
         Some(document) => duplicate_key(error, &index.keys, model.value(document)),
         None => error,
@@ -37,7 +40,7 @@ pub(crate) fn unique_violation(
 }
 
 /// Adds to an error the key that a unique index on `parts` already has: the details `keyPattern` and `keyValue`, as JSON
-/// text. Long values are omitted, since the error is stored for retries.
+/// text, or [`JSON_KEY`]. Long values are omitted, since the error is stored for retries.
 pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: Value<'_>) -> Error {
     let values = parts.iter().map(|part| part.path.values(document).first().copied());
     with_values(error, parts, values, document.model())
@@ -82,6 +85,9 @@ fn with_values<'a>(
     }
     object.end();
     let text = |json: &[u8]| String::from_utf8_lossy(json).into_owned();
+    if !model.is_bson() {
+        return error.with(JSON_KEY, text(&key));
+    }
     error.with("keyPattern", text(&Sort::new(parts.to_vec(), model).to_json())).with("keyValue", text(&key))
 }
 

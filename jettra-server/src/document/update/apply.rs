@@ -20,19 +20,13 @@ use crate::document::path::is_dollar_field;
 use crate::document::path::place;
 use crate::document::value::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::value::{Kind, Value};
-use crate::error::{Error, Result, ValueFault};
+use crate::error::{Error, ImpliedCause, Result, ValueFault};
 use crate::replay;
 
 /// The maximum number of nulls with which an update may pad arrays to reach an index beyond their end.
 const MAX_PADDING: usize = 10_000;
 /// The limit of [`Context::charge`] for one document.
 const MAX_WORK: usize = 256 << 20;
-const ELEMENT_CONFLICT: &str = "another path of the update changes the same array element";
-
-/// Whether two paths of an update selected the same element. The stored error has no cause, only its message.
-pub(crate) fn is_element_conflict(error: &Error) -> bool {
-    error.message().contains(ELEMENT_CONFLICT)
-}
 
 /// The state of applying one update to one document.
 #[derive(Clone, Copy)]
@@ -238,7 +232,7 @@ impl Change {
         if merged.to_mut().merge(self.clone()) {
             return Ok(merged);
         }
-        Err(self.error(ELEMENT_CONFLICT))
+        Err(self.error(ImpliedCause::ELEMENT_CONFLICT).implying(ImpliedCause::ElementConflict))
     }
 
     /// Computes the effect on one value. The recursion is limited by the number of names in a path.

@@ -35,7 +35,6 @@ use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
 
-pub(crate) use apply::is_element_conflict;
 #[cfg(test)]
 pub(crate) use parse::reference;
 

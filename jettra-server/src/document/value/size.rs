@@ -8,7 +8,7 @@ use crate::document::budget::steps::Shape;
 use crate::document::extended::{StoredBinary, Typed, is_wrapped};
 use crate::document::json::{skip_string, skip_value, unquote};
 use crate::document::{ValueModel, too_large};
-use crate::error::{Error, Result};
+use crate::error::{Error, ImpliedCause, Result};
 use crate::{limits, replay};
 
 /// No JSON grows by more than this factor as BSON.
@@ -190,7 +190,9 @@ impl DocumentLimit {
 }
 
 fn too_large_as(format: &str, bytes: usize, limit: usize) -> Error {
-    Error::too_large(format!("the document has {bytes} bytes as {format} and the limit is {limit}; split it"))
+    let start = ImpliedCause::DOCUMENT_TOO_LARGE;
+    Error::too_large(format!("{start}{bytes} bytes as {format} and the limit is {limit}; split it"))
+        .implying(ImpliedCause::DocumentTooLarge)
         .with("limit", limit as u64)
 }
 

@@ -12,6 +12,8 @@ pub(in crate::document) const ID_HINT: &str = "; a database with the model bson 
 
 /// Removes [`ID_HINT`]. An error that `apply` stores must have the same text in every version.
 pub fn without_id_hint(error: Error) -> Error {
-    let plain = Error::new(error.code(), error.message().trim_end_matches(ID_HINT));
-    error.recast(&plain)
+    let mut body = error.into_body();
+    let length = body.error.message.trim_end_matches(ID_HINT).len();
+    body.error.message.truncate(length);
+    Error::from(body)
 }

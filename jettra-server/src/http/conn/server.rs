@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody as _};
+use axum::body::HttpBody as _;
 use axum::extract::Request;
 use axum::http::Version;
 use axum::http::header::{CONNECTION, HeaderValue, UPGRADE};
@@ -18,7 +18,7 @@ use crate::auth::FarEnd;
 use crate::http::app::App;
 use crate::http::conn::info::{ConnectionInfo, Ends};
 use crate::http::conn::request_line::RequestLineFilter;
-use crate::http::conn::tls;
+use crate::http::conn::{request_body, tls};
 use crate::http::router::Router;
 use crate::limits;
 use crate::net::acceptor::{Accepted, Acceptor};
@@ -86,13 +86,17 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                 let closes = request.version() == Version::HTTP_11
                     && !request.uri().path().starts_with("/raft/")
                     && cluster.local.lifecycle.is_draining();
-                let answered = (!in_the_clear).then(|| router.call(info.clone(), request.map(Body::new)));
+                let (parts, body) = request.into_parts();
+                let (body, unread) = request_body::lend(body);
+                let request = Request::from_parts(parts, body);
+                let answered = (!in_the_clear).then(|| router.call(info.clone(), request));
                 async move {
                     let mut response = match answered {
                         Some(answered) => answered.await,
                         None => tls::speaks_tls(),
                     };
                     drop(asking);
+                    unread.discard();
                     if closes {
                         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                     }

@@ -9,9 +9,10 @@ use crate::service::relay::Caller;
 pub(super) const REQUEST_HEADERS: [&str; 6] =
     ["if-match", "if-none-match", "idempotency-key", "jettra-session", "range", "x-jettra-identities"];
 /// The response headers that are returned.
-pub(super) const RESPONSE_HEADERS: [&str; 8] = [
+pub(super) const RESPONSE_HEADERS: [&str; 9] = [
     "etag",
     "x-jettra-cursor",
+    "x-jettra-effect",
     "x-jettra-index",
     "x-jettra-rev",
     "x-jettra-next",

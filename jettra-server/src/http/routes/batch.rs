@@ -1,6 +1,5 @@
 //! `POST /api/batch`: atomic writes to any collections.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -50,13 +49,15 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
         return Err(Error::bad_request("operations: the list is empty"));
     }
 
-    // The batch has waited only with the writes of one database.
-    let databases: BTreeSet<&str> = writes.iter().map(|write| write.db.as_str()).collect();
-    for db in databases {
-        if !app.service.has_queued_for(&request.context, db) {
-            app.service.overtake_waiting_writes(&request.context.call, db).await;
-        }
-    }
+    // Whether each write changes its document if that is missing, and if it exists.
+    let changes: Vec<[bool; 2]> = writes
+        .iter()
+        .map(|write| match write.action {
+            Action::Check { .. } => [false, false],
+            Action::Delete { .. } => [false, true],
+            _ => [true, true],
+        })
+        .collect();
 
     let is_one = writes.len() == 1;
     let written =
@@ -70,7 +71,8 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
         })?;
     let results: Vec<_> = written.results.iter().map(|result| json!({ "id": result.id, "rev": result.rev })).collect();
     let response = Response::json(&json!({ "rev": written.rev, "results": results }))?;
-    Ok(response.written(&written))
+    let changed = changes.iter().zip(&written.results).filter(|(changes, result)| changes[usize::from(result.existed)]);
+    Ok(response.written(&written, changed.count()))
 }
 
 fn unknown_database(app: &App, context: &Context, operations: &[BatchOperation]) -> Option<DatabaseName> {

@@ -156,5 +156,14 @@ async fn transfer(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn run(app: &App, request: &Request, call: ClusterCall) -> Result<Response> {
-    Response::json(&admin::run(&app.service, &request.context, call, request.query.flag("dry_run")?).await?)
+    let is_dry_run = request.query.flag("dry_run")?;
+    let changes_member =
+        !matches!(call, ClusterCall::Stop { .. } | ClusterCall::Transfer { .. } | ClusterCall::Upgrade { .. });
+
+    let mut reply = admin::run(&app.service, &request.context, call, is_dry_run).await?;
+    if is_dry_run || !changes_member {
+        return Response::json(&reply);
+    }
+    let effect = ClusterCall::take_effect(&mut reply);
+    Ok(Response::json(&reply)?.effect(&effect))
 }

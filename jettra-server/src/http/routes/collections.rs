@@ -39,13 +39,13 @@ async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let index = options::create(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
-    Ok(Response::status_only("created")?.index(index))
+    let applied = options::create(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
+    Ok(Response::status_only("created")?.applied(&applied))
 }
 
 async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
     let altered = options::alter(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
-    Ok(Response::status_only("altered")?.index(altered.index))
+    Ok(Response::status_only("altered")?.applied(&altered.applied))
 }
 
 async fn describe(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -69,7 +69,8 @@ async fn tail(app: &Arc<App>, request: &Request) -> Result<Response> {
     let _permit = service.admit_parse(spec.cost(), context.call.left()).await?;
     let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, model))?;
     // The last read needs a part of the request's time.
-    let max_wait = if context.has_timeout { tail::MAX_WAIT.min(context.call.left() / 2) } else { tail::MAX_WAIT };
+    let max_wait =
+        context.deadline.chosen_time(&context.call).map_or(tail::MAX_WAIT, |left| tail::MAX_WAIT.min(left / 2));
     let until = Instant::now() + wait.min(max_wait);
     let batch = tail::Tail::new(namespace).poll(service, context, &scan, after, until).await?;
     let documents = batch.documents.iter().map(|(_, json)| raw(json)).collect::<Result<_>>()?;

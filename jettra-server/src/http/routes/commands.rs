@@ -7,7 +7,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::{command_steps, cursors};
+use super::cursors;
 use crate::dialect::diagnostics::Strictness;
 use crate::dialect::{DatabaseCommand, ResultColumn};
 use crate::document::DatabaseName;
@@ -27,7 +27,7 @@ use crate::service::bulk::bulk_write::BulkSummary;
 use crate::service::catalog::indexes::{CreationStatus, IndexCreation};
 use crate::service::relay::Owner;
 use crate::service::statements::{self, Execution, Layout, Options, StatementResult, WriteSummary};
-use crate::service::steps::Text;
+use crate::service::steps::{self, Text};
 use crate::service::stream::{Chunk, Output};
 use crate::service::updates::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
@@ -55,7 +55,7 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let batch = cursors::batch_size(request)?;
     let options = options(request, batch)?;
     if let Some(token) = request.query.get("steps") {
-        return command_steps::run(app, request, Text { db, text, parameters: params.0 }, options, token).boxed().await;
+        return run_step(app, request, Text { db, text, parameters: params.0 }, options, token).boxed().await;
     }
 
     let needs_owner =
@@ -64,9 +64,9 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
         return on_owner(app, request, &owner, options).boxed().await;
     }
 
-    let (result, warnings, columns) =
+    let (result, warnings, columns, effect) =
         match statements::run(&app.service, &request.context, db, text, params.0, options).await? {
-            Execution::Done { result, warnings, columns } => (result, warnings, columns),
+            Execution::Done { result, warnings, columns, effect } => (result, warnings, columns, effect),
             Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
         };
 
@@ -83,6 +83,7 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
             Ok(index.into_iter().fold(Response::json(&body)?, Response::index))
         }
     }?;
+    let response = effect.as_deref().into_iter().fold(response, Response::effect);
     Ok(with_warning(with_media_type(response, options), result.loses_types, &warnings))
 }
 
@@ -164,19 +165,40 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
 
     let reply = mongo::run_statement(&app.mongo, &request.context, &request.origin, command).await?;
     let response = Response::raw_json(reply.json.into()).warning(reply.warning.as_deref());
+    let response = reply.effect.iter().fold(response, Response::effect);
     Ok(reply.index.into_iter().fold(response, Response::index))
 }
 
+/// Runs one step of an update or a delete of any size. `token` is `start`, or the field `next` of the previous response.
+async fn run_step(app: &App, request: &Request, text: Text, options: Options, token: &str) -> Result<Response> {
+    if options.wants_columns || !matches!(options.layout, Layout::Json) {
+        return Err(Error::bad_request("a statement in steps returns no rows: remove batch_rows, columns and format"));
+    }
+
+    let progress = match token {
+        "start" => steps::start(&app.service, &request.context, text, options.strictness).await?,
+        token => steps::run(&app.service, &request.context, text, token).await?,
+    };
+
+    let effect = progress.summary.effect();
+    let (mut body, index) = render(progress.summary);
+    if let Some(next) = progress.next {
+        body["next"] = next.into();
+    }
+    let response = index.into_iter().fold(Response::json(&body)?.effect(&effect), Response::index);
+    Ok(with_warning(response, progress.loses_types, &progress.warnings))
+}
+
 /// The warning is a header, because the body may be a document.
-pub(super) fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
+fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
     let warnings = loses_types.then_some(type_loss::WARNING).into_iter().chain(others.iter().map(String::as_str));
     response.warning(warnings)
 }
 
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.
-pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
+fn render(summary: WriteSummary) -> (Value, Option<u64>) {
     match summary {
-        WriteSummary::Inserted { ids, rev, index } => {
+        WriteSummary::Inserted { ids, rev, index, .. } => {
             let message = if let [id] = &ids[..] { id.clone() } else { count_of(ids.len(), "document") };
             (json!({ "message": message, "count": ids.len(), "ids": ids, "rev": rev }), Some(index))
         }
@@ -203,7 +225,7 @@ pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             let count = (inserted + upserted) as u64 + matched + deleted;
             (json!({ "message": message, "count": count, "result": summary.to_json() }), Some(summary.index))
         }
-        WriteSummary::IndexCreated { target, creation: IndexCreation { status, index, ttl } } => {
+        WriteSummary::IndexCreated { target, creation: IndexCreation { status, index, ttl, .. } } => {
             let message = match status {
                 CreationStatus::Created => format!("Index created on {target}"),
                 _ => format!("Index on {target} is still being built: GET /api/index shows its progress"),
@@ -214,7 +236,7 @@ pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             };
             (body, Some(index))
         }
-        WriteSummary::IndexDropped { collection, name, missing, index } => {
+        WriteSummary::IndexDropped { collection, name, missing, index, .. } => {
             let message = match (missing, name) {
                 (Some(missing), _) => format!("There is no index {missing} on {collection}"),
                 (None, Some(name)) => format!("Index {name} dropped from {collection}"),
@@ -222,11 +244,8 @@ pub(super) fn render(summary: WriteSummary) -> (Value, Option<u64>) {
             };
             (json!({ "message": message }), index)
         }
-        WriteSummary::CollectionChanged { collection, action, index } => {
+        WriteSummary::CollectionChanged { collection, action, index, .. } => {
             (json!({ "message": format!("Collection {collection} {action}") }), Some(index))
-        }
-        WriteSummary::CollectionDropped { collection, index } => {
-            (json!({ "message": format!("Collection {collection} dropped") }), Some(index))
         }
     }
 }

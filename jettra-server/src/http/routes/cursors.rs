@@ -70,6 +70,6 @@ async fn relay(app: &App, request: &Request, token: Token) -> Result<Option<Resp
     let owner = consensus.state().members().into_iter().find(|member| member.raft_id == token.node);
     let Some(owner) = owner else { return Ok(None) };
 
-    let timeout = if request.context.has_timeout { request.context.call.left() } else { limits::SCAN };
+    let timeout = request.context.deadline.chosen_time(&request.context.call).unwrap_or(limits::SCAN);
     proxy::to_member(&app.service, &owner, request, timeout).boxed().await.map(Some)
 }

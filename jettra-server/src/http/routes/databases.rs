@@ -61,8 +61,8 @@ async fn collections(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: CreateDatabaseRequest = request.json()?;
     let name = DatabaseName::parse(&required(body.name, "name")?)?;
-    let index = catalog::create_database(&app.service, &request.context, name, body.engine, body.model).await?;
-    Ok(Response::status_only("created")?.index(index))
+    let applied = catalog::create_database(&app.service, &request.context, name, body.engine, body.model).await?;
+    Ok(Response::status_only("created")?.applied(&applied))
 }
 
 async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -73,15 +73,15 @@ async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     if let Some(warning) = &dropped.warning {
         body["warning"] = warning.as_str().into();
     }
-    Ok(Response::json(&body)?.index(dropped.index).warning(dropped.warning.as_deref()))
+    Ok(Response::json(&body)?.applied(&dropped.applied).warning(dropped.warning.as_deref()))
 }
 
 async fn rename(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: RenameDatabaseRequest = request.json()?;
     let from = DatabaseName::parse(&required(body.old_name, "oldName")?)?;
     let to = DatabaseName::parse(&required(body.new_name, "newName")?)?;
-    let index = catalog::rename_database(&app.service, &request.context, from, to).await?;
-    Ok(Response::status_only("renamed")?.index(index))
+    let applied = catalog::rename_database(&app.service, &request.context, from, to).await?;
+    Ok(Response::status_only("renamed")?.applied(&applied))
 }
 
 async fn get_options(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -93,23 +93,24 @@ async fn get_options(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn set_options(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let body: DatabaseOptions = request.json()?;
-    let index = database_options::set_insertion_order(&app.service, &request.context, db, body.insertion_order).await?;
-    Ok(Response::status_only("altered")?.index(index))
+    let applied =
+        database_options::set_insertion_order(&app.service, &request.context, db, body.insertion_order).await?;
+    Ok(Response::status_only("altered")?.applied(&applied))
 }
 
 async fn create_collection(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: CreateCollectionRequest = request.json()?;
     let db = DatabaseName::parse(&required(body.database, "database")?)?;
     let name = CollectionName::parse(&required(body.collection, "collection")?)?;
-    let index = catalog::create_collection(&app.service, &request.context, db, name).await?;
-    Ok(Response::status_only("created")?.index(index))
+    let applied = catalog::create_collection(&app.service, &request.context, db, name).await?;
+    Ok(Response::status_only("created")?.applied(&applied))
 }
 
 async fn delete_collection(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = DatabaseName::parse(request.query.required("database")?)?;
     let name = CollectionName::parse(request.query.required("collection")?)?;
-    let index = catalog::drop_collection(&app.service, &request.context, db, name).await?;
-    Ok(Response::status_only("deleted")?.index(index))
+    let applied = catalog::drop_collection(&app.service, &request.context, db, name).await?;
+    Ok(Response::status_only("deleted")?.applied(&applied))
 }
 
 async fn rename_collection(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -117,6 +118,7 @@ async fn rename_collection(app: &Arc<App>, request: &Request) -> Result<Response
     let db = DatabaseName::parse(&required(body.database, "database")?)?;
     let from = CollectionName::parse(&required(body.old_name, "oldName")?)?;
     let to = CollectionName::parse(&required(body.new_name, "newName")?)?;
-    let index = options::rename(&app.service, &request.context, db, (from, to), body.drop_target == Some(true)).await?;
-    Ok(Response::status_only("renamed")?.index(index))
+    let applied =
+        options::rename(&app.service, &request.context, db, (from, to), body.drop_target == Some(true)).await?;
+    Ok(Response::status_only("renamed")?.applied(&applied))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jettra_client::json::JsonSlice;
-use jettra_client::wire::{BulkSaved, Saved};
+use jettra_client::wire::{BulkSaved, Effect, Saved};
 
 use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, IdentifiedDocument, MergePatch, ValueModel};
@@ -73,7 +73,7 @@ async fn save(app: &Arc<App>, request: &Request) -> Result<Response> {
     let document = document(app, request, model)?.with_own_id(app.service.id_generator())?;
     let written = write(app, request, Action::Save(document)).await?;
     let saved = written.single()?;
-    Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
+    Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written, 1))
 }
 
 async fn put(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -97,13 +97,13 @@ async fn patch(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 fn ok(written: &Written) -> Result<Response> {
     let rev = written.single()?.rev;
-    Ok(Response::status_with_rev("ok", rev)?.etag(rev).written(written))
+    Ok(Response::status_with_rev("ok", rev)?.etag(rev).written(written, 1))
 }
 
 async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     let id = id(request, model_for_write(app, request).await)?;
     let written = write(app, request, Action::Delete { id }).await?;
-    Ok(Response::status_only("deleted")?.written(&written))
+    Ok(Response::status_only("deleted")?.written(&written, usize::from(written.single()?.existed)))
 }
 
 async fn bulk(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -116,7 +116,10 @@ async fn bulk(app: &Arc<App>, request: &Request) -> Result<Response> {
     })?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
-    Ok(written.iter().fold(response, Response::written))
+    Ok(match written {
+        Some(written) => response.written(&written, written.results.len()),
+        None => response.effect(&Effect::default()),
+    })
 }
 
 /// Parses the documents in a JSON array or in newline-delimited JSON.
@@ -199,7 +202,7 @@ async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
     };
     let write = Write { db, col, action, condition: request.precondition()? };
     let written = documents::write_one(&app.service, &request.context, write).await?;
-    Ok(Response::status_with_rev("restored", written.single()?.rev)?.index(written.index))
+    Ok(Response::status_with_rev("restored", written.single()?.rev)?.written(&written, 1))
 }
 
 #[cfg(test)]

@@ -46,14 +46,14 @@ async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let col = CollectionName::parse(&required(target.collection, "collection")?)?;
     let model = app.service.model(&request.context, &db).await.unwrap_or(ValueModel::Json);
     let (definition, is_dry_run) = (definition(&raw, model)?, request.query.flag("dry_run")?);
-    let IndexCreation { status, index, ttl } =
+    let IndexCreation { status, index, ttl, effect } =
         indexes::create(&app.service, &request.context, (db, col), definition, is_dry_run).await?;
     let mut body = json!({ "status": status });
     if let Some(ttl) = ttl {
         body["message"] = ttl.to_string().into();
         body["ttl"] = json!(ttl);
     }
-    Ok(Response::json(&body)?.index(index))
+    Ok(Response::json(&body)?.index(index).effect(&effect))
 }
 
 fn definition(body: &RawValue, model: ValueModel) -> Result<Option<IndexDefinition>> {
@@ -72,6 +72,6 @@ async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
         (None, Some(field)) => (field.to_owned(), IndexBy::Field),
         _ => return Err(Error::bad_request("specify the index with either name= or field=")),
     };
-    let (_, index) = indexes::drop(&app.service, &request.context, namespace, name, by).await?;
-    Ok(Response::status_only("deleted")?.index(index))
+    let applied = indexes::drop(&app.service, &request.context, namespace, name, by).await?;
+    Ok(Response::status_only("deleted")?.applied(&applied))
 }

@@ -7,7 +7,6 @@ mod batch;
 pub(super) mod cluster;
 mod cluster_stream;
 mod collections;
-mod command_steps;
 mod commands;
 mod cursors;
 mod databases;
@@ -41,6 +40,7 @@ use crate::error::Result;
 pub(super) const BULK_SAVE: &str = "/api/docs";
 pub(super) const BATCH: &str = "/api/batch";
 pub(super) const COMMAND: &str = "/api/command";
+pub(super) const COMMIT: &str = "/api/tx/commit";
 
 /// The route that describes the whole table.
 const DESCRIPTION: &[Route] = &[route!(GET "/api/openapi.json", Access::Public, Plain, [], describe)];

@@ -46,11 +46,11 @@ async fn logins(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn end_login(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let response = Response::status_only("Logged out")?;
     match request.query.required("id")? {
-        "all" => users::revoke_all_logins(&app.service, &request.context).await?,
-        id => users::revoke_login(&app.service, &request.context, id).await?,
+        "all" => users::revoke_all_logins(&app.service, &request.context).await.map(|()| response),
+        id => Ok(response.effect(&users::revoke_login(&app.service, &request.context, id).await?)),
     }
-    Response::status_only("Logged out")
 }
 
 async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -35,6 +35,9 @@ async fn begin(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn commit(app: &Arc<App>, request: &Request) -> Result<Response> {
+    if let Some(submitter) = &request.context.submitter {
+        submitter.finish_after_disconnect();
+    }
     let commit = transactions::commit(&app.service, &request.context, request.query.required("txID")?).await?;
     Ok(commit.index.into_iter().fold(Response::status_with_rev("committed", commit.rev)?, Response::index))
 }

@@ -96,8 +96,8 @@ fn parse_grants(grants: &[NewGrant]) -> Result<Vec<RoleGrant>> {
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let mut body: Body = request.json()?;
     let name = required(body.username.take(), "username")?;
-    users::create(&app.service, &request.context, &name, body.change()?).await?;
-    Response::status_only("User created")
+    let effect = users::create(&app.service, &request.context, &name, body.change()?).await?;
+    Ok(Response::status_only("User created")?.effect(&effect))
 }
 
 async fn change(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -105,13 +105,13 @@ async fn change(app: &Arc<App>, request: &Request) -> Result<Response> {
     if body.username.as_deref().is_some_and(|name| name != id) {
         return Err(Error::bad_request("username: a user cannot be renamed: create another user"));
     }
-    users::update(&app.service, &request.context, id, body.change()?).await?;
-    Response::status_only("User updated")
+    let effect = users::update(&app.service, &request.context, id, body.change()?).await?;
+    Ok(Response::status_only("User updated")?.effect(&effect))
 }
 
 async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
-    users::delete(&app.service, &request.context, request.query.required("id")?).await?;
-    Response::status_only("User deleted")
+    let effect = users::delete(&app.service, &request.context, request.query.required("id")?).await?;
+    Ok(Response::status_only("User deleted")?.effect(&effect))
 }
 
 async fn whoami(app: &Arc<App>, request: &Request) -> Result<Response> {

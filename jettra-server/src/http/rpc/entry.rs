@@ -232,8 +232,7 @@ async fn serve_unauthenticated(app: &Arc<App>, name: &str, parts: &Parts, body: 
         return Err(busy());
     }
     if parts.headers.contains_key(PEER_HEADER) {
-        // Drain the body so that the caller gets to read the error. A member then opens a new session.
-        body::discard(&mut body.into_data_stream()).await;
+        // A member then opens a new session.
         return Err(refused(Refused::UnknownSession));
     }
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;

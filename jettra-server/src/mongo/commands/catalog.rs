@@ -17,12 +17,17 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request, find_collection, qualified};
-use crate::service::catalog::{database_options, options, system_views};
+use crate::service::catalog::{Applied, database_options, options, system_views};
+use crate::service::frame::Need;
 use crate::service::output::copy::{self, Purpose};
 use crate::service::{access, catalog};
 
 fn done(index: u64) -> Reply {
     Reply { index, ..Reply::empty() }
+}
+
+pub(super) fn reply_to(request: &Request<'_>, applied: &Applied) -> Reply {
+    done(applied.index).with_effect(request, &applied.effect)
 }
 
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
@@ -49,7 +54,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     }
 
     let json = selected(request, names, request.ensure_database(&db).await?)?;
-    options::create(request.service, &request.context, (db, name), &json).await.map(done)
+    Ok(reply_to(request, &options::create(request.service, &request.context, (db, name), &json).await?))
 }
 
 pub async fn set_default_insertion_order(request: &Request<'_>) -> Result<Reply> {
@@ -57,7 +62,7 @@ pub async fn set_default_insertion_order(request: &Request<'_>) -> Result<Reply>
     let is_on = request.fields.flag("setDefaultInsertionOrder")?;
 
     request.ensure_database(&db).await?;
-    database_options::set_insertion_order(request.service, &request.context, db, is_on).await.map(done)
+    Ok(reply_to(request, &database_options::set_insertion_order(request.service, &request.context, db, is_on).await?))
 }
 
 /// Some fields of the command as a JSON object.
@@ -98,7 +103,7 @@ pub async fn alter(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     let json = selected(request, CHANGES.into_iter().chain(["index", "dryRun"]), request.model(&namespace.0).await)?;
     let altered = options::alter(request.service, &request.context, namespace, &json).await?;
-    let mut reply = done(altered.index);
+    let mut reply = reply_to(request, &altered.applied);
     let Some((old, change)) = altered.index_change else { return Ok(reply) };
     for (name, seconds) in [
         ("expireAfterSeconds_old", change.expire_after.and(old.expire_after)),
@@ -129,7 +134,8 @@ fn cap(request: &Request<'_>) -> Result<Vec<u8>> {
 }
 
 pub async fn convert_to_capped(request: &Request<'_>) -> Result<Reply> {
-    Ok(done(options::alter(request.service, &request.context, request.namespace()?, &cap(request)?).await?.index))
+    let altered = options::alter(request.service, &request.context, request.namespace()?, &cap(request)?).await?;
+    Ok(reply_to(request, &altered.applied))
 }
 
 pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
@@ -142,10 +148,8 @@ pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
 
 pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
     let (db, name) = request.namespace()?;
-    request.context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
-    request.service.wait_until_readable(&request.context).await?;
+    let state = request.service.read_catalog(&request.context, Need::Database(access::CHANGE_SCHEMA, &db)).await?;
 
-    let state = request.service.cluster.state()?;
     let mut reply = Reply::empty();
     if state.has_collection(&db, &name) {
         if state.check_stored(&db, &name).is_ok() {
@@ -157,8 +161,9 @@ pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
         reply.body.string("ns", &format!("{db}.{name}"));
     }
 
-    reply.index = catalog::drop_collection(request.service, &request.context, db, name).await?;
-    Ok(reply)
+    let applied = catalog::drop_collection(request.service, &request.context, db, name).await?;
+    reply.index = applied.index;
+    Ok(reply.with_effect(request, &applied.effect))
 }
 
 pub async fn compact(request: &Request<'_>) -> Result<Reply> {
@@ -172,7 +177,7 @@ pub async fn compact(request: &Request<'_>) -> Result<Reply> {
 pub async fn drop_database(request: &Request<'_>) -> Result<Reply> {
     let dropped = catalog::drop_database(request.service, &request.context, request.database()?).await?;
 
-    let mut reply = done(dropped.index);
+    let mut reply = reply_to(request, &dropped.applied);
     if let Some(warning) = &dropped.warning {
         reply.body.string("warning", warning);
     }
@@ -196,7 +201,7 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
     }
     match options::rename(request.service, &request.context, db, (from, to), drops_target).await {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::NAMESPACE_EXISTS)),
-        renamed => renamed.map(done),
+        renamed => Ok(reply_to(request, &renamed?)),
     }
 }
 

@@ -7,7 +7,8 @@ use uuid::Uuid;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::request::{Request, qualified};
-use crate::service::{Namespace, access};
+use crate::service::Namespace;
+use crate::service::frame::Need;
 
 /// The same on every node and after a rename, and new for a collection or an index that is created again.
 pub fn catalog_uuid(cluster: &str, id: u64) -> Uuid {
@@ -38,10 +39,9 @@ pub async fn check(request: &Request<'_>, (db, col): &Namespace, expected: RawBs
         return Err(fail(Cause::TYPE_MISMATCH, "the UUID of a collection must be 16 bytes of binary subtype 4"));
     };
 
-    access::check_inspect(&request.context.principal, db)?;
-    request.service.wait_until_readable(&request.context).await?;
+    let catalog = request.service.read_catalog(&request.context, Need::Inspect(db, None)).await?;
     let consensus = request.service.cluster.consensus()?;
-    let id = consensus.state().primary_index(db.as_str(), col.as_str());
+    let id = catalog.primary_index(db.as_str(), col.as_str());
     if id.map(|id| catalog_uuid(consensus.cluster(), id)) == Some(expected) {
         return Ok(());
     }

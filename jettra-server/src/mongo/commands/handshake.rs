@@ -1,5 +1,7 @@
 //! The commands with which drivers and tools learn what the server is.
 
+use std::sync::atomic::Ordering;
+
 use serde_json::{Value, json};
 
 use crate::document::ValueModel;
@@ -25,7 +27,10 @@ pub async fn hello(request: &Request<'_>) -> Result<Reply> {
     if request.service.cluster.local.lifecycle.is_draining() {
         return Err(fail(Cause::SHUTTING_DOWN, "this node is shutting down: use another node"));
     }
-    let (version, mut role) = match &request.server.replica_set {
+    if request.fields.is_set("loadBalanced")? {
+        request.client.is_load_balanced.store(true, Ordering::Relaxed);
+    }
+    let (version, mut role) = match request.client.replica_set(request.server) {
         Some(set) => {
             let (version, topology) = set.refresh()?;
             (version, super::replica_set::describe(request, set, &topology)?)
@@ -52,6 +57,10 @@ pub async fn hello(request: &Request<'_>) -> Result<Reply> {
         "minWireVersion": 0,
         "maxWireVersion": WIRE_VERSION,
     });
+    if request.client.is_load_balanced.load(Ordering::Relaxed) {
+        // After an error, the driver closes only its connections with the same id.
+        fields["serviceId"] = json!({ "$oid": request.server.process_id.to_hex() });
+    }
     if request.fields.get("saslSupportedMechs").is_some() {
         fields["saslSupportedMechs"] = json!([super::login::MECHANISM]);
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bson::{RawBsonRef, RawDocument};
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{Effect, ErrorCode};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -164,7 +164,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let wanted = definitions(request, &specifications, model, &default)?;
     let is_new = !request.service.cluster.state()?.has_collection(&namespace.0, &namespace.1);
     let mut context = request.context.clone();
-    let deadline = context.work_deadline.unwrap_or(context.call.deadline);
+    let deadline = context.deadline.of_work(&context.call);
     let wanted = wanted.into_iter().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
     let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
     // An index stays once it is built, because another client may have been told that it exists. Conflicts with
@@ -184,7 +184,9 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     if before.len() == after.len() {
         reply.body.string("note", "all indexes already exist");
     }
-    Ok(reply)
+
+    let found = wanted.iter().filter(|index| before.iter().any(|other| other.name == index.name)).count();
+    Ok(reply.with_effect(request, &Effect::new(found as u64, (wanted.len() - found) as u64, None)))
 }
 
 /// The definition to propose, given the indexes that exist. Fails if one of them is equivalent but not the same.
@@ -348,11 +350,17 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
         None => {}
     }
     let mut reply = Reply::of(&json!({ "nIndexesWas": all.len() + 1 }))?;
+    let note = format!("{}.{} has no such index, so nothing was deleted", namespace.0, namespace.1);
+    let mut effect = Effect::unchanged(0, note);
     for name in names {
-        (_, reply.index) =
+        let applied =
             indexes::drop(request.service, &request.context, namespace.clone(), name.to_owned(), IndexBy::Name).await?;
+        reply.index = applied.index;
+        if applied.effect.changed > 0 {
+            effect = Effect::new(effect.found + 1, effect.changed + 1, applied.effect.rev);
+        }
     }
-    Ok(reply)
+    Ok(reply.with_effect(request, &effect))
 }
 
 pub async fn list(request: &Request<'_>) -> Result<Reply> {

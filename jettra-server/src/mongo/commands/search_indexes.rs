@@ -62,17 +62,15 @@ pub async fn update(request: &Request<'_>) -> Result<Reply> {
     let (namespace, name) = target(request).await?;
     let definition = definition(request.fields, &name, request.model(&namespace.0).await)?;
 
-    let mut reply = Reply::empty();
-    reply.index = search_indexes::update(request.service, &request.context, namespace, &definition).await?;
-    Ok(reply)
+    let applied = search_indexes::update(request.service, &request.context, namespace, &definition).await?;
+    Ok(super::catalog::reply_to(request, &applied))
 }
 
 pub async fn drop(request: &Request<'_>) -> Result<Reply> {
     let (namespace, name) = target(request).await?;
 
-    let mut reply = Reply::empty();
-    (_, reply.index) = indexes::drop(request.service, &request.context, namespace, name, IndexBy::Name).await?;
-    Ok(reply)
+    let applied = indexes::drop(request.service, &request.context, namespace, name, IndexBy::Name).await?;
+    Ok(super::catalog::reply_to(request, &applied))
 }
 
 /// A pipeline that begins with `$listSearchIndexes`.

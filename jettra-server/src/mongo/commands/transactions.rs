@@ -29,7 +29,8 @@ pub async fn commit(request: &Request<'_>) -> Result<Reply> {
 async fn run_commit(request: &Request<'_>) -> Result<transactions::CommitResult> {
     let (id, context) = (transaction(request)?, &request.context);
     // Only routers issue tokens, which may arrive while the nodes are being reconfigured.
-    let has_session_key = request.server.replica_set.is_some() && request.fields.get("recoveryToken").is_none();
+    let has_session_key =
+        request.client.replica_set(request.server).is_some() && request.fields.get("recoveryToken").is_none();
     if let Some(session) = request.session.filter(|_| has_session_key) {
         return transactions::commit_by_key(request.service, context, id.as_deref(), session.key(&context.principal))
             .await;

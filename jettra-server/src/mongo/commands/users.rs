@@ -1,6 +1,7 @@
 //! The commands for users. A user belongs to the cluster, so a name means the same in every database.
 
 use bson::RawBsonRef;
+use jettra_client::wire::Effect;
 use serde_json::{Value, json};
 
 use super::login::MECHANISM;
@@ -79,12 +80,16 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let change = parse_change(request)?;
     change.check_new(name)?;
     create_databases(request, &change.roles).await?;
-    users::create(request.service, &request.context, name, change).await.map(|()| Reply::empty())
+    users::create(request.service, &request.context, name, change)
+        .await
+        .map(|effect| Reply::empty().with_effect(request, &effect))
 }
 
 async fn apply(request: &Request<'_>, name: &str, change: UserChange) -> Result<Reply> {
     create_databases(request, &change.roles).await?;
-    users::update(request.service, &request.context, name, change).await.map(|()| Reply::empty())
+    users::update(request.service, &request.context, name, change)
+        .await
+        .map(|effect| Reply::empty().with_effect(request, &effect))
 }
 
 pub async fn update(request: &Request<'_>) -> Result<Reply> {
@@ -104,7 +109,9 @@ pub async fn revoke(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn drop(request: &Request<'_>) -> Result<Reply> {
-    users::delete(request.service, &request.context, existing(request).await?).await.map(|()| Reply::empty())
+    users::delete(request.service, &request.context, existing(request).await?)
+        .await
+        .map(|effect| Reply::empty().with_effect(request, &effect))
 }
 
 pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
@@ -120,7 +127,8 @@ pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
     for user in &all {
         users::delete(request.service, &request.context, &user.name).await?;
     }
-    Reply::of(&json!({ "n": all.len() }))
+    let count = all.len() as u64;
+    Ok(Reply::of(&json!({ "n": count }))?.with_effect(request, &Effect::new(count, count, None)))
 }
 
 /// The users or roles that the command's first field names; `None` for the number that stands for all.

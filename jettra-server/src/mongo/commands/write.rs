@@ -119,14 +119,17 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     hint.steer(&mut modification);
     fill_replacement_timestamps(request, fields.get("update"), &mut modification)?;
     let operation = cost.run(|| returning_document(&parser, &namespace.1, fields, modification))?;
-    let Outcome::Modified(result) = request.execute(namespace.0.clone(), model, operation).await? else {
+    let outcome = request.execute(namespace.0.clone(), model, operation).await?;
+    let effect = outcome.effect().unwrap_or_default();
+    let Outcome::Modified(result) = outcome else {
         return Err(Outcome::unexpected());
     };
     if !is_remove && (result.matched > 0 || result.upserted.is_some()) {
         type_loss::record(request, &namespace, model, type_loss::stored_parts(fields, "update", "query"));
     }
 
-    let mut reply = Reply { index: request.write_index(result.rev, result.index), ..Reply::empty() };
+    let mut reply =
+        Reply { index: request.write_index(result.rev, result.index), ..Reply::empty() }.with_effect(request, &effect);
     let out = &mut reply.body;
     out.document("lastErrorObject");
     out.count("n", result.matched + u64::from(result.upserted.is_some()));
@@ -208,11 +211,14 @@ async fn run(
     let is_transaction = request.context.transaction.is_some();
     let is_ordered = is_ordered(request.fields)? || is_transaction;
     let operation = Operation::Bulk { collection: namespace.1.clone(), operations, is_ordered, may_split: true };
-    let Outcome::Bulk(result) = request.execute(namespace.0.clone(), model, operation).await? else {
+    let outcome = request.execute(namespace.0.clone(), model, operation).await?;
+    let effect = outcome.effect().unwrap_or_default();
+    let Outcome::Bulk(result) = outcome else {
         return Err(Outcome::unexpected());
     };
     let index = request.write_index(result.summary.rev, result.summary.index);
-    let mut reply = Reply { index, has_write_errors: !result.errors.is_empty(), ..Reply::empty() };
+    let mut reply =
+        Reply { index, has_write_errors: !result.errors.is_empty(), ..Reply::empty() }.with_effect(request, &effect);
     if reply.has_write_errors {
         let (out, name) = (&mut reply.body, format!("{}.{}", namespace.0, namespace.1));
         out.array("writeErrors");

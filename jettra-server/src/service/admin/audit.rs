@@ -8,6 +8,7 @@ use crate::document::date::Moment;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::service::access::ADMINISTER;
+use crate::service::frame::Need;
 use crate::service::{Context, Service};
 use crate::state::{Audit, AuditScan};
 
@@ -70,7 +71,7 @@ pub async fn page(
         return Err(Error::bad_request(message));
     }
 
-    let index = service.wait_until_readable(context).await?;
+    let index = service.read_catalog(context, Need::Cluster(ADMINISTER)).await?.index;
     let permit = service.scan_permit(context.call.left()).await?;
     let read = service.read_state(move |state| {
         let _permit = permit;

@@ -10,6 +10,7 @@ use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::service::access::MANAGE_CLUSTER;
 use crate::service::context::Context;
+use crate::service::frame::{Need, Writing};
 use crate::service::shared::Service;
 use crate::state::{NodeChange, Op, PlacementUpdate, Settings};
 
@@ -22,7 +23,7 @@ pub async fn change_policy(
     change: &AutopilotChange,
     dry_run: bool,
 ) -> Result<AutopilotStatus> {
-    context.principal.require(MANAGE_CLUSTER)?;
+    let writing = service.write(context, Need::Cluster(MANAGE_CLUSTER))?;
     let fields = [
         (Settings::AUTOPILOT_VOTERS, change.voters),
         (Settings::AUTOPILOT_REPLACE_AFTER, change.replace_after_ms),
@@ -38,7 +39,7 @@ pub async fn change_policy(
         return preview(service, context, &AutopilotPreview { settings, ..AutopilotPreview::default() }).await;
     }
     service.cluster.status.events.record_request(&context.principal.name, "change", "the autopilot's policy").await;
-    commit(service, context, Op::SetSettings(settings)).await
+    commit(service, context, writing, Op::SetSettings(settings)).await
 }
 
 /// Changes a member's placement, or with `dry_run` reports what the autopilot would then do.
@@ -48,7 +49,7 @@ pub async fn change_placement(
     change: PlacementChange,
     dry_run: bool,
 ) -> Result<AutopilotStatus> {
-    context.principal.require(MANAGE_CLUSTER)?;
+    let writing = service.write(context, Need::Cluster(MANAGE_CLUSTER))?;
     let update = PlacementUpdate { zone: change.zone, priority: change.priority, spare: change.spare };
     check_placement(&update)?;
     check_available(service, context).await?;
@@ -67,7 +68,7 @@ pub async fn change_placement(
     }
     service.cluster.status.events.record_request(&context.principal.name, "change the placement of", &member.id).await;
     let change = NodeChange { placement: Some(update), ..NodeChange::of(NodeName::parse(&member.id)?) };
-    commit(service, context, Op::ClusterUpdateNode { nodes: vec![change] }).await
+    commit(service, context, writing, Op::ClusterUpdateNode { nodes: vec![change] }).await
 }
 
 fn check_placement(update: &PlacementUpdate) -> Result<()> {
@@ -83,7 +84,7 @@ fn check_placement(update: &PlacementUpdate) -> Result<()> {
 /// Also waits until this node knows the current members.
 async fn check_available(service: &Service, context: &Context) -> Result<()> {
     check_distributed(service)?;
-    service.wait_until_readable(context).await.map(drop)
+    service.read_catalog(context, Need::Cluster(MANAGE_CLUSTER)).await.map(drop)
 }
 
 async fn preview(service: &Service, context: &Context, change: &AutopilotPreview) -> Result<AutopilotStatus> {
@@ -92,8 +93,8 @@ async fn preview(service: &Service, context: &Context, change: &AutopilotPreview
     Ok(status)
 }
 
-async fn commit(service: &Service, context: &Context, op: Op) -> Result<AutopilotStatus> {
-    let committed = service.propose(context, op).await?;
+async fn commit(service: &Service, context: &Context, writing: Writing, op: Op) -> Result<AutopilotStatus> {
+    let committed = writing.propose(service, context, op).await?;
     committed.outcome.into_result()?;
 
     // The status falls back on this node's state if the leader fails now.

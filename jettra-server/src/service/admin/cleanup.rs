@@ -7,6 +7,7 @@ use crate::backup::shelf::{stamp, time_in};
 use crate::error::{Error, Result};
 use crate::service::access::ADMINISTER;
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 use crate::state::{CleanupStep, Cleanups, MemberDoc, RestorePoint, Settings};
 
@@ -21,9 +22,8 @@ pub async fn status(
     rev: Option<u64>,
     list_backups: impl Future<Output = Result<Vec<MemberBackups>>>,
 ) -> Result<(CleanupStatus, u64)> {
-    context.principal.require(ADMINISTER)?;
-    let index = service.wait_until_readable(context).await?;
-    let state = service.cluster.state()?;
+    let state = service.read_catalog(context, Need::Cluster(ADMINISTER)).await?;
+    let index = state.index;
     let cleanups = state.cleanups();
 
     let request = match rev {

@@ -10,7 +10,7 @@ use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::access::ADMINISTER;
 use crate::service::context::{Context, Namespace};
-use crate::service::quarantine::Extent;
+use crate::service::frame::{Extent, Need, Writing};
 use crate::service::shared::Service;
 use crate::state::{CommandResult, ErasureAction, ErasurePlan, HistoryOp, Op, Outcome, PurgedResults};
 
@@ -32,7 +32,7 @@ pub async fn erase(
     namespace: Namespace,
     ids: Vec<String>,
 ) -> Result<(Erased, u64)> {
-    context.principal.require(ADMINISTER)?;
+    let writing = service.write(context, Need::ClusterFor(ADMINISTER, &namespace.0))?;
     if context.transaction.is_some() {
         return Err(Error::bad_request("an erasure cannot be rolled back: run it outside the transaction"));
     }
@@ -40,8 +40,8 @@ pub async fn erase(
     // Only the last command stores its outcome, which has no id.
     let keyless = without_key(context);
 
-    let index = service.wait_until_readable(&keyless).await?;
-    check(service, &db, &col, &ids)?;
+    let index = writing.catch_up(service, &keyless).await?;
+    check(service, writing, &db, &col, &ids)?;
     // A retry must not erase a document that was saved again since, and `apply` would reject a reused key too late.
     if let Some(outcome) = service.earlier_outcome(context).await? {
         return Ok((report(outcome)?, index));
@@ -49,9 +49,9 @@ pub async fn erase(
 
     let ids: Vec<String> = ids.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
     let plan = ErasurePlan::new(db.clone(), col.clone(), ids);
-    let finish = run(service, &keyless, plan, &format!("{db}/{col}")).await?;
+    let finish = run(service, &keyless, writing, plan, &format!("{db}/{col}")).await?;
 
-    let committed = service.propose(&context.renewed(service), finish).await.map_err(incomplete)?;
+    let committed = writing.propose(service, &context.renewed(service), finish).await.map_err(incomplete)?;
     let erased = report(committed.outcome).map_err(incomplete)?;
     tracing::info!(%db, %col, documents = erased.documents, rev = erased.rev, "erased documents");
     Ok((erased, committed.index))
@@ -59,20 +59,26 @@ pub async fn erase(
 
 /// Removes the stored results that the purge at `rev` covers, and then requests the cleanup of the members' files. Returns
 /// the revision and the log index of that request.
-pub(super) async fn clean_after_purge(service: &Service, context: &Context, rev: u64) -> Result<(u64, u64)> {
+pub(super) async fn clean_after_purge(
+    service: &Service,
+    context: &Context,
+    writing: Writing,
+    rev: u64,
+) -> Result<(u64, u64)> {
     let keyless = without_key(context);
     let steps = async {
-        service.wait_until_readable(&keyless.renewed(service)).await?;
+        writing.catch_up(service, &keyless.renewed(service)).await?;
         let mut search = PurgedResults::new(rev);
         while !search.is_done() {
             let op;
             (op, search) = service.read_state(move |state| Ok((search.advance(state)?, search))).await?;
             if let Some(op) = op {
-                commit(service, &keyless, op).await?;
+                commit(service, &keyless, writing, op).await?;
             }
         }
 
-        let committed = service.propose(&context.step(service, "clean"), Op::History(HistoryOp::Clean)).await?;
+        let committed =
+            writing.propose(service, &context.step(service, "clean"), Op::History(HistoryOp::Clean)).await?;
         let request = (committed.outcome.rev, committed.index);
         committed.outcome.into_result().map(|_| request)
     };
@@ -83,14 +89,14 @@ fn without_key(context: &Context) -> Context {
     Context { idempotency_key: Ok(None), ..context.for_copying() }
 }
 
-fn check(service: &Service, db: &DatabaseName, col: &CollectionName, ids: &[String]) -> Result<()> {
+fn check(service: &Service, writing: Writing, db: &DatabaseName, col: &CollectionName, ids: &[String]) -> Result<()> {
     let state = service.cluster.state()?;
     if db.is_system() || is_reserved(col.as_str()) {
         return Err(Error::bad_request(format!("{db}/{col} belongs to the system: name a collection of documents")));
     }
     state.check_stored(db, col)?;
     // The search trusts this node's records.
-    service.check_sound(Extent::Unknown)?;
+    writing.lookup(&service.cluster, Extent::Unknown)?;
 
     if !(1..=MAX_ERASED_IDS).contains(&ids.len()) {
         return Err(Error::bad_request(format!("ids: has {} ids; give 1 to {MAX_ERASED_IDS}", ids.len())));
@@ -107,14 +113,14 @@ fn check(service: &Service, db: &DatabaseName, col: &CollectionName, ids: &[Stri
 }
 
 /// Proposes the commands of the plan, and returns its last one.
-async fn run(service: &Service, context: &Context, mut plan: ErasurePlan, name: &str) -> Result<Op> {
+async fn run(service: &Service, context: &Context, writing: Writing, mut plan: ErasurePlan, name: &str) -> Result<Op> {
     loop {
         let planned = service.read_state(move |state| Ok((plan.next(state)?, plan)));
         let action;
         (action, plan) = planned.await.map_err(incomplete)?;
 
         match action {
-            ErasureAction::Propose(op) => commit(service, context, *op).await.map_err(incomplete)?,
+            ErasureAction::Propose(op) => commit(service, context, writing, *op).await.map_err(incomplete)?,
             ErasureAction::Continue => {}
             ErasureAction::Pause => tokio::time::sleep(PAUSE).await,
             ErasureAction::Finish(op) => return Ok(*op),
@@ -131,10 +137,10 @@ async fn run(service: &Service, context: &Context, mut plan: ErasurePlan, name: 
 }
 
 /// Commits a command, and waits until this node has applied it.
-async fn commit(service: &Service, context: &Context, op: Op) -> Result<()> {
+async fn commit(service: &Service, context: &Context, writing: Writing, op: Op) -> Result<()> {
     let context = context.renewed(service);
-    service.propose(&context, op).await?.outcome.into_result()?;
-    service.wait_until_readable(&context).await.map(drop)
+    writing.propose(service, &context, op).await?.outcome.into_result()?;
+    writing.catch_up(service, &context).await.map(drop)
 }
 
 /// Most errors would otherwise promise that nothing was written.

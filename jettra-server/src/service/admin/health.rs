@@ -11,6 +11,7 @@ use crate::error::Result;
 use crate::raft::ServerState;
 use crate::service::access;
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 
 /// How long a probe waits for a node that is not known to have caught up.
@@ -120,8 +121,11 @@ pub async fn doctor(service: &Service, context: &Context) -> HealthReport {
 /// Reads the cluster events that the user may see, as JSON, with the log index that they reflect. The context's read
 /// options apply only if `waits` is set, because the event log must stay readable without a leader.
 pub async fn events(service: &Service, context: &Context, query: EventQuery, waits: bool) -> Result<(Vec<Bytes>, u64)> {
-    let index =
-        if waits { service.wait_until_readable(context).await? } else { service.cluster.consensus()?.applied_index() };
+    let index = if waits {
+        service.read_catalog(context, Need::Login).await?.index
+    } else {
+        service.cluster.consensus()?.applied_index()
+    };
     let principal = context.principal.clone();
     let is_visible = move |event: &[u8]| access::is_event_visible(&principal, event);
     Ok((service.cluster.status.events.query(query, is_visible).await?, index))

@@ -8,6 +8,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::service::access::{self, ADMINISTER};
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 use crate::state::{HistoryOp, Op, Settings, State, staging_name};
 
@@ -16,9 +17,7 @@ const MAX_AGE_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
 /// The recovery window and the collections that the user may see. Only administrators see those of dropped databases.
 pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<(HistoryReport, u64)> {
     let principal = &context.principal;
-    db.map_or(Ok(()), |db| access::check_inspect(principal, db))?;
-    let index = service.wait_until_readable(context).await?;
-    let state = service.cluster.state()?;
+    let state = service.read_catalog(context, db.map_or(Need::Login, |db| Need::Inspect(db, None))).await?;
     let is_admin = principal.has(ADMINISTER);
     let mut report = HistoryReport::default();
     report.window = state.recovery_window();
@@ -30,7 +29,7 @@ pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseNa
         .collections
         .retain(|usage| !is_reserved(&usage.col) || (is_admin && usage.documents + usage.history_bytes > 0));
     report.purging = service.read_state(|state| state.unfinished_purge()).await?.is_some();
-    Ok((report, index))
+    Ok((report, state.index))
 }
 
 /// Replaces the retention of a collection.
@@ -40,7 +39,7 @@ pub async fn set_retention(
     (db, col): (&DatabaseName, &CollectionName),
     retention: Retention,
 ) -> Result<u64> {
-    access::check_schema_change(&context.principal, db, col)?;
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, db, col))?;
     // `apply` exempts staging areas from the lock of the recovery window.
     let is_staging = staging_name(db.as_str()).is_some() || staging_name(col.as_str()).is_some();
     if is_staging && service.cluster.state()?.settings().is_window_locked() {
@@ -54,7 +53,7 @@ pub async fn set_retention(
         return Err(Error::bad_request(format!("maxAgeMs: {age} is not an integer from 0 to {MAX_AGE_MS}")));
     }
     let op = HistoryOp::SetRetention { db: db.to_string(), col: col.to_string(), retention };
-    let committed = service.propose(context, Op::History(op)).await?;
+    let committed = writing.propose(service, context, Op::History(op)).await?;
     committed.outcome.into_result().map(|_| committed.index)
 }
 
@@ -66,19 +65,19 @@ pub async fn purge(
     scope: Option<(DatabaseName, Option<CollectionName>)>,
     cleans: bool,
 ) -> Result<(Purged, u64)> {
-    context.principal.require(ADMINISTER)?;
+    let writing = service.write(context, Need::Cluster(ADMINISTER))?;
     let (db, col) = scope.unzip();
     db.as_ref().map_or(Ok(()), DatabaseName::check_creatable)?;
     let db = db.map(|db| db.to_string());
     let col = col.flatten().map(|col| col.to_string());
 
-    let committed = service.propose(context, Op::History(HistoryOp::Purge { db, col })).await?;
+    let committed = writing.propose(service, context, Op::History(HistoryOp::Purge { db, col })).await?;
     let mut index = committed.index;
     let mut purged = Purged::default();
     purged.rev = committed.outcome.rev;
     committed.outcome.into_result()?;
     if cleans {
-        (purged.rev, index) = erasure::clean_after_purge(service, context, purged.rev).await?;
+        (purged.rev, index) = erasure::clean_after_purge(service, context, writing, purged.rev).await?;
     }
 
     purged.copies = remaining_copies(&service.cluster.state().map_err(Error::after_write)?, purged.rev, cleans);

@@ -28,6 +28,7 @@ use tokio::time::Instant;
 
 use super::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, STOP_NODES};
 use super::context::Context;
+use super::frame::Need;
 use super::shared::{Service, internal};
 use crate::cluster::{ClusterCall, ClusterRequest};
 use crate::document::names::quote_truncated;
@@ -53,7 +54,7 @@ pub async fn run(service: &Service, context: &Context, call: ClusterCall, dry_ru
         _ => check_distributed(service)?,
     }
     let mut limit = context.call.clone();
-    if !context.has_timeout {
+    if !context.deadline.is_chosen() {
         limit.deadline = Instant::now() + default_timeout(&call);
     }
     service.cluster.membership.dispatcher.call(&limit, ClusterRequest { call, dry_run }).await
@@ -101,8 +102,7 @@ pub async fn check_safe_to_stop(service: &Service, context: &Context, node: &str
 
 /// The replicated settings, with the log index that they reflect.
 pub async fn settings(service: &Service, context: &Context) -> Result<(Arc<Settings>, u64)> {
-    context.principal.require(MONITOR)?;
-    let index = service.wait_until_readable(context).await?;
+    let index = service.read_catalog(context, Need::Cluster(MONITOR)).await?.index;
     Ok((effective_settings(service)?, index))
 }
 
@@ -119,13 +119,13 @@ pub async fn change_settings(
     context: &Context,
     changes: Map<String, Value>,
 ) -> Result<(Arc<Settings>, u64)> {
-    context.principal.require(ADMINISTER)?;
+    let writing = service.write(context, Need::Cluster(ADMINISTER))?;
     Settings::check(&changes)?;
     let names: Vec<&str> = changes.keys().map(String::as_str).collect();
     if !names.is_empty() {
         service.cluster.status.events.record_request(&context.principal.name, "change", &names.join(", ")).await;
     }
-    let committed = service.propose(context, Op::SetSettings(changes)).await?;
+    let committed = writing.propose(service, context, Op::SetSettings(changes)).await?;
     committed.outcome.into_result()?;
     service.cluster.wait_for_write(committed.index, context.call.left()).await;
     Ok((effective_settings(service).map_err(Error::after_write)?, committed.index))

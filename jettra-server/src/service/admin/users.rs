@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use jettra_client::wire::{Login, RetainedPassword};
+use jettra_client::wire::{Effect, Login, RetainedPassword};
 
 use crate::auth::{Roles, UserChange};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::access::{ADMINISTER, MANAGE_USERS};
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 
 /// A user, without credentials.
@@ -20,24 +21,20 @@ pub struct UserSummary {
 
 /// Lists the users whom the caller may manage, with the log index that the list reflects.
 pub async fn list(service: &Service, context: &Context) -> Result<(Vec<UserSummary>, u64)> {
-    context.principal.require(MANAGE_USERS)?;
-    let index = service.wait_until_readable(context).await?;
-
-    let users = service.cluster.state()?.users();
+    let state = service.read_catalog(context, Need::Cluster(MANAGE_USERS)).await?;
+    let users = state.users();
     let visible = users.iter().filter(|(_, user)| context.principal.roles.may_manage(&user.roles));
     let summaries = visible.map(|(name, user)| UserSummary {
         name: name.clone(),
         roles: user.roles.clone(),
         retained_password: service.auth.describe_retained(user),
     });
-    Ok((summaries.collect(), index))
+    Ok((summaries.collect(), state.index))
 }
 
 /// Whether a name is taken.
 pub async fn exists(service: &Service, context: &Context, name: &str) -> Result<bool> {
-    context.principal.require(MANAGE_USERS)?;
-    service.wait_until_readable(context).await?;
-    Ok(service.cluster.state()?.user(name).is_some())
+    Ok(service.read_catalog(context, Need::Cluster(MANAGE_USERS)).await?.user(name).is_some())
 }
 
 /// The caller's own account, which needs no permission.
@@ -48,15 +45,15 @@ pub fn own(service: &Service, context: &Context) -> UserSummary {
     UserSummary { name, roles: context.principal.current_roles(), retained_password }
 }
 
-pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<()> {
+pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
-    if service.was_applied(context).await? {
-        return Ok(());
+    if let Some(rev) = earlier_rev(service, context).await? {
+        return Ok(Effect::new(0, 1, Some(rev)));
     }
     service.auth.create_user(&context.principal, (&context.call, context.key()?), name, user).await
 }
 
-pub async fn update(service: &Service, context: &Context, name: &str, change: UserChange) -> Result<()> {
+pub async fn update(service: &Service, context: &Context, name: &str, change: UserChange) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
     if name == context.principal.name && change.password.is_some() && !service.auth.is_protected_mode() {
         return Err(Error::bad_request(
@@ -64,30 +61,36 @@ pub async fn update(service: &Service, context: &Context, name: &str, change: Us
              newPassword",
         ));
     }
-    if service.was_applied(context).await? {
-        return Ok(());
+    if let Some(rev) = earlier_rev(service, context).await? {
+        return Ok(Effect::new(1, 1, Some(rev)));
     }
     service.auth.change_user(&context.principal, (&context.call, context.key()?), name, change).await
 }
 
-pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<()> {
+pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
-    if service.was_applied(context).await? {
-        return Ok(());
+    if let Some(rev) = earlier_rev(service, context).await? {
+        return Ok(Effect::new(1, 1, Some(rev)));
     }
     service.auth.delete_user(&context.principal, (&context.call, context.key()?), name).await
 }
 
+/// The revision of an earlier attempt of the request, or its error.
+async fn earlier_rev(service: &Service, context: &Context) -> Result<Option<u64>> {
+    let Some(outcome) = service.earlier_outcome(context).await? else { return Ok(None) };
+    let rev = outcome.rev;
+    outcome.into_result().map(|_| Some(rev))
+}
+
 /// Lists the active logins, newest first, with the log index that the list reflects.
 pub async fn logins(service: &Service, context: &Context, limit: Option<usize>) -> Result<(Vec<Login>, u64)> {
-    context.principal.require(ADMINISTER)?;
-    let index = service.wait_until_readable(context).await?;
+    let index = service.read_catalog(context, Need::Cluster(ADMINISTER)).await?.index;
     let limit = limit.unwrap_or(limits::LOGINS).min(limits::LOGINS);
     Ok((service.auth.logins(&context.principal, limit).await?, index))
 }
 
 /// Revokes one login on every node.
-pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Result<()> {
+pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Result<Effect> {
     context.principal.require(ADMINISTER)?;
     service.auth.end_login(&context.call, id).await
 }

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, Grant, INSPECT, LIST_BACKUPS, RESTORE};
 use super::context::Context;
+use super::frame::{Need, Writing};
 use super::restore::{self, ArchiveChoice, Origin, RestoreOptions, Restored};
 use super::shared::{Service, internal};
 use super::stream::{Output, Sink, StreamError};
@@ -190,8 +191,8 @@ impl LocalBackup {
 
     /// Restores a database or a collection from the file.
     pub async fn restore(self, service: &Arc<Service>, context: &Context, options: RestoreOptions) -> Result<Restored> {
-        context.principal.require(RESTORE)?;
-        run_restore(service, context, Origin::File(self.path.clone()), options).await
+        let writing = service.write(context, Need::ClusterFor(RESTORE, &options.db))?;
+        run_restore(service, context, writing, Origin::File(self.path.clone()), options).await
     }
 }
 
@@ -204,13 +205,14 @@ pub async fn restore_archive(
 ) -> Result<Restored> {
     // The node reads with its own credentials, so only an administrator may point it at the data of other clusters.
     let is_own = choice.folder.is_none() && choice.cluster.is_none() && choice.timeline.is_none();
-    context.principal.require(if is_own { RESTORE } else { ADMINISTER })?;
-    run_restore(service, context, Origin::Archive(choice), options).await
+    let writing = service.write(context, Need::ClusterFor(if is_own { RESTORE } else { ADMINISTER }, &options.db))?;
+    run_restore(service, context, writing, Origin::Archive(choice), options).await
 }
 
 async fn run_restore(
     service: &Arc<Service>,
     context: &Context,
+    writing: Writing,
     origin: Origin,
     options: RestoreOptions,
 ) -> Result<Restored> {
@@ -226,7 +228,7 @@ async fn run_restore(
         .blocking(move || {
             let options = RestoreOptions { key, ..options };
             service.cluster.status.audit.job(&call, ("restore_db", options.to_string()), |steps| {
-                restore::restore(&service, steps, &origin, &options, is_cancelled)
+                restore::restore(&service, writing, steps, &origin, &options, is_cancelled)
             })
         })
         .await

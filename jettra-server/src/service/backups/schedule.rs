@@ -15,6 +15,7 @@ use crate::error::{Error, Result};
 use crate::service::access::{ADMINISTER, LIST_BACKUPS};
 use crate::service::admin;
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 use crate::state::{
     BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, NewEvent, Settings,
@@ -33,8 +34,7 @@ const HEAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Waits until the schedule can be read as the context requires, and returns the log index that it reflects.
 pub async fn prepare_read(service: &Service, context: &Context) -> Result<u64> {
-    context.principal.require(LIST_BACKUPS)?;
-    let index = service.wait_until_readable(context).await?;
+    let index = service.read_catalog(context, Need::Cluster(LIST_BACKUPS)).await?.index;
     refresh_archive_end(service, context).await;
     Ok(index)
 }

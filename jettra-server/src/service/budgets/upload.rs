@@ -26,6 +26,12 @@ const GROWTH: usize = 4;
 const SLOW: Duration = Duration::from_millis(250);
 const DISK_BUFFER_BYTES: usize = 64 << 10;
 
+/// The rest of a rejected body is read and discarded up to this size. A socket that closes with unread data is reset,
+/// and a client that is still sending would then lose the error.
+pub const MAX_DISCARDED_BYTES: u64 = 256 << 20;
+/// The time limit for discarding the rest of a body.
+pub const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
+
 /// The body of a request that is about to be read.
 pub struct Upload<'a> {
     pub payer: Payer<'a>,

@@ -11,6 +11,7 @@ use crate::document::{IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::raft::Committed;
 use crate::service::catalog::rules;
+use crate::service::frame::Writing;
 use crate::service::job::slice_size;
 use crate::service::{Context, Namespace, Service, documents};
 use crate::state::{Action, CommandResult, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
@@ -38,6 +39,7 @@ pub(in crate::service) struct Inserted {
 /// Proposes consecutive inserts.
 pub(in crate::service) struct Inserter<'a> {
     service: &'a Service,
+    writing: Writing,
     namespace: &'a Namespace,
     model: ValueModel,
     is_ordered: bool,
@@ -46,8 +48,14 @@ pub(in crate::service) struct Inserter<'a> {
 }
 
 impl<'a> Inserter<'a> {
-    pub fn new(service: &'a Service, namespace: &'a Namespace, model: ValueModel, is_ordered: bool) -> Self {
-        Inserter { service, namespace, model, is_ordered, is_slicing: false }
+    pub fn new(
+        service: &'a Service,
+        writing: Writing,
+        namespace: &'a Namespace,
+        model: ValueModel,
+        is_ordered: bool,
+    ) -> Self {
+        Inserter { service, writing, namespace, model, is_ordered, is_slicing: false }
     }
 
     /// Inserts the first documents of `step`, under the key of `context`. The rejection of a document is an error of
@@ -59,7 +67,7 @@ impl<'a> Inserter<'a> {
         }
 
         if let Some(slice) = self.slice(step)? {
-            let committed = self.service.propose(context, slice).boxed().await?;
+            let committed = self.writing.propose(self.service, context, slice).boxed().await?;
             // A rejected document may refer to a later one, so only the whole step can fail for good.
             if committed.outcome.replayed || !committed.outcome.result.as_ref().is_err_and(is_operation_error) {
                 self.is_slicing = true;
@@ -70,7 +78,7 @@ impl<'a> Inserter<'a> {
         self.is_slicing = false;
         let writes = self.writes(step);
         let op = if self.is_ordered { Op::Batch(writes) } else { Op::UnorderedBatch(writes) };
-        let committed = self.service.propose(context, op).await?;
+        let committed = self.writing.propose(self.service, context, op).await?;
         self.results(step, committed)
     }
 

@@ -17,11 +17,13 @@ use serde_json::{Value, json};
 
 use super::bulk_insert::{Insert, Inserted, Inserter};
 use crate::dialect::{BulkOperation, BulkOperations};
+use crate::document::index::duplicate_key::JSON_KEY;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::probes::probe;
 use crate::service::budgets::parsing::off_runtime;
+use crate::service::frame::{Need, Writing};
 use crate::service::job::StepSize;
 use crate::service::updates::update_many;
 use crate::service::updates::update_parts;
@@ -177,7 +179,15 @@ impl BulkResult {
             error.message(),
             self.errors.len()
         );
-        Err(Error::new(error.code(), message)
+        let mut summary = Error::new(error.code(), message);
+        if error.is_duplicate_key() {
+            for name in ["index", "id", JSON_KEY, "keyPattern", "keyValue"] {
+                if let Some(value) = error.detail(name) {
+                    summary = summary.with(name, value.clone());
+                }
+            }
+        }
+        Err(summary
             .with_operation(*first)
             .with("errors", self.errors.iter().map(describe).collect::<Vec<_>>())
             .because(Cause::PartlyApplied, self.summary.to_json()))
@@ -224,10 +234,10 @@ impl Bulk {
         context: &Context,
         operations: BulkOperations<'_>,
     ) -> Result<BulkResult> {
-        access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
+        let writing = service.write(context, Need::Change(access::INSERT, &self.namespace.0, &self.namespace.1))?;
 
         let mut result = BulkResult { brief_code: operations.brief_code, ..BulkResult::default() };
-        let done = self.apply(service, context, operations, &mut result).await;
+        let done = self.apply(service, context, writing, operations, &mut result).await;
         done.map_err(|error| result.summary.interrupted_by(error))?;
         if let Some((_, error)) = result.errors.first()
             && service.is_caused_by_outdated_model(context, error).boxed().await?
@@ -241,6 +251,7 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
+        writing: Writing,
         operations: BulkOperations<'_>,
         result: &mut BulkResult,
     ) -> Result<()> {
@@ -265,7 +276,7 @@ impl Bulk {
                 false => service.admit_parse(cost, context.renewed(service).call.left()).await?,
             };
             let is_last = n + 1 == operations.costs.len();
-            n = self.advance(service, context, (n, parse(n), is_last), &mut pending, result).await?;
+            n = self.advance(service, context, writing, (n, parse(n), is_last), &mut pending, result).await?;
 
             if pending.inserts.len() == MAX_INLINE_INSERTS {
                 off_runtime(|| {
@@ -279,7 +290,7 @@ impl Bulk {
                 });
             }
         }
-        self.insert(service, context, &pending.inserts, result).await
+        self.insert(service, context, writing, &pending.inserts, result).await
     }
 
     /// Runs operation `n` or adds it to `pending`. Returns the position at which to continue, which is an earlier one if
@@ -288,6 +299,7 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
+        writing: Writing,
         (n, operation, is_last): (usize, Result<Parsed>, bool),
         pending: &mut Pending,
         result: &mut BulkResult,
@@ -296,7 +308,7 @@ impl Bulk {
             context.principal.check(access::WRITE, self.namespace.0.as_str())?;
         }
         if !matches!(operation, Ok(Parsed::Insert(_))) {
-            self.insert(service, context, &std::mem::take(&mut pending.inserts), result).await?;
+            self.insert(service, context, writing, &std::mem::take(&mut pending.inserts), result).await?;
             if self.has_stopped(result) {
                 return Ok(n);
             }
@@ -309,12 +321,12 @@ impl Bulk {
         {
             pending.statements.push((n, spec.modification.change.is_none()));
             return match is_last || pending.updates.is_full() {
-                true => self.flush_updates(service, context, pending, result).boxed().await,
+                true => self.flush_updates(service, context, writing, pending, result).boxed().await,
                 false => Ok(n + 1),
             };
         }
         if !pending.updates.is_empty() {
-            let next = self.flush_updates(service, context, pending, result).boxed().await?;
+            let next = self.flush_updates(service, context, writing, pending, result).boxed().await?;
             if next < n || self.has_stopped(result) {
                 return Ok(next);
             }
@@ -328,7 +340,7 @@ impl Bulk {
             Err(error) => {
                 // Only the command of the first operation has the key of the request.
                 if n == 0 && !self.is_ordered {
-                    service.reject_reused_key(context).boxed().await?;
+                    writing.reject_reused_key(service, context).boxed().await?;
                 }
                 result.fail(n, error)?;
             }
@@ -345,12 +357,13 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
+        writing: Writing,
         pending: &mut Pending,
         result: &mut BulkResult,
     ) -> Result<usize> {
         let statements = std::mem::take(&mut pending.statements);
         let mut next = statements.first().ok_or_else(|| Error::internal("no update is pending"))?.0;
-        match pending.updates.propose(service, context, self.is_ordered).await? {
+        match pending.updates.propose(service, context, writing, self.is_ordered).await? {
             SequenceOutcome::Stalled { is_declined } => pending.stalled = Some(is_declined),
             SequenceOutcome::Applied(results) => {
                 for ((n, is_delete), done) in statements.into_iter().zip(results) {
@@ -395,12 +408,13 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
+        writing: Writing,
         mut rest: &[Insert],
         result: &mut BulkResult,
     ) -> Result<()> {
         let max_documents = service.environment().tunables.shared.bulk_step_documents;
         let mut size = StepSize::new(max_documents, MAX_STEP_BYTES);
-        let mut inserter = Inserter::new(service, &self.namespace, self.model, self.is_ordered);
+        let mut inserter = Inserter::new(service, writing, &self.namespace, self.model, self.is_ordered);
         while let Some(&Insert { position: first, .. }) = rest.first().filter(|_| !self.has_stopped(result)) {
             let batch = &rest[..size.fitting(rest.iter().map(|insert| insert.stable_bytes))];
             let is_first_command = first == 0 && size.documents() == max_documents;

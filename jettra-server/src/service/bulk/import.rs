@@ -4,7 +4,6 @@ use std::io::Read;
 use std::sync::Arc;
 
 pub use super::bulk_load::{DryRun, Mode, RowError};
-use crate::cluster::Consistency;
 use crate::document::ValueModel;
 use crate::error::{Error, Result};
 use crate::formats::compressed;
@@ -13,6 +12,7 @@ use crate::formats::options::ImportOptions;
 use crate::service::access;
 use crate::service::bulk::bulk_load::{Loader, MAX_DRY_RUN_IDS, Report, Reservation};
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::{Barrier, Extent, Need};
 use crate::service::shared::Service;
 
 /// How a file is read and written.
@@ -49,15 +49,16 @@ pub async fn import(
     spec: ImportSpec,
     file: impl Read + Send + 'static,
 ) -> Result<ImportResult> {
-    access::check_write(&context.principal, &db, &col)?;
+    let writing = service.write(context, Need::Change(access::WRITE, &db, &col))?;
     let permit = service.imports.clone().try_acquire_owned();
     let permit = permit.map_err(|_| Error::busy("too many files are being imported: try again in a moment"))?;
     if spec.is_dry_run || matches!(spec.mode, Mode::Merge | Mode::Insert) {
         // These look up existing documents in this node's state.
-        service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+        writing.documents(service, context, Extent::Collection(&db, col.as_str()), Barrier::Linearizable).await?;
     }
     let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
-    let loader = Loader::new(service.clone(), context.call.clone(), (db, col), spec.mode, spec.skips_errors, model);
+    let loader =
+        Loader::new(service.clone(), writing, context.call.clone(), (db, col), spec.mode, spec.skips_errors, model);
     let loader = if spec.is_dry_run { loader.dry() } else { loader };
     let (max_document_bytes, reservation) = (service.config.max_body_bytes, Reservation::new(service));
     let (report, (detected, mut warnings)) = service

@@ -12,6 +12,7 @@ use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, Value};
 use crate::error::{CollectionFault, Error, Result};
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::Writing;
 use crate::service::shared::Service;
 use crate::state::{IndexBy, IndexChange, State};
 
@@ -108,13 +109,14 @@ fn find(
 pub(in crate::service) async fn build_replacement(
     service: &Service,
     context: &Context,
+    writing: Writing,
     namespace: Namespace,
     definition: IndexDefinition,
     is_dry_run: bool,
 ) -> Result<()> {
     let name = definition.name.clone();
-    let wait = context.work_deadline.unwrap_or(context.call.deadline).saturating_duration_since(Instant::now());
-    let built = indexes::build(service, &context.call, None, namespace.clone(), definition, wait).await;
+    let wait = context.deadline.of_work(&context.call).saturating_duration_since(Instant::now());
+    let built = indexes::build(service, writing, &context.call, None, namespace.clone(), definition, wait).await;
 
     let is_obsolete = match &built {
         Ok((CreationStatus::Building, _)) => {

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jettra_client::wire::Effect;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
+use super::Applied;
 pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
 use crate::cluster::redaction::visible_index;
@@ -15,13 +17,14 @@ use crate::document::date::literal;
 use crate::document::index::pattern::{KeyPattern, KeyType};
 use crate::document::names::quote_truncated;
 use crate::document::value::private_keys;
-use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel};
+use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::access;
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::{Extent, Need, Writing};
 use crate::service::shared::Service;
-use crate::state::{Command, CommandResult, Index, IndexBy, IndexState, Op, RequestKey};
+use crate::state::{Command, Index, IndexBy, IndexState, Op, RequestKey};
 
 /// The interval at which a request checks the progress of its index build.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -37,16 +40,13 @@ pub struct IndexList {
 }
 
 pub async fn list(service: &Service, context: &Context, (db, col): &Namespace) -> Result<IndexList> {
-    access::check_inspect(&context.principal, db)?;
-    service.check_name(context, db, col).await?;
-    let index = service.wait_until_readable(context).await?;
-    let state = service.cluster.state()?;
+    let state = service.read_catalog(context, Need::Inspect(db, Some(col))).await?;
     let mut indexes = state.indexes(db, col);
     indexes.retain(|(index, _)| !index.definition.is_built_in());
     for (index, _) in &mut indexes {
         *index = visible_index(&state, &context.call, db, index);
     }
-    Ok(IndexList { indexes, documents: state.count(db, col), index })
+    Ok(IndexList { indexes, documents: state.count(db, col), index: state.index })
 }
 
 /// Describes an index. The fields that JettraDBVM's clients read come first.
@@ -124,6 +124,7 @@ pub struct IndexCreation {
     pub index: u64,
     /// The effect of a new TTL index on the existing documents.
     pub ttl: Option<ExpiryReport>,
+    pub effect: Effect,
 }
 
 /// Creates an index and waits up to [`limits::INDEX_BUILD`] for it. No definition stands for the `_id` index, which always
@@ -147,18 +148,19 @@ pub async fn create_within(
     is_dry_run: bool,
     wait: Duration,
 ) -> Result<IndexCreation> {
-    access::check_schema_change(&context.principal, &db, &col)?;
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &col))?;
     let unchanged = |ttl: Option<ExpiryReport>| -> Result<IndexCreation> {
         let index = service.cluster.state()?.applied().index.unwrap_or(0);
         let status = if is_dry_run { CreationStatus::DryRun } else { CreationStatus::Created };
-        Ok(IndexCreation { status, index, ttl })
+        Ok(IndexCreation { status, index, ttl, effect: Effect::new(u64::from(!is_dry_run), 0, None) })
     };
     let Some(definition) = definition else { return unchanged(None) };
-    let mut definition = definition.with_default_collation(default_collation(service, context, (&db, &col)).await?)?;
+    writing.catch_up(service, context).await?;
+    let mut definition = definition.with_default_collation(service.cluster.state()?.collation(&db, col.as_str()))?;
 
     let mut ttl = None;
     if definition.expire_after.is_some() || definition.filter.is_some() {
-        service.wait_until_readable(context).await?;
+        writing.catch_up(service, context).await?;
         let indexes = service.cluster.state()?.indexes(&db, &col);
         let existing = indexes.iter().map(|(index, _)| index).find(|index| index.definition.name == definition.name);
         if let Some(existing) = existing.filter(|index| is_untyped_form(&index.definition, &definition)) {
@@ -166,25 +168,18 @@ pub async fn create_within(
         }
         if definition.expire_after.is_some() && (is_dry_run || existing.is_none_or(|index| !index.is_maintained())) {
             let place = (db.clone(), col.clone());
-            let report = ExpiryReport::scan(service, place, definition.clone(), context.call.left()).await?;
+            let extent = Extent::Collection(&db, col.as_str());
+            let documents = writing.lookup(&service.cluster, extent)?;
+            let report = ExpiryReport::scan(service, documents, place, definition.clone(), context.call.left()).await?;
             ttl = Some(report);
         }
     }
     if is_dry_run {
         return unchanged(ttl);
     }
-    let (status, index) = build(service, &context.call, context.key()?, (db, col), definition, wait).await?;
-    Ok(IndexCreation { status, index, ttl })
-}
-
-/// The collation of a new index that names none.
-async fn default_collation(
-    service: &Service,
-    context: &Context,
-    (db, col): (&DatabaseName, &CollectionName),
-) -> Result<Collation> {
-    service.wait_until_readable(context).await?;
-    Ok(service.cluster.state()?.collation(db, col.as_str()))
+    let (status, Applied { index, effect }) =
+        build(service, writing, &context.call, context.key()?, (db, col), definition, wait).await?;
+    Ok(IndexCreation { status, index, ttl, effect })
 }
 
 /// Whether `existing` is what the request for `wanted` created when date literals were still stored as plain strings.
@@ -208,26 +203,27 @@ fn is_untyped_form(existing: &IndexDefinition, wanted: &IndexDefinition) -> bool
         && is_equivalent()
 }
 
-/// Proposes an index and waits for its build, without an access check. Returns its status and the log index of the command.
+/// Proposes an index and waits for its build.
 pub(in crate::service) async fn build(
     service: &Service,
+    writing: Writing,
     call: &Call,
     key: Option<RequestKey>,
     (db, col): Namespace,
     definition: IndexDefinition,
     wait: Duration,
-) -> Result<(CreationStatus, u64)> {
+) -> Result<(CreationStatus, Applied)> {
     private_keys::check(&definition.to_json())?;
     let name = definition.name.clone();
     let key_version = definition.newest_key_version();
     let definition = IndexDefinition { key_version, ..definition };
     let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
-    let done = service.cluster.write(call, &Command { request: key, op }).await?;
+    let done = writing.send_step(&service.cluster, call, &Command { request: key, op }).await?;
     let is_repeated = done.outcome.replayed;
-    done.outcome.into_result()?;
+    let applied = Applied::of(done.outcome, done.index)?.creating(&format!("{col} already has this index"));
     let until = Instant::now() + wait;
     // On a follower, the index appears only once this node has applied the entry.
-    service.cluster.wait_for_write(done.index, limits::INDEX_BUILD).await;
+    service.cluster.wait_for_write(applied.index, limits::INDEX_BUILD).await;
     let status = loop {
         let index = {
             let state = service.cluster.state().map_err(Error::after_write)?;
@@ -251,26 +247,26 @@ pub(in crate::service) async fn build(
             Some(IndexState::Building { .. }) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     };
-    Ok((status, done.index))
+    Ok((status, applied))
 }
 
-/// Drops an index by its name or its fields. Returns whether it existed, and the log index of the change.
+/// Drops an index by its name or its fields.
 pub async fn drop(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
     name: String,
     by: IndexBy,
-) -> Result<(bool, u64)> {
-    access::check_schema_change(&context.principal, &db, &col)?;
+) -> Result<Applied> {
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &col))?;
     let name = if by == IndexBy::Name {
         resolve_name(service, context, &(db.clone(), col.clone()), name).await?
     } else {
         name
     };
-    let committed = service.propose(context, Op::DeleteIndex { db, col, name, by: Some(by) }).await?;
-    let existed = !matches!(committed.outcome.into_result()?, CommandResult::Done { changed: false });
-    Ok((existed, committed.index))
+    let missing = format!("{db}.{col} has no index {}", quote_truncated(&name));
+    let committed = writing.propose(service, context, Op::DeleteIndex { db, col, name, by: Some(by) }).await?;
+    Ok(Applied::of(committed.outcome, committed.index)?.deleting(&missing))
 }
 
 /// The name of the index that has exactly these keys, for a caller who wants to drop it.
@@ -280,10 +276,8 @@ pub(in crate::service) async fn name_by_keys(
     (db, col): &Namespace,
     keys: &KeyPattern,
 ) -> Result<String> {
-    access::check_schema_change(&context.principal, db, col)?;
-    service.wait_until_readable(context).await?;
+    let indexes = service.read_catalog(context, Need::Change(access::CHANGE_SCHEMA, db, col)).await?.indexes(db, col);
     let wanted = keys.0.iter().map(|key| format!("{}:{}", key.path, key.kind.name())).collect::<Vec<_>>().join(",");
-    let indexes = service.cluster.state()?.indexes(db, col);
     let mut matches = indexes.iter().filter(|(index, _)| index.definition.has_pattern(keys));
     match (matches.next(), matches.next()) {
         (Some((index, _)), None) => Ok(index.definition.name.clone()),
@@ -297,8 +291,7 @@ async fn resolve_name(service: &Service, context: &Context, (db, col): &Namespac
     if !name.ends_with("_1") && !name.ends_with("_-1") {
         return Ok(name);
     }
-    service.wait_until_readable(context).await?;
-    let indexes = service.cluster.state()?.indexes(db, col);
+    let indexes = service.read_catalog(context, Need::Change(access::CHANGE_SCHEMA, db, col)).await?.indexes(db, col);
     let definitions = || indexes.iter().map(|(index, _)| &*index.definition);
     let is_meant = |definition: &&IndexDefinition| {
         definition.name == definition.field() && definition.pattern().driver_name() == name

@@ -2,8 +2,10 @@
 //!
 //! - [`options`], [`database_options`], [`system_views`]: the options of collections, their defaults, and views
 //! - [`indexes`], `index_change`, [`search_indexes`], `ttl_report`: indexes
+//! - `applied`: the effect of a change
 //! - `rules`, [`violations`]: validation rules, and the documents that violate them
 
+mod applied;
 pub mod database_options;
 pub(super) mod index_change;
 pub mod indexes;
@@ -17,8 +19,10 @@ pub mod violations;
 use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
+pub use self::applied::Applied;
 use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT, MONITOR};
 use super::context::{Context, Namespace};
+use super::frame::{Need, Writing};
 use super::shared::Service;
 use crate::cluster::remaining_roles;
 use crate::document::ValueModel;
@@ -29,12 +33,12 @@ use crate::state::{Op, State};
 
 /// Lists the databases that the user may see.
 pub async fn databases(service: &Service, context: &Context) -> Result<(Vec<DatabaseInfo>, u64)> {
-    let index = service.wait_until_readable(context).await?;
+    let state = service.read_catalog(context, Need::Login).await?;
     let principal = &context.principal;
-    let mut databases = service.cluster.state()?.list_databases();
+    let mut databases = state.list_databases();
     databases
         .retain(|db| principal.has(ADMINISTER) || (db.name != SYSTEM_DATABASE && principal.can(INSPECT, &db.name)));
-    Ok((databases, index))
+    Ok((databases, state.index))
 }
 
 /// Lists a database's collections. Only administrators see the reserved ones, and those of `_system`.
@@ -43,15 +47,15 @@ pub async fn collections(
     context: &Context,
     db: &DatabaseName,
 ) -> Result<(Vec<CollectionName>, u64)> {
-    let index = service.wait_until_readable(context).await?;
+    let state = service.read_catalog(context, Need::Login).await?;
     let is_admin = context.principal.has(ADMINISTER);
     if db.is_system() && !is_admin {
-        return Ok((Vec::new(), index));
+        return Ok((Vec::new(), state.index));
     }
     context.principal.check(INSPECT, db.as_str())?;
-    let mut names = service.cluster.state()?.list_collections(db);
+    let mut names = state.list_collections(db);
     names.retain(|name| is_admin || !name.is_reserved());
-    Ok((names, index))
+    Ok((names, state.index))
 }
 
 /// `engine` is the name of a JettraDBVM engine, which is only stored.
@@ -61,17 +65,17 @@ pub async fn create_database(
     name: DatabaseName,
     engine: Option<String>,
     model: Option<ValueModel>,
-) -> Result<u64> {
-    context.principal.check(CREATE_DATABASE, name.as_str())?;
+) -> Result<Applied> {
+    let writing = service.write(context, Need::Database(CREATE_DATABASE, &name))?;
     name.check_creatable_in(model.unwrap_or(ValueModel::Json))?;
     let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or(ValueModel::Json) };
-    let index = change(service, context, op).await?;
+    let applied = change(service, context, writing, op).await?;
     match service.cluster.state()?.value_model(&name) {
         Some(existing) if model.is_some_and(|wanted| wanted != existing) => Err(Error::conflict(format!(
             "database {name} exists with the value model {}, which cannot be changed: choose another name",
             existing.as_str()
         ))),
-        _ => Ok(index),
+        _ => Ok(applied.creating(&format!("database {:?} already exists", name.as_str()))),
     }
 }
 
@@ -82,7 +86,7 @@ pub async fn create_database(
 pub async fn ensure_database(service: &Service, context: &Context, db: &DatabaseName) -> Result<ValueModel> {
     context.principal.check(INSPECT, db.as_str())?;
     if service.needs_barrier(context, db) {
-        service.wait_until_readable(context).boxed().await?;
+        service.read_catalog(context, Need::Database(INSPECT, db)).boxed().await?;
     }
     if let Some(existing) = service.local_model(context, db) {
         return Ok(existing);
@@ -103,7 +107,8 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
     }
     db.check_creatable_in(model)?;
     let context = Context { idempotency_key: Ok(None), ..context.clone() };
-    change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model }).boxed().await?;
+    let writing = service.write(&context, Need::Database(CREATE_DATABASE, db))?;
+    change(service, &context, writing, Op::CreateDatabase { name: db.clone(), engine: None, model }).boxed().await?;
     service.check_models(&context)?;
     Ok(model)
 }
@@ -168,11 +173,10 @@ pub async fn size(
     db: &DatabaseName,
     name: &CollectionName,
 ) -> Result<Option<CollectionSize>> {
-    service.wait_until_readable(context).await?;
+    let state = service.read_catalog(context, Need::Login).await?;
     if !db.is_system() {
         context.principal.check(INSPECT, db.as_str())?;
     }
-    let state = service.cluster.state()?;
     Ok(CollectionSize::of(&state, db, name).or_else(|| CollectionSize::of_views(&state, db, name)))
 }
 
@@ -185,20 +189,21 @@ pub async fn stored_size(service: &Service, context: &Context, (db, name): &Name
 
 /// The result of [`drop_database`].
 pub struct Dropped {
-    pub index: u64,
+    pub applied: Applied,
     /// Names the users who keep access to the name.
     pub warning: Option<String>,
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<Dropped> {
     let caller = &context.principal;
-    caller.check(DROP_DATABASE, name.as_str())?;
-    let index = change(service, context, Op::DeleteDatabase { name: name.clone() }).await?;
+    let writing = service.write(context, Need::Database(DROP_DATABASE, &name))?;
+    let applied = change(service, context, writing, Op::DeleteDatabase { name: name.clone() }).await?;
+    let applied = applied.deleting(&format!("database {:?} does not exist", name.as_str()));
 
     let warning = remaining_roles::warning(&service.cluster.state()?, &name, |name, user| {
         name == caller.name || caller.has(MONITOR) || caller.current_roles().may_manage(&user.roles)
     });
-    Ok(Dropped { index, warning })
+    Ok(Dropped { applied, warning })
 }
 
 pub async fn rename_database(
@@ -206,10 +211,10 @@ pub async fn rename_database(
     context: &Context,
     from: DatabaseName,
     to: DatabaseName,
-) -> Result<u64> {
-    context.principal.require(ADMINISTER)?;
+) -> Result<Applied> {
+    let writing = service.write(context, Need::ClusterFor(ADMINISTER, &from))?;
     to.check_creatable_in(ValueModel::Bson)?;
-    change(service, context, Op::RenameDatabase { from, to, replaces: false }).await
+    change(service, context, writing, Op::RenameDatabase { from, to, replaces: false }).await
 }
 
 pub async fn create_collection(
@@ -217,9 +222,10 @@ pub async fn create_collection(
     context: &Context,
     db: DatabaseName,
     name: CollectionName,
-) -> Result<u64> {
-    check_owner(context, &db)?;
-    change(service, context, Op::CreateCollection { db, name }).await
+) -> Result<Applied> {
+    let writing = service.write(context, Need::Database(CHANGE_SCHEMA, &db))?;
+    let existing = existing_collection(&db, &name);
+    Ok(change(service, context, writing, Op::CreateCollection { db, name }).await?.creating(&existing))
 }
 
 pub async fn drop_collection(
@@ -227,9 +233,10 @@ pub async fn drop_collection(
     context: &Context,
     db: DatabaseName,
     name: CollectionName,
-) -> Result<u64> {
-    check_owner(context, &db)?;
-    change(service, context, Op::DeleteCollection { db, name }).await
+) -> Result<Applied> {
+    let writing = service.write(context, Need::Database(CHANGE_SCHEMA, &db))?;
+    let missing = format!("collection {:?} of {db} does not exist", name.as_str());
+    Ok(change(service, context, writing, Op::DeleteCollection { db, name }).await?.deleting(&missing))
 }
 
 pub async fn rename_collection(
@@ -237,19 +244,19 @@ pub async fn rename_collection(
     context: &Context,
     db: DatabaseName,
     (from, to): (CollectionName, CollectionName),
-) -> Result<u64> {
-    check_owner(context, &db)?;
-    change(service, context, Op::RenameCollection { db, from, to }).await
+) -> Result<Applied> {
+    let writing = service.write(context, Need::Database(CHANGE_SCHEMA, &db))?;
+    change(service, context, writing, Op::RenameCollection { db, from, to }).await
 }
 
-fn check_owner(context: &Context, db: &DatabaseName) -> Result<()> {
-    context.principal.check(CHANGE_SCHEMA, db.as_str())
+fn existing_collection(db: &DatabaseName, name: &CollectionName) -> String {
+    format!("collection {:?} of {db} already exists", name.as_str())
 }
 
-pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Result<u64> {
-    let committed = service.propose(context, op).await?;
-    committed.outcome.into_result()?;
+pub(super) async fn change(service: &Service, context: &Context, writing: Writing, op: Op) -> Result<Applied> {
+    let committed = writing.propose(service, context, op).await?;
+    let applied = Applied::of(committed.outcome, committed.index)?;
     // Permissions follow a renamed or dropped database, and this node checks the next request against its own state.
-    service.cluster.wait_for_write(committed.index, context.call.left()).await;
-    Ok(committed.index)
+    service.cluster.wait_for_write(applied.index, context.call.left()).await;
+    Ok(applied)
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use jettra_client::wire::Effect;
 
+use super::Applied;
 use super::index_change;
 use crate::document::json::{self, push_string};
 use crate::document::options::{CollectionOptions, INSERTION_ORDER};
@@ -16,6 +18,7 @@ use crate::query::views::check_view;
 use crate::service::activity::reports;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::{Catalog, Need};
 use crate::service::shared::Service;
 use crate::service::{access, catalog, output};
 use crate::state::{CollectionAction, IndexChange, Op, State};
@@ -51,11 +54,12 @@ pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Re
     Ok((names.into_iter().filter(|name| !name.is_reserved()).map(describe).collect(), index))
 }
 
-/// Creates a collection with options, given as JSON, unless it exists with the same ones. Returns the log index.
+/// Creates a collection with options, given as JSON, unless it exists with the same ones.
 ///
 /// # Errors
 /// `conflict` if it exists with other options.
-pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<u64> {
+pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Applied> {
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &name))?;
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     let options =
         checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), state.feature_level()))?;
@@ -65,7 +69,8 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
         return catalog::create_collection(service, context, db, name).await;
     }
     let action = CollectionAction::Create { options: json, validator_level: options.stored_level() };
-    catalog::change(service, context, Op::Collection { db, name, action }).await
+    let existing = catalog::existing_collection(&db, &name);
+    Ok(catalog::change(service, context, writing, Op::Collection { db, name, action }).await?.creating(&existing))
 }
 
 /// Checks the names and the options as [`create`] does in an empty database of `model`. Changes nothing.
@@ -90,8 +95,7 @@ pub fn validate(
 
 /// The result of [`alter`].
 pub struct Altered {
-    /// The log index of the change.
-    pub index: u64,
+    pub applied: Applied,
     /// The previous definition of the index that was named, and its change.
     pub index_change: Option<(Arc<IndexDefinition>, IndexChange)>,
 }
@@ -99,6 +103,7 @@ pub struct Altered {
 /// Changes the options of a collection, and with the member `index` one of its indexes, like MongoDB's `collMod`.
 /// With the member `capped`, it converts the collection to a capped one.
 pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Altered> {
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &name))?;
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     if !state.has_collection(&db, &name) {
         return Err(Error::not_found(format!("database {db} has no collection {name}")));
@@ -108,8 +113,8 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         return Err(CollectionFault::InvalidOptions.error(message));
     }
     if model.value(&json).member("capped").is_some() {
-        let index = output::capped::convert(service, context, (db, name), model, json).boxed().await?;
-        return Ok(Altered { index, index_change: None });
+        let index = output::capped::convert(service, context, writing, (db, name), model, json).boxed().await?;
+        return Ok(Altered { applied: Applied { index, effect: Effect::new(1, 1, None) }, index_change: None });
     }
     let mut changes = Vec::new();
     let mut object = ObjectWriter::new(&mut changes);
@@ -134,15 +139,18 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     if let Some((old, IndexChange { replacement: Some(new), .. })) = &index_change {
         // A dry run does not use the key.
         if !is_dry_run {
-            service.reject_reused_key(&context).boxed().await?;
+            writing.reject_reused_key(service, &context).boxed().await?;
         }
 
         let namespace = (db.clone(), name.clone());
-        index_change::build_replacement(service, &context, namespace, old.as_unique(new), is_dry_run).boxed().await?;
+        index_change::build_replacement(service, &context, writing, namespace, old.as_unique(new), is_dry_run)
+            .boxed()
+            .await?;
         context = context.renewed(service);
     }
     if is_dry_run {
-        return Ok(Altered { index: service.cluster.consensus()?.applied_index(), index_change: None });
+        let applied = Applied { index: service.cluster.consensus()?.applied_index(), effect: Effect::new(1, 0, None) };
+        return Ok(Altered { applied, index_change: None });
     }
 
     let action = CollectionAction::Alter {
@@ -154,11 +162,11 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         state.indexes(&db, &name).into_iter().find(|(index, _)| index.definition.name == old.name)
     });
 
-    let index = catalog::change(service, &context, Op::Collection { db, name, action }).await?;
+    let applied = catalog::change(service, &context, writing, Op::Collection { db, name, action }).await?;
     if let Some((toggled, _)) = toggled {
         reports::reset_index_usage(service, &context, toggled.id.0).boxed().await?;
     }
-    Ok(Altered { index, index_change })
+    Ok(Altered { applied, index_change })
 }
 
 /// Renames a collection. With `drops_target`, it replaces one that has the new name in the same step.
@@ -168,13 +176,13 @@ pub async fn rename(
     db: DatabaseName,
     (from, to): (CollectionName, CollectionName),
     drops_target: bool,
-) -> Result<u64> {
+) -> Result<Applied> {
     if !drops_target || from == to {
         return catalog::rename_collection(service, context, db, (from, to)).await;
     }
-    access::check_schema_change(&context.principal, &db, &to)?;
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &to))?;
     let action = CollectionAction::Replace { from: from.to_string(), created_at: None };
-    catalog::change(service, context, Op::Collection { db, name: to, action }).await
+    catalog::change(service, context, writing, Op::Collection { db, name: to, action }).await
 }
 
 /// Checks the caller, and returns the current state, the value model, and `text` as a compact object.
@@ -183,12 +191,11 @@ async fn prepare(
     context: &Context,
     (db, name): (&DatabaseName, &CollectionName),
     text: &[u8],
-) -> Result<(State, ValueModel, Vec<u8>)> {
-    access::check_schema_change(&context.principal, db, name)?;
-    service.wait_until_readable(context).await?;
+) -> Result<(Catalog, ValueModel, Vec<u8>)> {
+    let state = service.read_catalog(context, Need::Change(access::CHANGE_SCHEMA, db, name)).await?;
     let model = service.local_model(context, db).unwrap_or_else(|| context.call.models.default_model());
     let json = compact_object(text, model)?;
-    Ok((service.cluster.state()?, model, json))
+    Ok((state, model, json))
 }
 
 fn compact_object(text: &[u8], model: ValueModel) -> Result<Vec<u8>> {

@@ -12,6 +12,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::context::Namespace;
+use crate::service::frame::{Extent, Writing};
 use crate::service::shared::Service;
 use crate::state::{Action, RESTORING, RULES, State, Write};
 
@@ -26,13 +27,13 @@ pub(in crate::service) fn may_link_documents(state: &State, (db, col): &Namespac
 }
 
 /// The current version of the document that `write` names.
-fn stored(service: &Service, write: &Write) -> Result<Option<Bytes>> {
-    let known = service.cluster.state()?.get(&write.db, &write.col, write.action.id());
-    Ok(known.map_err(|e| Error::internal(e.to_string()))?.map(|known| known.body))
+fn stored(service: &Service, writing: Writing, write: &Write) -> Result<Option<Bytes>> {
+    let documents = writing.lookup(&service.cluster, Extent::Collection(&write.db, write.col.as_str()))?;
+    Ok(documents.get(&write.db, &write.col, write.action.id())?.map(|known| known.body))
 }
 
 /// Returns the `_rules` document that results from `write`, if it writes one.
-fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
+fn rules_in(service: &Service, writing: Writing, write: &Write) -> Result<Option<Bytes>> {
     match &write.action {
         _ if write.col.as_str() != RULES => Ok(None),
         Action::Save(_) if service.cluster.state()?.value_model(&write.db) == Some(ValueModel::Bson) => {
@@ -40,7 +41,7 @@ fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
         }
         Action::Save(document) => Ok(Some(document.json.clone())),
         Action::Update { patch, .. } => {
-            let Some(known) = stored(service, write)? else { return Ok(None) };
+            let Some(known) = stored(service, writing, write)? else { return Ok(None) };
             Ok(Some(
                 patch
                     .merged_into(ValueModel::Json.value(&known))
@@ -54,8 +55,8 @@ fn rules_in(service: &Service, write: &Write) -> Result<Option<Bytes>> {
 
 /// Rejects new rules that cannot be enforced. Imported and restored rules skip this check, because they may contain
 /// settings that JettraDBVM accepted and ignored.
-pub(in crate::service) fn check_new(service: &Service, writes: &[Write]) -> Result<()> {
-    compile(service, writes, Some(Rules::check_new)).map(drop)
+pub(in crate::service) fn check_new(service: &Service, writing: Writing, writes: &[Write]) -> Result<()> {
+    compile(service, writing, writes, Some(Rules::check_new)).map(drop)
 }
 
 /// A check of a document of `_rules` that a client writes.
@@ -63,15 +64,20 @@ type Check = fn(&[u8]) -> Result<()>;
 
 /// Checks and compiles the rules that `writes` make, within the budget of `apply`. Returns the indexes that each needs.
 /// Without a `check`, the rules count as stored.
-fn compile<'a>(service: &Service, writes: &'a [Write], check: Option<Check>) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
+fn compile<'a>(
+    service: &Service,
+    writing: Writing,
+    writes: &'a [Write],
+    check: Option<Check>,
+) -> Result<Vec<(&'a Write, Vec<Needed>)>> {
     if writes.iter().all(|write| write.col.as_str() != RULES) {
         return Ok(Vec::new());
     }
     let compile_all = || {
         let (budget, mut compiled) = (StepBudget::at_level(service.cluster.state()?.feature_level()), Vec::new());
         for write in writes {
-            let Some(json) = rules_in(service, write)? else { continue };
-            let previous = stored(service, write)?;
+            let Some(json) = rules_in(service, writing, write)? else { continue };
+            let previous = stored(service, writing, write)?;
             let origin = match check {
                 Some(check) => check(&json).map(|()| Origin::Written { previous: previous.as_deref() })?,
                 None if write.db.as_str().starts_with(RESTORING) => Origin::Restored,
@@ -89,22 +95,28 @@ fn compile<'a>(service: &Service, writes: &'a [Write], check: Option<Check>) -> 
 }
 
 /// [`check_new`], then [`create_needed_indexes`].
-pub(in crate::service) async fn prepare_new(service: &Service, call: &Call, writes: &[Write]) -> Result<Vec<String>> {
-    check_new(service, writes)?;
-    create_needed_indexes(service, call, writes).await
+pub(in crate::service) async fn prepare_new(
+    service: &Service,
+    writing: Writing,
+    call: &Call,
+    writes: &[Write],
+) -> Result<Vec<String>> {
+    check_new(service, writing, writes)?;
+    create_needed_indexes(service, writing, call, writes).await
 }
 
 /// Creates the missing indexes that new rules need, and returns them as `collection.field`. Rules are rejected unless their
 /// indexes are ready.
 pub(in crate::service) async fn create_needed_indexes(
     service: &Service,
+    writing: Writing,
     call: &Call,
     writes: &[Write],
 ) -> Result<Vec<String>> {
     let mut created = Vec::new();
     // A restore brings rules back as they were stored.
     let check: Option<Check> = if call.is_step { None } else { Some(Rules::check_schemas) };
-    for (write, all_needed) in compile(service, writes, check)? {
+    for (write, all_needed) in compile(service, writing, writes, check)? {
         for needed in all_needed {
             let col = CollectionName::parse_in(&needed.collection, ValueModel::Json)?;
             let known = service.cluster.state()?.indexes(&write.db, &col);
@@ -113,10 +125,17 @@ pub(in crate::service) async fn create_needed_indexes(
             }
             let definition = needed.definition_beside(known.iter().map(|(index, _)| &*index.definition))?;
             let place = format!("{col}.{}", definition.field());
-            let (status, _) =
-                indexes::build(service, call, None, (write.db.clone(), col), definition, crate::limits::INDEX_BUILD)
-                    .boxed()
-                    .await?;
+            let (status, _) = indexes::build(
+                service,
+                writing,
+                call,
+                None,
+                (write.db.clone(), col),
+                definition,
+                crate::limits::INDEX_BUILD,
+            )
+            .boxed()
+            .await?;
             if status != CreationStatus::Created {
                 let message =
                     format!("the index on {place} is still being built, and these rules need it: try again later");

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use super::Applied;
 use crate::document::vector::VectorField;
 use crate::document::{Filter, IndexDefinition, Sort};
 use crate::error::{Error, Result};
@@ -14,6 +15,7 @@ use crate::query::source::{Index, Source};
 use crate::query::{self, Budget};
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::Need;
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::service::{access, catalog};
@@ -68,7 +70,7 @@ pub async fn list(
 ) -> Result<Vec<Status>> {
     let collection = namespace.1.clone();
     let subject = Subject::Collection("listSearchIndexes", collection.clone());
-    let scope = Scope { is_inspection: true, ..Scope::new(namespace) };
+    let scope = Scope { is_inspection: true, is_one_collection: is_counted, ..Scope::new(namespace) };
     let time_limit = MAX_COUNT_TIME.min(context.call.left() / 2);
 
     let result = view::compute(service, context, scope, subject, move |view, executor| {
@@ -110,18 +112,18 @@ fn count(source: &Arc<dyn Source>, field: &VectorField, deadline: Instant, budge
     Ok(VectorCounts { path, indexed_documents, skipped_documents, uncounted_documents })
 }
 
-/// Replaces the vector index of the same name in one step. Returns the log index of the change.
+/// Replaces the vector index of the same name in one step.
 pub async fn update(
     service: &Service,
     context: &Context,
     (db, name): Namespace,
     definition: &IndexDefinition,
-) -> Result<u64> {
-    access::check_schema_change(&context.principal, &db, &name)?;
+) -> Result<Applied> {
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &db, &name))?;
     let layout = definition.vector().ok_or_else(|| Error::internal("the new definition is not a vector index"))?;
 
     let vector_fields = Some(String::from_utf8_lossy(&layout.json).into_owned());
     let change = IndexChange { name: definition.name.clone(), vector_fields, ..IndexChange::default() };
     let action = CollectionAction::Alter { changes: "{}".to_owned(), index: Some(change) };
-    catalog::change(service, context, Op::Collection { db, name, action }).await
+    catalog::change(service, context, writing, Op::Collection { db, name, action }).await
 }

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::Result;
-use crate::query::Pinned;
 use crate::query::source::Source;
+use crate::service::frame::Documents;
 use crate::service::shared::Service;
 use crate::storage::Order;
 
@@ -42,17 +42,18 @@ impl ExpiryReport {
     /// Scans a collection for at most half of `time_left`.
     pub(in crate::service) async fn scan(
         service: &Service,
+        documents: Documents,
         (db, col): (DatabaseName, CollectionName),
         definition: IndexDefinition,
         time_left: Duration,
     ) -> Result<ExpiryReport> {
         let until = Instant::now() + MAX_SCAN.min(time_left / 2);
         let permit = service.scan_permit(crate::limits::SCAN_TURN).await?;
-        let (state, now_ms) = (service.cluster.state()?, service.cluster.time_ms());
+        let now_ms = service.cluster.time_ms();
         let scan = service.blocking(move || -> Result<ExpiryReport> {
             let _permit = permit;
-            let (pin, level) = (state.pin(), state.feature_level());
-            let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin), definition.model);
+            let level = documents.feature_level();
+            let source = documents.source(&db, col.as_str(), &documents.pin(), definition.model);
             let mut report = ExpiryReport::new(definition.model);
             for found in source.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
                 if Instant::now() > until {

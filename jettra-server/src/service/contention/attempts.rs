@@ -17,6 +17,7 @@ use crate::raft::{Committed, Envelope};
 use crate::service::access;
 use crate::service::activity::contention_log::Delay;
 use crate::service::context::Context;
+use crate::service::frame::Need;
 use crate::service::shared::Service;
 use crate::state::{Command, Op};
 use crate::sys::task;
@@ -61,11 +62,14 @@ pub async fn commit(
     id: &str,
     command: &Command,
 ) -> Result<Committed> {
-    let Some(mut attempt) = service.attempts.end(id) else { return service.cluster.write(&call, command).await };
+    let writing = service.write(context, Need::Login)?;
+    let Some(mut attempt) = service.attempts.end(id) else {
+        return writing.send(service, context, &call, command).await;
+    };
     let duration = attempt.started.elapsed();
 
     let call = Call { lease: attempt.lease.as_ref().map(Lease::id), ..call };
-    let committed = service.cluster.write(&call, command).await?;
+    let committed = writing.send(service, context, &call, command).await?;
     if let Some(lease) = attempt.lease.take() {
         lease.mark_used();
     }

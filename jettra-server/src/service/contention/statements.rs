@@ -8,6 +8,8 @@ use crate::cluster::{Call, Claims, Lease};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::raft::Committed;
+use crate::service::context::Context;
+use crate::service::frame::Writing;
 use crate::service::shared::Service;
 use crate::state::Command;
 
@@ -19,6 +21,7 @@ const MAX_LONG_ATTEMPTS: u32 = 8;
 /// The attempts of one statement on one collection.
 pub struct Retries<'a> {
     service: &'a Service,
+    pub writing: Writing,
     db: &'a DatabaseName,
     col: &'a CollectionName,
     conflicts: u32,
@@ -31,9 +34,19 @@ pub struct Retries<'a> {
 }
 
 impl<'a> Retries<'a> {
-    pub fn new(service: &'a Service, db: &'a DatabaseName, col: &'a CollectionName) -> Self {
+    pub fn new(service: &'a Service, writing: Writing, db: &'a DatabaseName, col: &'a CollectionName) -> Self {
         let attempt_started = Instant::now();
-        Retries { service, db, col, conflicts: 0, lease: None, targets: None, attempt_started, attempt_time: None }
+        Retries {
+            service,
+            writing,
+            db,
+            col,
+            conflicts: 0,
+            lease: None,
+            targets: None,
+            attempt_started,
+            attempt_time: None,
+        }
     }
 
     /// Whether this attempt has a lease. This node has then applied all earlier writes to the leased documents.
@@ -47,11 +60,14 @@ impl<'a> Retries<'a> {
     }
 
     /// Proposes the command of this attempt, which ends its lease.
-    pub async fn propose(&mut self, call: &Call, command: &Command) -> Result<Committed> {
+    pub async fn propose(&mut self, context: &Context, command: &Command) -> Result<Committed> {
         self.attempt_time = Some(self.attempt_started.elapsed());
-        let Some(lease) = self.lease.take() else { return self.service.cluster.write(call, command).await };
+        let Some(lease) = self.lease.take() else {
+            return self.writing.send(self.service, context, &context.call, command).await;
+        };
 
-        let committed = self.service.cluster.write(&Call { lease: Some(lease.id()), ..call.clone() }, command).await?;
+        let call = Call { lease: Some(lease.id()), ..context.call.clone() };
+        let committed = self.writing.send(self.service, context, &call, command).await?;
         lease.mark_used();
         Ok(committed)
     }

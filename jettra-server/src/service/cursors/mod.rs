@@ -149,9 +149,7 @@ async fn start(
         is_last: is_single_batch,
         is_in_transaction: context.transaction.is_some(),
     };
-    let own_deadline = context.work_deadline.filter(|_| context.has_timeout);
-    let batch_timeout =
-        own_deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()).max(limits::QUERY));
+    let batch_timeout = context.deadline.chosen_work_time().map(|left| left.max(limits::QUERY));
 
     let namespace = scope.namespace.clone();
     let transaction = context.transaction.clone();
@@ -295,9 +293,12 @@ impl Cursor {
             ..Scope::new(self.namespace.clone())
         };
         let subject = Subject::GetMore(description);
-        let work_deadline = self.batch_timeout.map(|timeout| Instant::now() + timeout).or(context.work_deadline);
-        let context = &Context { work_deadline, ..context.clone() };
-        let batch = view::compute(service, context, scope, subject, move |view, _| read(query, limit, &view.operation));
+        let mut context = context.clone();
+        if let Some(timeout) = self.batch_timeout {
+            context.deadline = context.deadline.with_work_until(Instant::now() + timeout);
+        }
+        let batch =
+            view::compute(service, &context, scope, subject, move |view, _| read(query, limit, &view.operation));
         let (rows, rest) = batch.await?.value;
         self.buffer.extend(rows);
         self.rest = rest;

@@ -50,7 +50,8 @@ pub(super) fn of_write(
         rows().try_for_each(|row| table.write_row(&row, &mut text))?;
         Ok(Output::Complete(text.into()))
     };
-    outcome.into_output()?.try_map(convert).map(Outcome::Rows).map_err(|error| {
+    let Outcome::Returned(returned, effect) = outcome else { return Err(Outcome::unexpected()) };
+    returned.try_map(convert).map(|rows| Outcome::Returned(rows, effect)).map_err(|error| {
         let message = format!("the write was applied, but its rows cannot be returned as CSV: {}", error.message());
         Error::new(error.code(), message).with("applied", true)
     })

@@ -15,7 +15,7 @@ use crate::service::documents::{self, Written};
 use crate::service::query::view::{self, Scope, View};
 use crate::service::shared::Service;
 use crate::service::updates::update_writes;
-use crate::service::{access, transactions};
+use crate::service::{access, frame};
 use crate::state::{Action, CLUSTERNODES, Condition, Write};
 use crate::sys::environment::Environment;
 
@@ -54,8 +54,7 @@ pub(super) async fn run(
     let batch = read(service, context, insertion).await;
 
     // The read has waited for all earlier writes. Under the same key, an empty batch gets the stored result.
-    let Batch { writes, rows } =
-        if transactions::was_applied(service, context).await? { Batch::default() } else { batch? };
+    let Batch { writes, rows } = if frame::was_applied(service, context).await? { Batch::default() } else { batch? };
 
     // An empty batch is written too, so that a retry cannot insert rows that have appeared since.
     let context = context.renewed(service);

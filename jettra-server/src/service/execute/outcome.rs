@@ -1,5 +1,6 @@
 //! The results of operations.
 
+use jettra_client::wire::Effect;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -18,6 +19,8 @@ pub enum Outcome {
     Count(QueryResult<u64>),
     /// The first batch was delivered, and this cursor has the other rows.
     Cursor(QueryResult<Option<i64>>),
+    /// The rows of `RETURNING`.
+    Returned(QueryResult<Output>, Effect),
     /// The result of a find-and-modify.
     Modified(UpdateResult),
     Bulk(BulkResult),
@@ -34,6 +37,17 @@ impl Outcome {
     pub(super) fn no_rows(index: u64) -> Outcome {
         let position = Some(ReadPosition { index, rev: None });
         Outcome::Rows(QueryResult { value: Output::Complete("[]".into()), position, next: None })
+    }
+
+    /// The effect of a write. A pipeline with an output stage reports none.
+    pub fn effect(&self) -> Option<Effect> {
+        match self {
+            Outcome::Rows(_) | Outcome::Value(_) | Outcome::Count(_) | Outcome::Cursor(_) => None,
+            Outcome::Returned(_, effect) => Some(effect.clone()),
+            Outcome::Modified(result) => Some(effect_of_update(result)),
+            Outcome::Bulk(result) => Some(effect_of_bulk(&result.summary)),
+            Outcome::Write(summary) => Some(summary.effect()),
+        }
     }
 
     /// The JSON of a read.
@@ -55,6 +69,9 @@ impl Outcome {
 pub enum WriteSummary {
     Inserted {
         ids: Vec<String>,
+        /// The number of documents that were replaced.
+        #[serde(default)]
+        found: u64,
         rev: u64,
         index: u64,
     },
@@ -73,15 +90,37 @@ pub enum WriteSummary {
         /// The name of the index, if it did not exist.
         missing: Option<String>,
         index: Option<u64>,
+        effect: Effect,
     },
     CollectionChanged {
         collection: String,
         /// A participle, such as `created`.
         action: String,
         index: u64,
+        effect: Effect,
     },
-    CollectionDropped {
-        collection: String,
-        index: u64,
-    },
+}
+
+impl WriteSummary {
+    pub fn effect(&self) -> Effect {
+        match self {
+            WriteSummary::Inserted { ids, found, rev, .. } => Effect::new(*found, ids.len() as u64, Some(*rev)),
+            WriteSummary::Updated(result) => effect_of_update(result),
+            WriteSummary::Deleted(result) => Effect::new(result.matched, result.matched, result.rev),
+            WriteSummary::Bulk(summary) => effect_of_bulk(summary),
+            WriteSummary::IndexCreated { creation, .. } => creation.effect.clone(),
+            WriteSummary::IndexDropped { effect, .. } | WriteSummary::CollectionChanged { effect, .. } => {
+                effect.clone()
+            }
+        }
+    }
+}
+
+fn effect_of_update(result: &UpdateResult) -> Effect {
+    Effect::new(result.matched, result.written, result.rev)
+}
+
+fn effect_of_bulk(summary: &BulkSummary) -> Effect {
+    let created = (summary.inserted.len() + summary.upserted.len()) as u64;
+    Effect::new(summary.matched + summary.deleted, created + summary.modified + summary.deleted, summary.rev)
 }

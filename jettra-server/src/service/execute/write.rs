@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{Effect, ErrorCode};
 
 use super::insert_select;
 use super::outcome::{Outcome, WriteSummary};
@@ -11,20 +11,20 @@ use crate::document::ValueModel;
 use crate::document::extended::id::for_client;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::{Collate, DatabaseName, Document, DocumentId, IdentifiedDocument};
-use crate::error::{Error, Result};
+use crate::error::{Error, ImpliedCause, Result};
 use crate::query::Budget;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::bulk::bulk_write::Bulk;
 use crate::service::catalog::indexes::{CreationStatus, IndexCreation};
-use crate::service::catalog::{indexes, options};
+use crate::service::catalog::{self, Applied, indexes, options};
 use crate::service::context::{Context, Namespace};
 use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::shared::Service;
 use crate::service::stream::Output;
 use crate::service::updates::update_spec::UpdateSpec;
 use crate::service::updates::{update_many, update_writes};
-use crate::service::{access, documents, steps};
-use crate::state::{Action, Condition, ERASED_ID, IndexBy, Op, Write, result_erased};
+use crate::service::{access, documents};
+use crate::state::{Action, Condition, ERASED_ID, IndexBy, Write, result_erased};
 
 pub(super) async fn execute(
     service: &Service,
@@ -50,9 +50,10 @@ pub(super) async fn execute(
         }
         Operation::InsertSelect(insert) => {
             let (written, rows) = insert_select::run(service, context, db, model, *insert, returning).boxed().await?;
+            let found = written.found();
             let ids = written.results.into_iter().map(|result| result.id).collect();
             let index = written.index;
-            (WriteSummary::Inserted { ids, rev: written.rev, index }, rows.map(|rows| Returned { rows, index }))
+            (WriteSummary::Inserted { ids, found, rev: written.rev, index }, rows.map(|rows| Returned { rows, index }))
         }
         Operation::Modify { collection, modification } => {
             let spec = UpdateSpec { returning, ..UpdateSpec::new(model, *modification) };
@@ -76,7 +77,7 @@ pub(super) async fn execute(
     rows.iter().for_each(|row| array.push(row));
     array.end();
     let position = Some(ReadPosition { index, rev: None });
-    Ok(Outcome::Rows(QueryResult { value: Output::Complete(out.into()), position, next: None }))
+    Ok(Outcome::Returned(QueryResult { value: Output::Complete(out.into()), position, next: None }, summary.effect()))
 }
 
 /// The rows of `RETURNING`, and the log index that they reflect.
@@ -93,7 +94,7 @@ async fn update(
 ) -> Result<(WriteSummary, Option<Returned>)> {
     let (is_delete, has_returning) = (spec.modification.change.is_none(), spec.returning.is_some());
     let is_divisible = spec.modification.is_many && !has_returning && context.transaction.is_none();
-    let with_remedy = |error| if is_divisible { steps::suggest(error) } else { error };
+    let with_remedy = |error| if is_divisible { suggest_steps(error) } else { error };
     let mut result = update_many::run(service, context, namespace, spec).await.map_err(with_remedy)?;
     let rows = match result.rows.take() {
         _ if !has_returning => None,
@@ -101,6 +102,23 @@ async fn update(
         rows => Some(Returned { rows: rows.unwrap_or_default(), index: result.index }),
     };
     Ok((if is_delete { WriteSummary::Deleted(result) } else { WriteSummary::Updated(result) }, rows))
+}
+
+/// Names the option `steps` in the error of an atomic statement that would succeed in steps. `apply` stores its errors, so
+/// their text is extended only here.
+fn suggest_steps(error: Error) -> Error {
+    let has_too_many = match error.implied_cause() {
+        Some(cause) => cause == ImpliedCause::AtomicLimit,
+        None => error.code() == ErrorCode::TooLarge && error.operation() > Some(0),
+    };
+    if !has_too_many {
+        return error;
+    }
+
+    let mut body = error.into_body();
+    body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
+                           steps=start over HTTP, or command_in_steps or update_many_in_steps in the Rust client";
+    Error::from(body).with("steps", true)
 }
 
 async fn change_schema(
@@ -127,25 +145,24 @@ async fn change_schema(
         Operation::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
         Operation::ChangeCollection { collection, change } => {
             let name = collection.to_string();
-            let (action, index) = match change {
+            let (action, Applied { index, effect }) = match change {
                 CollectionChange::Create(json) => {
                     ("created", options::create(service, context, (db, collection), &json).await?)
                 }
                 CollectionChange::Alter(json) => {
-                    ("altered", options::alter(service, context, (db, collection), &json).await?.index)
+                    ("altered", options::alter(service, context, (db, collection), &json).await?.applied)
                 }
                 CollectionChange::Rename { to, drops_target } => {
                     ("renamed", options::rename(service, context, db, (collection, to), drops_target).await?)
                 }
             };
-            Ok(WriteSummary::CollectionChanged { collection: name, action: action.to_owned(), index })
+            Ok(WriteSummary::CollectionChanged { collection: name, action: action.to_owned(), index, effect })
         }
         Operation::DropCollection { collection } => {
             access::check_schema_change(&context.principal, &db, &collection)?;
             let name = collection.to_string();
-            let committed = service.propose(context, Op::DeleteCollection { db, name: collection }).await?;
-            committed.outcome.into_result()?;
-            Ok(WriteSummary::CollectionDropped { collection: name, index: committed.index })
+            let Applied { index, effect } = catalog::drop_collection(service, context, db, collection).await?;
+            Ok(WriteSummary::CollectionChanged { collection: name, action: "dropped".to_owned(), index, effect })
         }
         _ => Err(Error::internal("a read-only statement was executed as a write")),
     }
@@ -164,8 +181,18 @@ async fn create_indexes(
         let fields = definition.as_ref().map_or_else(|| "_id".to_owned(), |definition| definition.field());
         targets.push(format!("{}.{fields}", namespace.1));
         let mut creation = indexes::create(service, context, namespace.clone(), definition, false).await?;
-        if last.is_some_and(|earlier| earlier.status == CreationStatus::Building) {
-            creation.status = CreationStatus::Building;
+        if let Some(IndexCreation { status, effect: earlier, .. }) = last {
+            if status == CreationStatus::Building {
+                creation.status = status;
+            }
+
+            let own = &mut creation.effect;
+            own.found += earlier.found;
+            own.changed += earlier.changed;
+            own.rev = own.rev.or(earlier.rev);
+            if own.changed > 0 {
+                own.note = None;
+            }
         }
         last = Some(creation);
     }
@@ -208,6 +235,7 @@ async fn save(
     let written = documents::write_batch(service, context, saved.into_iter().map(write).collect()).await?;
     // A retry has its own log entry, so the revision is taken from the documents.
     let rev = written.results.first().map_or(0, |result| result.rev);
+    let found = written.found();
     let ids: Vec<String> = written.results.into_iter().map(|result| result.id).collect();
     if rows.is_some() && ids != proposed {
         if ids.iter().zip(&proposed).any(|(stored, own)| stored == ERASED_ID && own != ERASED_ID) {
@@ -220,7 +248,7 @@ async fn save(
         rows = rows_of(&stored).await?;
     }
     let index = written.index;
-    Ok((WriteSummary::Inserted { ids, rev, index }, rows.map(|rows| Returned { rows, index })))
+    Ok((WriteSummary::Inserted { ids, found, rev, index }, rows.map(|rows| Returned { rows, index })))
 }
 
 async fn drop_index(
@@ -239,12 +267,21 @@ async fn drop_index(
             match indexes::name_by_keys(service, context, &namespace, &keys).await {
                 // A retry no longer finds the index, and gets the result of the first attempt.
                 Err(error) if error.code() == ErrorCode::NotFound && service.was_applied(context).await? => {
-                    return Ok(WriteSummary::IndexDropped { collection, name: None, missing: None, index: None });
+                    let rev = service.earlier_outcome(context).await?.map(|outcome| outcome.rev);
+                    let effect = Effect::new(1, 1, rev);
+                    return Ok(WriteSummary::IndexDropped {
+                        collection,
+                        name: None,
+                        missing: None,
+                        index: None,
+                        effect,
+                    });
                 }
                 resolved => (None, resolved?),
             }
         }
     };
-    let (existed, index) = indexes::drop(service, context, namespace, resolved.clone(), IndexBy::Name).await?;
-    Ok(WriteSummary::IndexDropped { collection, name, missing: (!existed).then_some(resolved), index: Some(index) })
+    let Applied { index, effect } = indexes::drop(service, context, namespace, resolved.clone(), IndexBy::Name).await?;
+    let missing = effect.found_nothing().then_some(resolved);
+    Ok(WriteSummary::IndexDropped { collection, name, missing, index: Some(index), effect })
 }

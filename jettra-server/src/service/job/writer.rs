@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use crate::cluster::{Call, Cluster};
 use crate::error::Result;
 use crate::raft::Committed;
+use crate::service::frame::Writing;
 use crate::state::{Command, Op, RequestKey};
 
 /// The time limit of one step, including a change of leader.
@@ -28,15 +29,16 @@ pub fn step_call(call: &Call) -> Call {
 /// Numbers a job's commands in a session of its own, so that they can be sent again. One may be in flight at a time.
 pub struct JobWriter {
     cluster: Arc<Cluster>,
+    pub writing: Writing,
     session: String,
     sequence: u64,
     runtime: Handle,
 }
 
 impl JobWriter {
-    pub fn new(cluster: &Arc<Cluster>) -> Self {
+    pub fn new(cluster: &Arc<Cluster>, writing: Writing) -> Self {
         let session = cluster.environment().random.uuid().to_string();
-        JobWriter { cluster: cluster.clone(), session, sequence: 0, runtime: Handle::current() }
+        JobWriter { cluster: cluster.clone(), writing, session, sequence: 0, runtime: Handle::current() }
     }
 
     /// Blocks briefly if the write buffer is nearly full, because a full one stalls all writers.
@@ -80,10 +82,11 @@ impl JobWriter {
         let command = Command { request: Some(key), op };
         let cluster = self.cluster.clone();
         let call = step_call(call);
+        let writing = self.writing;
 
         async move {
             loop {
-                match cluster.write(&call, &command).await {
+                match writing.send_step(&cluster, &call, &command).await {
                     Err(error) if error.code() == ErrorCode::Busy && call.left() > BUSY_DELAY => {
                         tokio::time::sleep(BUSY_DELAY).await;
                     }

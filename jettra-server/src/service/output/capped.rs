@@ -16,10 +16,10 @@ use crate::query::source::{Items, Source};
 use crate::query::{Budget, Cursor, Pinned, find};
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
-use crate::service::quarantine::Extent;
+use crate::service::frame::Writing;
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
-use crate::state::{CollectionAction, CollectionView, Op};
+use crate::state::{CollectionAction, Op};
 
 /// `cap` is the compact object `{capped: true, size, max?}`. Returns the log index.
 ///
@@ -28,6 +28,7 @@ use crate::state::{CollectionAction, CollectionView, Op};
 pub async fn convert(
     service: &Service,
     context: &Context,
+    writing: Writing,
     namespace: Namespace,
     model: ValueModel,
     cap: Vec<u8>,
@@ -41,10 +42,9 @@ pub async fn convert(
     }
     let limits = CollectionOptions::parse(model.value(&cap), feature::LEVEL)?.cap.ok_or_else(invalid)?;
 
-    let mut writer = Writer::new(service, context, namespace.clone(), model)?;
+    let mut writer = Writer::new(service, context, writing, namespace.clone(), model)?;
     // Documents may be older than the validator.
     writer.call.bypasses_validation = true;
-    service.check_sound(Extent::Collection(&namespace.0, namespace.1.as_str()))?;
     let scope = Scope { is_full_scan: true, is_inspection: true, ..Scope::parsed_in(model, namespace) };
     let converted = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
         let (state, _) = writer.snapshot()?;
@@ -68,8 +68,7 @@ fn copy(writer: &mut Writer, cap: &[u8], limits: Cap, budget: &Budget) -> Result
     }
     let old_options = original.options().map_or("{}", |options| options.json()).to_owned();
     let template = Template { like: &original, options: options_with(cap, &old_options), has_indexes: true };
-    let rows =
-        last_documents(state.collection_at(&db, name.as_str(), &pin), name.as_str(), model, Some(limits), budget)?;
+    let rows = last_documents(state.source(&db, name.as_str(), &pin, model), name.as_str(), Some(limits), budget)?;
     let action =
         |from, created_at| CollectionAction::Convert { from, created_at, digest: original.mark(), old_options };
     swap_in(writer, template, rows, budget, action)
@@ -93,14 +92,13 @@ fn is_limit(option: &str) -> bool {
 
 /// The documents that fit into `cap`, in their natural order.
 pub(super) fn last_documents(
-    collection: CollectionView,
+    collection: Pinned,
     name: &str,
-    model: ValueModel,
     cap: Option<Cap>,
     budget: &Budget,
 ) -> Result<Items<Bytes>> {
-    let source: Arc<dyn Source> = Arc::new(Pinned::new(collection, model));
-    let mut scan = Scan::new(name, Filter::all(model));
+    let source: Arc<dyn Source> = Arc::new(collection);
+    let mut scan = Scan::new(name, Filter::all(source.model()));
     if let Some(cap) = cap {
         scan.after = last_evicted(&source, &scan, cap, budget)?;
     }

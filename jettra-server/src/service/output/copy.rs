@@ -10,7 +10,7 @@ use crate::query::Budget;
 use crate::service::access;
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
-use crate::service::quarantine::Extent;
+use crate::service::frame::{Barrier, Extent, Need};
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::state::{CollectionAction, Op};
@@ -35,7 +35,7 @@ pub async fn run(
 ) -> Result<u64> {
     let (db, name) = &source;
     access::check_schema_change(&context.principal, db, name)?;
-    access::check_schema_change(&context.principal, &target.0, &target.1)?;
+    let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &target.0, &target.1))?;
     if *db != target.0 {
         access::check_read(&context.principal, db)?;
         access::check_write(&context.principal, &target.0, &target.1)?;
@@ -44,11 +44,10 @@ pub async fn run(
         return Err(Error::invalid_name(format!("{name} is reserved and cannot be copied")));
     }
 
-    service.wait_until_readable(context).await?;
-    service.check_sound(Extent::Collection(db, name.as_str()))?;
+    writing.documents(service, context, Extent::Collection(db, name.as_str()), Barrier::Requested).await?;
 
     let model = service.local_model(context, db).ok_or_else(|| missing(&source))?;
-    let mut writer = Writer::new(service, context, target, model)?;
+    let mut writer = Writer::new(service, context, writing, target, model)?;
     // Documents may be older than the validator.
     writer.call.bypasses_validation = true;
 
@@ -86,7 +85,7 @@ fn copy(writer: &mut Writer, source: &Namespace, purpose: &Purpose, budget: &Bud
 
     let original = state.collection_at(db, name.as_str(), &pin);
     let options = original.options().map_or("{}", |options| options.json()).to_owned();
-    let rows = |cap| last_documents(state.collection_at(db, name.as_str(), &pin), name.as_str(), model, cap, budget);
+    let rows = |cap| last_documents(state.source(db, name.as_str(), &pin, model), name.as_str(), cap, budget);
     let install = |from, created_at| CollectionAction::Install { from, created_at, drops_target };
     if let Purpose::Capped(cap) = purpose {
         let limits = CollectionOptions::parse(model.value(cap), feature::LEVEL)?.cap;

@@ -17,17 +17,18 @@ use crate::document::value::compose::MergedObject;
 use crate::document::value::private_keys;
 use crate::document::{Collate, Collation, Filter, IdentifiedDocument, Value};
 use crate::error::{Cause, CollectionFault, Error, Result};
+use crate::query::Budget;
 use crate::query::exec::Executor;
 use crate::query::logical::{Merge, Pipeline, Scan, WhenMatched, WhenNotMatched};
-use crate::query::{Budget, Database};
+use crate::service::frame::Documents;
 use crate::service::shared::internal;
-use crate::state::{Action, CollectionView, Condition, Index, Pin, State, Write, upsert_conflict};
+use crate::state::{Action, CollectionView, Condition, Index, Pin, Write, upsert_conflict};
 
 /// Computes the writes for the first of `rows` on a snapshot. Returns the number of rows that they cover, too.
 pub(super) fn compute(
     writer: &Writer,
     merge: &Merge,
-    state: State,
+    state: Documents,
     pin: Pin,
     rows: &[Bytes],
     budget: &Budget,
@@ -35,7 +36,7 @@ pub(super) fn compute(
     let (db, col) = &writer.namespace;
     let stored = state.collection_at(db, col.as_str(), &pin);
     let index = unique_index(stored.indexes(), &merge.on)?;
-    let executor = Arc::new(Database::at(state, db.clone(), pin, writer.model)).executor(budget.clone());
+    let executor = Arc::new(state.database(db.clone(), pin, writer.model)).executor(budget.clone());
 
     Batch { writer, merge, stored, index, executor, writes: Vec::new(), by_key: HashMap::new() }.compute(rows)
 }

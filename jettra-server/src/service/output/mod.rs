@@ -16,6 +16,7 @@ use self::writer::Writer;
 use super::access;
 use super::activity::subject::Subject;
 use super::context::Context;
+use super::frame::Need;
 use super::query::view::{self, Scope};
 use super::shared::Service;
 use crate::document::{Collate, CollectionName, DatabaseName, ValueModel};
@@ -35,9 +36,9 @@ pub(super) async fn run(
         return Err(CollectionFault::NotInTransaction.error("$out and $merge cannot run in a transaction"));
     }
     let namespace = (target.db.clone().unwrap_or_else(|| db.clone()), target.collection.clone());
-    access::check_write(&context.principal, &namespace.0, &namespace.1)?;
+    let writing = service.write(context, Need::Change(access::WRITE, &namespace.0, &namespace.1))?;
     let target_name = format!("{}.{}", namespace.0, namespace.1);
-    let mut writer = Writer::new(service, context, namespace, model)?;
+    let mut writer = Writer::new(service, context, writing, namespace, model)?;
     writer.call.bypasses_validation &= context.principal.can(access::CHANGE_SCHEMA, writer.namespace.0.as_str());
     let subject = Subject::Aggregate(scan.clone(), pipeline.clone());
     let source = CollectionName::parse(&scan.collection)?;

@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::query::source::Items;
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::{Documents, Extent, Writing};
 use crate::service::job::{JobWriter, StepSize, step_call};
 use crate::service::restore::new_staging_name;
 use crate::service::shared::{Service, internal};
@@ -45,9 +46,13 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub fn new(service: &Service, context: &Context, namespace: Namespace, model: ValueModel) -> Result<Writer> {
-        service.announce_write(&context.principal.name, namespace.0.as_str());
-
+    pub fn new(
+        service: &Service,
+        context: &Context,
+        writing: Writing,
+        namespace: Namespace,
+        model: ValueModel,
+    ) -> Result<Writer> {
         let models = AssumedModels::with_default(model);
         models.assume(&namespace.0, Some(model));
         Ok(Writer {
@@ -60,7 +65,7 @@ impl Writer {
             staging_name: new_staging_name(service)?,
             limit: service.document_limit(context, model)?,
             request_models: context.call.models.clone(),
-            job: JobWriter::new(&service.cluster),
+            job: JobWriter::new(&service.cluster, writing),
             lease: None,
             runtime: Handle::current(),
         })
@@ -68,11 +73,13 @@ impl Writer {
 
     /// The state with every write that has been acknowledged.
     #[allow(clippy::disallowed_methods, reason = "output stages are not simulated")]
-    pub fn snapshot(&mut self) -> Result<(State, Pin)> {
+    pub fn snapshot(&mut self) -> Result<(Documents, Pin)> {
         let call = step_call(&self.call);
         self.index = self.runtime.block_on(self.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
-        let state = self.cluster.state()?;
-        Ok((state.clone(), state.pin()))
+        let (db, col) = &self.namespace;
+        let documents = self.job.writing.lookup(&self.cluster, Extent::Collection(db, col.as_str()))?;
+        let pin = documents.pin();
+        Ok((documents, pin))
     }
 
     /// Whether another attempt of the request has completed it. Fails with the stored error of that attempt, and if another

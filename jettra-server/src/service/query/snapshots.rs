@@ -13,7 +13,8 @@ use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::state::{Changes, ChangesLimit, Pin, State};
+use crate::service::frame::Documents;
+use crate::state::{Changes, ChangesLimit, Pin};
 
 /// An unused snapshot is closed after this long.
 const MAX_IDLE: Duration = Duration::from_secs(60);
@@ -57,7 +58,7 @@ impl Snapshots {
     /// snapshots are open.
     pub(in crate::service) fn at(
         &self,
-        state: &State,
+        state: &Documents,
         (db, col): (&DatabaseName, &CollectionName),
         rev: u64,
         user: &str,
@@ -159,7 +160,7 @@ impl Snapshots {
 }
 
 /// Whether the collection has no changes after `rev` up to `end`. Returns false if that cannot be proved.
-fn is_unchanged(state: &State, db: &DatabaseName, col: &CollectionName, (rev, end): (u64, u64)) -> Result<bool> {
+fn is_unchanged(state: &Documents, db: &DatabaseName, col: &CollectionName, (rev, end): (u64, u64)) -> Result<bool> {
     // A view depends on other collections, and a change of its definition leaves no record.
     if state.check_stored(db, col).is_err() {
         return Ok(rev == end);

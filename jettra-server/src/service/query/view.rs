@@ -1,4 +1,4 @@
-//! The read path: access check, consistency, snapshot, quota and deadline around a function that reads one revision.
+//! The path of a query: frame, snapshot, quota and deadline around a function that reads one revision.
 
 use std::collections::HashMap;
 use std::pin::pin;
@@ -12,30 +12,29 @@ use tokio::time::Instant;
 
 use super::rows::{QueryResult, ReadPosition};
 use super::sources;
+use crate::document::ValueModel;
 use crate::document::value::compose::ArrayWriter;
 use crate::document::vector::Scoring;
-use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::exec::Executor;
 use crate::query::logical::{Plan, Scan};
-use crate::query::source::{Items, Source};
+use crate::query::source::Items;
 use crate::query::views::Reporter;
-use crate::query::{self, Budget, Database, MemoryCollection};
-use crate::service::access::{self, Grant};
+use crate::query::{self, Budget, Database};
+use crate::service::access::Grant;
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
 use crate::service::budgets::quotas::QuotaPermit;
 use crate::service::budgets::work::READ_COPIES;
 use crate::service::catalog::system_views;
 use crate::service::context::{Context, Namespace};
-use crate::service::quarantine::Extent;
+use crate::service::frame::{Barrier, Documents, Extent, Need, Reading};
 use crate::service::query::snapshots::{NEWEST, Snapshots};
 use crate::service::shared::{Service, internal};
 use crate::service::stream::{MAX_BUFFERED_BYTES, Output, Sink, StreamError};
-use crate::service::transactions;
 use crate::state::{Pin, State};
-use crate::transaction::{Entered, Session};
+use crate::transaction::Session;
 
 /// Results are buffered up to this size before the response starts, so that most failures become error responses.
 pub const BUFFERED_BYTES: usize = 1 << 20;
@@ -56,7 +55,8 @@ pub struct Scope {
     pub is_full_scan: bool,
     /// Whether the result reveals nothing of the documents, so that the user need not be allowed to read them.
     pub is_inspection: bool,
-    /// Whether the query reads only the collection or view of `namespace`.
+    /// Whether the query reads the documents of only the collection or view of `namespace`. An inspection is subject to
+    /// the quarantine only with this.
     pub is_one_collection: bool,
     /// The value model in which the query was parsed, if that matters.
     pub model: Option<ValueModel>,
@@ -221,12 +221,12 @@ pub async fn admit<'a>(
     scope: Scope,
     subject: Subject,
 ) -> Result<Admitted<'a>> {
-    let check = if scope.is_inspection { access::check_inspect } else { access::check_read };
-    check(&context.principal, &scope.namespace.0)?;
-    service.check_name(context, &scope.namespace.0, &scope.namespace.1).await?;
+    let (db, col) = &scope.namespace;
+    let need = if scope.is_inspection { Need::Inspect(db, Some(col)) } else { Need::Read(db, Some(col)) };
+    let reading = service.read(context, need).await?;
 
     let operation = service.activity.register(context, &scope.namespace.0, subject);
-    let admission = pin!(Admitted::wait(service, context, scope, operation.clone()));
+    let admission = pin!(Admitted::wait(service, context, reading, scope, operation.clone()));
     operation.switch.unless_killed(admission).await.inspect_err(|error| operation.end(Some(error)))
 }
 
@@ -242,37 +242,47 @@ pub struct Admitted<'a> {
 }
 
 impl<'a> Admitted<'a> {
-    async fn wait(service: &'a Service, context: &Context, scope: Scope, operation: Arc<Tracked>) -> Result<Self> {
+    async fn wait(
+        service: &'a Service,
+        context: &Context,
+        reading: Reading<'_>,
+        scope: Scope,
+        operation: Arc<Tracked>,
+    ) -> Result<Self> {
         let Scope { namespace, at, is_full_scan, model, resumed, sources, is_inspection, is_one_collection } = scope;
-        let session = transactions::enter(service, context).await?.map(Entered::session);
-        let has_snapshot = session.is_some() || resumed.is_some();
-        let reflected = if has_snapshot {
-            0
-        } else {
-            wait_for_revision(service, context, &namespace.0, at, sources.as_deref()).await?
+        let db = &namespace.0;
+        let extent = match &sources {
+            // A cursor cannot move to another node, and was checked when it was opened.
+            _ if resumed.is_some() || (is_inspection && !is_one_collection) => Extent::Exempt,
+            Some(names) => Extent::Collections(db, names),
+            None if is_one_collection || db.is_system() => Extent::Collection(db, namespace.1.as_str()),
+            None => Extent::Unknown,
         };
+        let reach = |pin: &Pin| sources::resolve(pin, db, sources.clone()?);
+        let has_footprint = at.is_none() && sources.is_some();
+        let barrier = if resumed.is_some() {
+            Barrier::Passed
+        } else if has_footprint {
+            Barrier::Footprint(&reach)
+        } else {
+            Barrier::Requested
+        };
+        let (mut documents, session) = reading.visible_documents(extent, barrier).await?;
+        let reflected = if has_footprint { documents.index } else { 0 };
 
-        // A cursor cannot move to another node, and was checked when it was opened.
-        if resumed.is_none() && !is_inspection {
-            let extent = match &sources {
-                Some(names) => Extent::Collections(&namespace.0, names),
-                None if is_one_collection || namespace.0.is_system() => {
-                    Extent::Collection(&namespace.0, namespace.1.as_str())
-                }
-                None => Extent::Unknown,
-            };
-            service.check_quarantine(context, extent)?;
+        if let Some(rev) = at.filter(|_| session.is_none() && resumed.is_none()) {
+            reading.wait_for_revision(rev).await?;
+            documents = reading.documents(extent, Barrier::Passed).await?;
         }
 
-        let state = service.cluster.state()?;
-        let deadline = query_deadline(context, is_full_scan);
+        let deadline = context.deadline.of_query(&context.call, is_full_scan);
         let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time(deadline)).await?;
 
         // In a transaction, its own revision and the newest one both mean the transaction's view.
         let at = at.filter(|rev| session.as_ref().is_none_or(|session| session.pin.rev() != *rev && *rev != NEWEST));
         let (held, resumed) = resumed.unzip();
         let opener = Box::new(Opener {
-            state,
+            documents,
             overlay: service.cluster.status.renderer.overlay(&namespace.0, &namespace.1)?,
             reporter: super::statistics::reporter(service, context, &namespace.0),
             namespace,
@@ -291,17 +301,18 @@ impl<'a> Admitted<'a> {
     /// Runs a query with short steps on this thread, as [`Service::try_inline`] describes.
     pub fn try_inline<T>(&self, query: impl FnOnce(&View) -> Result<T>) -> Option<Result<QueryResult<T>>> {
         debug_assert!(self.resumed.is_none(), "a cursor cannot start again");
-        let Opener { state, operation, at, session, .. } = &*self.opener;
+        let Opener { documents, operation, at, session, .. } = &*self.opener;
         if at.is_some() || session.as_ref().is_some_and(|session| !session.is_small()) {
             return None;
         }
 
         let positioned = |view: &View| -> Result<QueryResult<T>> {
-            let position = position(state, view.pin.index(), self.reflected);
+            let position = position(documents, view.pin.index(), self.reflected);
             Ok(QueryResult { value: query(view)?, position, next: None })
         };
-        let result =
-            self.service.try_inline(operation, state, self.deadline, |budget| self.opener.run(budget, positioned))?;
+        let result = self
+            .service
+            .try_inline(operation, documents, self.deadline, |budget| self.opener.run(budget, positioned))?;
         operation.end(result.as_ref().err());
         Some(result)
     }
@@ -341,7 +352,7 @@ impl<'a> Admitted<'a> {
 
         let job = move |sink: &mut Sink<Head>| {
             let is_wanted = sink.cancellation_check(deadline);
-            let is_authorized = opener.grant.clone().periodic_check(opener.state.clone());
+            let is_authorized = opener.grant.clone().periodic_check(State::clone(&opener.documents));
             let switch = opener.operation.switch.clone();
             let check = move || {
                 switch.check()?;
@@ -360,7 +371,11 @@ impl<'a> Admitted<'a> {
             sink.attach(budget.clone(), opener.quota.take(), documents);
 
             let result = opener.run(budget.clone(), |view| produce(sink, view));
-            opener.state.note_document_bytes(&opener.namespace.0, &opener.namespace.1, budget.largest_document_bytes());
+            opener.documents.note_document_bytes(
+                &opener.namespace.0,
+                &opener.namespace.1,
+                budget.largest_document_bytes(),
+            );
             conclude(sink, &opener.operation, result)
         };
         let (head, output) = service.stream(admission_time(deadline), job).await?;
@@ -384,41 +399,6 @@ fn position(state: &State, pinned: Option<u64>, reflected: u64) -> Option<ReadPo
 
 fn admission_time(deadline: Instant) -> Duration {
     deadline.saturating_duration_since(Instant::now()).min(limits::SCAN)
-}
-
-/// Waits until the query can take its snapshot. Returns an index that its result reflects even if the snapshot is older.
-async fn wait_for_revision(
-    service: &Service,
-    context: &Context,
-    db: &DatabaseName,
-    at: Option<u64>,
-    names: Option<&[String]>,
-) -> Result<u64> {
-    if let (None, Some(names)) = (at, names) {
-        let reach = |at: &Pin| sources::resolve(at, db, names.to_vec());
-        return service.wait_for_documents(context, Some(&reach)).await;
-    }
-    service.wait_until_readable(context).await?;
-
-    // An earlier page may have reported this revision before it was applied, and a local read has not waited for it.
-    if let Some(rev) = at {
-        let consensus = service.cluster.consensus()?;
-        let index = consensus.state().index_of(rev);
-        if index <= consensus.unapplied().committed() && !consensus.wait_applied(index, context.call.left()).await {
-            let message = format!("at: this node has not applied revision {rev} yet: try again, or use another node");
-            return Err(Error::timeout(message));
-        }
-    }
-    Ok(0)
-}
-
-fn query_deadline(context: &Context, is_full_scan: bool) -> Instant {
-    match context.work_deadline {
-        Some(deadline) => deadline,
-        None if context.has_timeout => context.call.deadline,
-        None if is_full_scan => Instant::now() + limits::SCAN,
-        None => Instant::now() + limits::shortened_in_tests(limits::QUERY),
-    }
 }
 
 /// A check that ends a long query while the disk is full, because its snapshot keeps dropped data from being freed.
@@ -455,7 +435,7 @@ fn conclude(sink: &mut Sink<Head>, operation: &Tracked, result: Result<(), Query
 
 /// Opens the [`View`] of a query on the thread that runs it.
 struct Opener {
-    state: State,
+    documents: Documents,
     namespace: Namespace,
     /// Replaces stored documents of the namespace's collection, by id.
     overlay: HashMap<String, Bytes>,
@@ -476,7 +456,7 @@ struct Opener {
 impl Opener {
     fn run<T, E: From<Error>>(&self, budget: Budget, query: impl FnOnce(&View) -> Result<T, E>) -> Result<T, E> {
         let view = self.open(budget)?;
-        let _core = self.state.occupy_core();
+        let _core = self.documents.occupy_core();
         self.operation.run(&view.executor.budget, || query(&view))
     }
 
@@ -484,18 +464,18 @@ impl Opener {
     fn open(&self, budget: Budget) -> Result<View> {
         let (db, col) = &self.namespace;
         let pin = match (&self.session, &self.at) {
-            (_, Some((rev, snapshots, user))) => snapshots.at(&self.state, (db, col), *rev, user)?,
+            (_, Some((rev, snapshots, user))) => snapshots.at(&self.documents, (db, col), *rev, user)?,
             (Some(session), None) => session.pin.clone(),
-            (None, None) => self.held.clone().unwrap_or_else(|| self.state.pin()),
+            (None, None) => self.held.clone().unwrap_or_else(|| self.documents.pin()),
         };
 
-        let model = self.state.value_model_at(db, &pin).or(self.model);
-        let model = model.or_else(|| self.state.value_model(db)).unwrap_or(ValueModel::Json);
+        let model = self.documents.value_model_at(db, &pin).or(self.model);
+        let model = model.or_else(|| self.documents.value_model(db)).unwrap_or(ValueModel::Json);
         if self.model.is_some_and(|expected| expected != model) {
             return Err(model.mismatch(db.as_str()));
         }
         // Another database may have been renamed to this name since the access check.
-        self.grant.check(&self.state)?;
+        self.grant.check(&self.documents)?;
 
         let database = self.database(&pin, model)?.with_reporter(self.reporter.clone());
         let database = Arc::new(database.with_scoring(self.scoring));
@@ -509,27 +489,11 @@ impl Opener {
             return Ok(session.database(db.clone(), model));
         }
 
-        let database = Database::at(self.state.clone(), db.clone(), pin.clone(), model);
+        let database = self.documents.database(db.clone(), pin.clone(), model);
         let database = system_views::add_to(database, db.clone(), pin.clone());
         if self.overlay.is_empty() {
             return Ok(database);
         }
-        Ok(database.with(col.as_str(), overlaid(&self.state, (db, col), &self.overlay, pin, model)?))
+        Ok(database.with(col.as_str(), Arc::new(self.documents.overlaid((db, col), &self.overlay, pin, model)?)))
     }
-}
-
-fn overlaid(
-    state: &State,
-    (db, col): (&DatabaseName, &CollectionName),
-    overlay: &HashMap<String, Bytes>,
-    pin: &Pin,
-    model: ValueModel,
-) -> Result<Arc<dyn Source>> {
-    let documents = state.scan(db, col, None, pin).map(|doc| {
-        let doc = doc.map_err(internal)?;
-        let id = doc.id.to_string();
-        let body = overlay.get(&id).cloned().unwrap_or(doc.body);
-        Ok((id, body))
-    });
-    Ok(Arc::new(MemoryCollection::new(documents.collect::<Result<Vec<_>>>()?, model)))
 }

@@ -72,7 +72,7 @@ impl Owner {
         let request = Request {
             transaction: self.transaction.clone(),
             caller: Caller::new(context, timeout),
-            has_timeout: context.has_timeout,
+            has_timeout: context.deadline.is_chosen(),
             read_options: context.read_options.clone(),
             idempotency_key: context.key().map(|key| key.map(Into::into)),
             operation,

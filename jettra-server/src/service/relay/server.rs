@@ -12,6 +12,7 @@ use crate::cluster::Call;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::error::{Error, Result};
 use crate::service::context::{Context, Namespace};
+use crate::service::frame::Deadline;
 use crate::service::queries;
 use crate::service::query::QueryResult;
 use crate::service::shared::{Service, internal};
@@ -36,14 +37,13 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
     let idempotency_key = idempotency_key.map(|key| key.map(Into::into));
     let context = &Context {
         submitter: None,
+        turn: None,
         principal,
         call,
-        has_timeout,
+        deadline: Deadline::new(has_timeout),
         transaction: Some(transaction.clone()),
         read_options,
         idempotency_key,
-        work_deadline: None,
-        stall: None,
         session: None,
         max_bson_bytes: None,
     };
@@ -89,11 +89,11 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
             let db = DatabaseName::parse(&db)?;
             let execution = statements::run(service, context, db, text, parameters, Default::default()).await?;
             // A database command is forwarded as a whole request instead.
-            let Execution::Done { result, warnings, .. } = execution else {
+            let Execution::Done { result, warnings, effect, .. } = execution else {
                 return Err(Error::bad_request("send this statement to the node that began the transaction"));
             };
 
-            let mut response = RelayedStatement { warnings, ..RelayedStatement::default() };
+            let mut response = RelayedStatement { warnings, effect, ..RelayedStatement::default() };
             match result.value {
                 StatementResult::Rows(rows) => response.rows = Some(collect(service, rows, collector).await?),
                 StatementResult::Value(value) => response.value = Some(collect(service, value, collector).await?),

@@ -1,6 +1,7 @@
 //! The response to a relayed statement.
 
 use jettra_client::json::JsonText;
+use jettra_client::wire::Effect;
 use serde::{Deserialize, Serialize};
 
 use crate::service::execute::WriteSummary;
@@ -19,4 +20,6 @@ pub struct RelayedStatement {
     pub write: Option<WriteSummary>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect: Option<Box<Effect>>,
 }

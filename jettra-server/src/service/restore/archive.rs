@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::catalog::SourceCatalog;
-use super::{Job, RestoreOptions, Restored};
+use super::{ArchiveChoice, Job, RestoreOptions, Restored};
 use crate::backup::extract::{Extractor, request_error};
 use crate::backup::file::Backup;
 use crate::backup::names::cluster_tag;
@@ -21,15 +21,6 @@ use crate::state::{Halt, RestoreSelection, Saved, State, When};
 
 /// How long a request to the bucket is retried during an outage.
 const RETRY_TIME: Duration = Duration::from_secs(30);
-
-/// An archive. The default is the one that this cluster writes.
-#[derive(Debug, Clone, Default)]
-pub struct ArchiveChoice {
-    /// `s3://bucket/folder`, a backup in it, or a directory on this node.
-    pub folder: Option<String>,
-    pub cluster: Option<String>,
-    pub timeline: Option<Timeline>,
-}
 
 impl Job<'_> {
     pub(super) fn restore_archive(&self, choice: &ArchiveChoice) -> Result<Restored> {

@@ -13,6 +13,7 @@ use crate::document::names::quote_truncated;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
+use crate::service::frame::Writing;
 use crate::service::shared::Service;
 use crate::state::{CollectionId, RestoreSelection, Saved, State, created_revision};
 
@@ -161,6 +162,7 @@ impl SourceCatalog {
     pub fn begin(
         &mut self,
         service: &Arc<Service>,
+        writing: Writing,
         call: &Call,
         options: &RestoreOptions,
         from: &str,
@@ -178,7 +180,8 @@ impl SourceCatalog {
         let mut selected = self.select(options, from)?;
         let state = service.cluster.state()?;
 
-        let mut target = Target::begin(service.clone(), call.clone(), options, Some(engine), model, is_cancelled)?;
+        let mut target =
+            Target::begin(service.clone(), writing, call.clone(), options, Some(engine), model, is_cancelled)?;
         let created = self.create_collections(&mut target, &selected);
         if let Err(error) = created.and_then(|()| self.create_indexes(&mut target, &selected, options)) {
             target.give_up();

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cluster::{Call, Stop, Task};
+use crate::cluster::{Stop, Task};
 use crate::document::DatabaseName;
 use crate::error::Result;
 use crate::raft::Consensus;
 use crate::service::shared::Service;
-use crate::state::{Command, Op, RESTORING, staging_name};
+use crate::state::{Op, RESTORING, staging_name};
 
 /// The interval between two checks for abandoned staging areas.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -23,7 +23,7 @@ pub(in crate::service) fn new_staging_name(service: &Service) -> Result<String> 
 
 /// Drops a staging area with the node's own authority, since the caller's may have been revoked.
 pub(super) async fn remove(service: &Service, op: Op) {
-    let done = service.cluster.write(&Call::internal(TIMEOUT), &Command::new(op)).await;
+    let done = service.write_as_node(op, TIMEOUT).await;
     if let Err(e) = done.and_then(|done| done.outcome.result.map(drop)) {
         tracing::warn!(error = %e, "failed to drop a partial restore; its name begins with {RESTORING}");
         service.cluster.local.failures.fail(&Task::RESTORE_CLEANUP, &e);

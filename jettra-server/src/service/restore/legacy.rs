@@ -12,6 +12,7 @@ use crate::document::validation::rule::Rules;
 use crate::document::{CollectionName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::legacy::walk::{self, Holds, OldBackup, OldFile};
+use crate::service::frame::Writing;
 use crate::service::shared::Service;
 use crate::state::RULES;
 
@@ -48,6 +49,7 @@ impl Skipped {
 /// Restores the part of the backup that `options` selects. Blocks the thread.
 pub(super) fn restore(
     service: &Arc<Service>,
+    writing: Writing,
     call: &Call,
     mut old: OldBackup,
     options: &RestoreOptions,
@@ -75,7 +77,8 @@ pub(super) fn restore(
         let json = skipped.note(&file, read(&mut old, &file))?;
         engine = engine.or_else(|| Some(ValueModel::Json.value(&json?).member("name")?.text().into_owned()));
     }
-    let mut target = Target::begin(service.clone(), call.clone(), options, engine, ValueModel::Json, is_cancelled)?;
+    let mut target =
+        Target::begin(service.clone(), writing, call.clone(), options, engine, ValueModel::Json, is_cancelled)?;
     target.skips = true;
     if let Err(error) = fill(&mut target, &mut old, &files, &mut skipped) {
         target.give_up();

@@ -28,11 +28,10 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
-pub use self::archive::ArchiveChoice;
 use self::catalog::{MAX_NAMES, SourceCatalog};
 pub use self::cleanup::clean_up_periodically;
 pub(super) use self::cleanup::new_staging_name;
-pub use self::options::{RestoreOptions, Restored, parse_point_in_time};
+pub use self::options::{ArchiveChoice, RestoreOptions, Restored, parse_point_in_time};
 use self::target::Target;
 pub(super) use self::window::from_window;
 use crate::backup::file::Backup;
@@ -41,6 +40,7 @@ use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::legacy::walk::OldBackup;
+use crate::service::frame::Writing;
 use crate::service::shared::Service;
 use crate::state::{InsertPosition, Past, RULES, RestoreSelection, Saved, State, When};
 
@@ -53,6 +53,7 @@ pub(super) enum Origin {
 /// One restore. All methods block.
 struct Job<'a> {
     service: &'a Arc<Service>,
+    writing: Writing,
     call: &'a Call,
     options: &'a RestoreOptions,
     is_cancelled: Arc<AtomicBool>,
@@ -68,6 +69,7 @@ type RecordSink<'a> = &'a mut dyn FnMut(Bytes, Bytes) -> Result<(), String>;
 /// exists.
 pub(super) fn restore(
     service: &Arc<Service>,
+    writing: Writing,
     call: &Call,
     origin: &Origin,
     options: &RestoreOptions,
@@ -82,8 +84,7 @@ pub(super) fn restore(
         }
     }
 
-    service.announce_write(&call.principal, options.db.as_str());
-    let job = Job { service, call, options, is_cancelled };
+    let job = Job { service, writing, call, options, is_cancelled };
     match origin {
         Origin::File(path) => job.restore_file(path),
         Origin::Archive(choice) => job.restore_archive(choice),
@@ -102,7 +103,7 @@ impl Job<'_> {
                     "skip: not supported for a JettraDBVM backup: select a collection with col",
                 ));
             }
-            return legacy::restore(self.service, self.call, old, options, self.is_cancelled.clone());
+            return legacy::restore(self.service, self.writing, self.call, old, options, self.is_cancelled.clone());
         }
 
         let backup = Backup::open(path).map_err(Error::bad_request)?;
@@ -160,7 +161,7 @@ impl Job<'_> {
         // A source that was raised from an outdated level has a record that replaces this one.
         catalog.take(Saved::ViewLevel { level: feature_level, until: u64::MAX }, from);
         let begin = |catalog: &mut SourceCatalog| {
-            catalog.begin(self.service, self.call, self.options, from, self.is_cancelled.clone())
+            catalog.begin(self.service, self.writing, self.call, self.options, from, self.is_cancelled.clone())
         };
 
         let mut target: Option<Target> = None;

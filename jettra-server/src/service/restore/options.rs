@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::auth::{ALL_DATABASES, Permission, Principal};
+use crate::backup::timeline::Timeline;
 use crate::document::date::Moment;
 use crate::document::names::quote_truncated;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
@@ -36,6 +37,15 @@ impl Restored {
             self.errors.push(format!("{name}: {why}"));
         }
     }
+}
+
+/// An archive. The default is the one that this cluster writes.
+#[derive(Debug, Clone, Default)]
+pub struct ArchiveChoice {
+    /// `s3://bucket/folder`, a backup in it, or a directory on this node.
+    pub folder: Option<String>,
+    pub cluster: Option<String>,
+    pub timeline: Option<Timeline>,
 }
 
 /// The part of a backup to restore, and its destination.

@@ -22,6 +22,7 @@ use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDef
 use crate::error::{Error, Result};
 use crate::service::bulk::bulk_load::{Loader, Mode, Report};
 use crate::service::catalog::rules::create_needed_indexes;
+use crate::service::frame::{Extent, Writing};
 use crate::service::job::{JobWriter, step_call};
 use crate::service::restore::progress::Running;
 use crate::service::shared::Service;
@@ -67,6 +68,7 @@ impl From<Finished> for Restored {
 /// A restore in progress. All methods block.
 pub(super) struct Target {
     service: Arc<Service>,
+    writing: Writing,
     call: Call,
     staging: Staging,
     _running: Arc<Running>,
@@ -104,6 +106,7 @@ impl Target {
     /// `conflict` for a collection whose new database has the other model; those of a cluster write.
     pub fn begin(
         service: Arc<Service>,
+        writing: Writing,
         call: Call,
         options: &RestoreOptions,
         engine: Option<String>,
@@ -125,12 +128,12 @@ impl Target {
         let db = staging.db().clone();
         let create = match staging.collection() {
             Some(name) => {
-                prepare_database(&service, &call, &db, model)?;
+                prepare_database(&service, writing, &call, &db, model)?;
                 Op::CreateCollection { db, name: name.clone() }
             }
             None => Op::CreateDatabase { name: db, engine, model },
         };
-        let mut expected = Expected::new(run(&service, &call, create, None)?.rev);
+        let mut expected = Expected::new(run(&service, writing, &call, create, None)?.rev);
         match staging.collection() {
             Some(name) => expected.add_collection(name),
             None => expected.add_standard_collections(),
@@ -138,6 +141,7 @@ impl Target {
         Ok(Target {
             _running: service.restores.register(&call.principal, &staging),
             service,
+            writing,
             call,
             staging,
             expected,
@@ -170,7 +174,7 @@ impl Target {
     /// Creates the indexes that the live database's rules need on a single restored collection.
     pub fn index_for_rules_there(&mut self) -> Result<()> {
         let Staging::Collection { db, to, .. } = self.staging.clone() else { return Ok(()) };
-        let state = self.service.cluster.state()?;
+        let state = self.writing.lookup(&self.service.cluster, Extent::Collection(&db, RULES))?;
         let stored = state.collection_at(&db, RULES, &state.pin());
         for found in stored.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
             let found = found.map_err(|e| Error::internal(e.to_string()))?;
@@ -200,7 +204,7 @@ impl Target {
     }
 
     fn run(&self, op: Op) -> Result<()> {
-        run(&self.service, &self.call, op, None).map(drop)
+        run(&self.service, self.writing, &self.call, op, None).map(drop)
     }
 
     /// Creates an index. If TTL is left out, a TTL index is skipped, or loses only its expiry if it is unique.
@@ -251,7 +255,7 @@ impl Target {
         }
         // The staging collection is still empty, and some options can be given only to a new one.
         self.run(Op::DeleteCollection { db, name })?;
-        self.expected.created_at = run(&self.service, &self.call, create, None)?.rev;
+        self.expected.created_at = run(&self.service, self.writing, &self.call, create, None)?.rev;
         Ok(())
     }
 
@@ -320,7 +324,8 @@ impl Target {
 
     fn new_loader(&self, place: &CollectionName, skips: bool) -> Loader {
         let place = (self.staging.db().clone(), place.clone());
-        Loader::new(self.service.clone(), self.call.clone(), place, Mode::Upsert, skips, self.model).with_digest()
+        Loader::new(self.service.clone(), self.writing, self.call.clone(), place, Mode::Upsert, skips, self.model)
+            .with_digest()
     }
 
     fn check_wanted(&self) -> Result<()> {
@@ -401,7 +406,7 @@ impl Target {
 
         // Below `VERIFIED_RESTORES`, the command is a plain rename, which knows nothing of the restore.
         let is_rename = !matches!(last, Op::FinishRestore { .. });
-        run(&self.service, &self.call.last_step(), last, key)
+        run(&self.service, self.writing, &self.call.last_step(), last, key)
             .map_err(|e| if is_rename && e.code() == ErrorCode::NotFound { self.dropped() } else { e })
     }
 
@@ -423,9 +428,9 @@ impl Target {
         self.finished.report.count = writes.len() as u64;
 
         let call = step_call(&self.call);
-        Handle::current().block_on(create_needed_indexes(&self.service, &call, &writes))?;
+        Handle::current().block_on(create_needed_indexes(&self.service, self.writing, &call, &writes))?;
         self.check_wanted()?;
-        run(&self.service, &self.call.last_step(), Op::Batch(writes), self.key.take())
+        run(&self.service, self.writing, &self.call.last_step(), Op::Batch(writes), self.key.take())
     }
 
     /// Writes a document of `_rules`. The inner error says why it cannot be enforced: releases that did not enforce
@@ -505,10 +510,16 @@ impl Target {
 
 /// Checks that a database can take a collection of the value model `model`.
 #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
-fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: ValueModel) -> Result<()> {
+fn prepare_database(
+    service: &Service,
+    writing: Writing,
+    call: &Call,
+    db: &DatabaseName,
+    model: ValueModel,
+) -> Result<()> {
     // Below `CARRIED_MODELS`, a database that is created along with its first collection would be `json`.
     if !model.is_json() {
-        run(service, call, Op::CreateDatabase { name: db.clone(), engine: None, model }, None)?;
+        run(service, writing, call, Op::CreateDatabase { name: db.clone(), engine: None, model }, None)?;
     }
     let call = step_call(call);
     Handle::current().block_on(service.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
@@ -523,8 +534,8 @@ fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: Va
 }
 
 /// Applies one command exactly once, and returns its outcome if it succeeded.
-fn run(service: &Service, call: &Call, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
-    let outcome = JobWriter::new(&service.cluster).write(call, op, key)?.outcome;
+fn run(service: &Service, writing: Writing, call: &Call, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
+    let outcome = JobWriter::new(&service.cluster, writing).write(call, op, key)?.outcome;
     outcome.result.as_ref().map_err(Clone::clone)?;
     Ok(outcome)
 }

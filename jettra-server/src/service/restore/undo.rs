@@ -8,13 +8,12 @@ use jettra_client::wire::{PastPoint, Undo};
 use super::{RestoreOptions, Restored, parse_point_in_time};
 use crate::auth::Principal;
 use crate::backup::file::moment;
-use crate::cluster::Consistency;
 use crate::document::DatabaseName;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 use crate::service::access::{self, ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, INSERT};
 use crate::service::context::Context;
-use crate::service::quarantine::Extent;
+use crate::service::frame::{Barrier, Extent, Need};
 use crate::service::shared::Service;
 use crate::state::{AsOf, Saved, State, When, staging_name};
 use crate::sys::supervise::Waiting;
@@ -42,8 +41,8 @@ pub async fn undo(
     let when =
         point(&request.at, now.present_ms()).or_else(|_| point(&request.at, now.cluster_ms.max(now.clock_ms)))?;
 
-    service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
-    service.check_sound(Extent::Unknown)?;
+    let writing = service.write(context, Need::Database(INSERT, &options.db))?;
+    let state = writing.documents(service, context, Extent::Unknown, Barrier::Linearizable).await?;
     if service.was_applied(context).await? {
         return Ok(None);
     }
@@ -57,7 +56,6 @@ pub async fn undo(
         .clone()
         .blocking(move || {
             let _permit = permit;
-            let state = service.cluster.state()?;
             check_target(&state, &principal, &options)?;
             if let When::Time(at_ms) = when {
                 state.check_restore_time(at_ms, state.clock_reading(service.cluster.time_ms()))?;
@@ -67,7 +65,7 @@ pub async fn undo(
             let catalog = past.catalog()?;
             let from = resolve_source(&past, &catalog, &principal, &source)?;
             service.cluster.status.audit.job(&call, ("undo", options.to_string()), |steps| {
-                super::from_window(&service, steps, (&past, catalog), &from, &options, is_cancelled).map(Some)
+                super::from_window(&service, writing, steps, (&past, catalog), &from, &options, is_cancelled).map(Some)
             })
         })
         .await

@@ -9,12 +9,14 @@ use super::{RestoreOptions, Restored};
 use crate::cluster::Call;
 use crate::document::IdentifiedDocument;
 use crate::error::{Error, Result};
+use crate::service::frame::Writing;
 use crate::service::shared::Service;
 use crate::state::{AsOf, Saved};
 
 /// Restores from the database that `catalog`, the catalog of `past`, calls `from`. Blocks.
 pub(in crate::service) fn from_window(
     service: &Arc<Service>,
+    writing: Writing,
     call: &Call,
     (past, catalog): (&AsOf, Vec<Saved>),
     from: &str,
@@ -28,7 +30,7 @@ pub(in crate::service) fn from_window(
     }
     source.check_obstacles(options, |id| past.obstacle(id))?;
 
-    let mut target = source.begin(service, call, options, from, is_cancelled)?;
+    let mut target = source.begin(service, writing, call, options, from, is_cancelled)?;
     if let Err(error) = copy(past, &source, &mut target) {
         target.give_up();
         return Err(error);

@@ -7,11 +7,18 @@ use crate::dialect::diagnostics::WriteGuard;
 use crate::document::DocumentId;
 use crate::error::Result;
 use crate::service::context::Context;
+use crate::service::frame::{Extent, Writing};
 use crate::service::shared::Service;
 use crate::state::{Access, Modify};
 
 /// Whether the guard may reject the command or warn about it. If so, this node must evaluate the statement.
-pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard, command: &Modify) -> Result<bool> {
+pub async fn may_reject(
+    service: &Service,
+    context: &Context,
+    writing: Writing,
+    guard: &WriteGuard,
+    command: &Modify,
+) -> Result<bool> {
     let ids = match &command.access {
         Access::Id(id) => vec![id],
         Access::EitherId(first, second) => vec![first, second],
@@ -24,7 +31,7 @@ pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard
     let mut guard = guard.clone();
     let state = service.cluster.state()?;
     let read_at = state.applied().rev;
-    let mut documents = read(service, command, ids.clone()).await?;
+    let mut documents = read(service, writing, command, ids.clone()).await?;
     documents.iter().for_each(|document| guard.accept_fields_of(command.model.value(document)));
     if has_mismatch(&guard, &documents) {
         return Ok(true);
@@ -36,7 +43,7 @@ pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard
     // A follower may not have the document or the field yet. A leader with a lease does not wait here.
     service.cluster.ready_to_read(&context.call, Consistency::Lease, None).await?;
     if service.cluster.state()?.applied().rev != read_at {
-        documents = read(service, command, ids).await?;
+        documents = read(service, writing, command, ids).await?;
         documents.iter().for_each(|document| guard.accept_fields_of(command.model.value(document)));
     }
     Ok(documents.iter().any(|document| guard.suspects(command.model.value(document))))
@@ -49,15 +56,16 @@ fn has_mismatch(guard: &WriteGuard, documents: &[Bytes]) -> bool {
     survey.has_suspects()
 }
 
-async fn read(service: &Service, command: &Modify, ids: Vec<DocumentId>) -> Result<Vec<Bytes>> {
+async fn read(service: &Service, writing: Writing, command: &Modify, ids: Vec<DocumentId>) -> Result<Vec<Bytes>> {
     let db = command.db.clone();
     let col = command.col.clone();
-    let documents = service.read_state(move |state| {
+    let documents = writing.lookup(&service.cluster, Extent::Collection(&db, col.as_str()))?;
+    let bodies = service.blocking(move || {
         let mut bodies = Vec::new();
         for id in &ids {
-            bodies.extend(state.get(&db, &col, id)?.map(|document| document.body));
+            bodies.extend(documents.get(&db, &col, id)?.map(|document| document.body));
         }
         Ok(bodies)
     });
-    documents.await
+    bodies.await
 }

@@ -14,11 +14,12 @@ use crate::dialect::TypeCheck;
 use crate::dialect::diagnostics::{Evidence, MAX_WARNINGS, Probe, References, Strictness, Warning, strict_error};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
-use crate::query::{Budget, Database};
+use crate::query::Budget;
+use crate::service::access;
 use crate::service::catalog::system_views;
 use crate::service::context::Context;
+use crate::service::frame::{self, Barrier, Documents, Extent, Need};
 use crate::service::shared::Service;
-use crate::service::{access, transactions};
 use crate::state::{Pin, State};
 
 /// The check of one statement.
@@ -118,7 +119,7 @@ impl NameCheck<'_> {
         } else {
             match self.writes {
                 true => self.service.cluster.ready_to_read(&self.context.call, Consistency::Lease, None).await?,
-                false => self.service.wait_until_readable(self.context).await?,
+                false => self.service.read_catalog(self.context, Need::Read(self.db, None)).await?.index,
             };
             self.observe(None).await?
         };
@@ -132,7 +133,7 @@ impl NameCheck<'_> {
 
         // An earlier attempt may have changed the evidence, and a retry must get its result.
         let errors = std::mem::take(&mut warnings.basic);
-        if errors.is_empty() || (self.writes && transactions::was_applied(self.service, self.context).await?) {
+        if errors.is_empty() || (self.writes && frame::was_applied(self.service, self.context).await?) {
             return Ok(warnings);
         }
         Err(strict_error(errors, self.strictness))
@@ -187,7 +188,7 @@ impl NameCheck<'_> {
         if self.writes || self.types.is_settled() {
             return;
         }
-        let Ok(state) = self.service.cluster.state() else { return };
+        let Ok(state) = self.documents(Extent::Collections(self.db, &self.names())).await else { return };
         let memory = self.service.query_memory.clone();
         let types = self.types.clone();
         let db = self.db.clone();
@@ -197,7 +198,7 @@ impl NameCheck<'_> {
         let checked = self.service.blocking(move || {
             let pin = state.pin();
             let model = state.value_model_at(&db, &pin).unwrap_or(model);
-            let database = Arc::new(Database::at(state, db, pin, model));
+            let database = Arc::new(state.database(db, pin, model));
             types.survey().finish(&database, &Budget::new(&memory, || Ok(())), false)
         });
         checked.boxed().await.ok();
@@ -221,6 +222,8 @@ impl NameCheck<'_> {
                 continue;
             };
 
+            // Cached evidence may be that of a quarantined copy too.
+            let documents = self.documents(Extent::Collection(self.db, name.as_str())).await?;
             let mut uncached = Findings::new();
             for (probe, evidence) in observed.evidence.iter_mut().filter(|(probe, _)| probe.collection == *name) {
                 let cache = &self.service.name_evidence;
@@ -234,7 +237,7 @@ impl NameCheck<'_> {
                 }
             }
             if !uncached.is_empty() {
-                observed.evidence.extend(self.sample(name.clone(), snapshot.cloned(), uncached).await?);
+                observed.evidence.extend(self.sample(documents, name.clone(), snapshot.cloned(), uncached).await?);
             }
         }
 
@@ -245,9 +248,23 @@ impl NameCheck<'_> {
         Ok(observed)
     }
 
+    /// The documents as this node has them now. A check whose verdict can reject a statement has waited before.
+    async fn documents(&self, extent: Extent<'_>) -> Result<Documents> {
+        self.service.read(self.context, Need::Read(self.db, None)).await?.documents(extent, Barrier::Passed).await
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.references.collections.iter().map(ToString::to_string).collect()
+    }
+
     /// Runs probes on a collection or a view, and caches their evidence.
-    async fn sample(&self, name: CollectionName, snapshot: Option<Pin>, mut findings: Findings) -> Result<Findings> {
-        let state = self.service.cluster.state()?;
+    async fn sample(
+        &self,
+        state: Documents,
+        name: CollectionName,
+        snapshot: Option<Pin>,
+        mut findings: Findings,
+    ) -> Result<Findings> {
         let memory = self.service.query_memory.clone();
         let db = self.db.clone();
         let model = self.model;
@@ -256,7 +273,7 @@ impl NameCheck<'_> {
             let pin = snapshot.unwrap_or_else(|| state.pin());
             let version = version_of(&state, &db, &name, &pin);
             let model = state.value_model_at(&db, &pin).unwrap_or(model);
-            let database = Arc::new(Database::at(state, db, pin, model));
+            let database = Arc::new(state.database(db, pin, model));
             if database.is_view(name.as_str()) {
                 sample::of_view(&database, name.as_str(), &memory, &mut findings);
             } else {
@@ -276,12 +293,15 @@ impl NameCheck<'_> {
 
     /// Observes the snapshot of the transaction and its own writes, without adding to its reads.
     async fn observe_transaction(&self) -> Result<Observations> {
-        let Some(entered) = transactions::enter(self.service, self.context).await? else {
+        let reading = self.service.read(self.context, Need::Read(self.db, None)).await?;
+        let names = self.names();
+        let (_, Some(session)) =
+            reading.visible_documents(Extent::Collections(self.db, &names), Barrier::Passed).await?
+        else {
             return self.observe(None).await;
         };
-        let mut observed = self.observe(Some(&entered.pin)).await?;
+        let mut observed = self.observe(Some(&session.pin)).await?;
 
-        let session = entered.session();
         let database = Arc::new(session.database(self.db.clone(), self.model)).unobserved();
         for name in &self.references.collections {
             let source = database.source(name.as_str());

@@ -20,16 +20,17 @@ use self::token::{StatementDigest, Token};
 use super::access;
 use super::context::{Context, Namespace};
 use super::execute::WriteSummary;
+use super::frame::Need;
 use super::shared::Service;
 use super::sql_names::warnings::{self, NameCheck};
 use super::statements::{Source, guard_level, name_time_limit, with_settings};
+use super::updates::update_check;
 use super::updates::update_parts::{self, Parts};
 use super::updates::update_spec::{UpdateResult, UpdateSpec};
-use super::updates::{update_check, update_writes};
 use crate::dialect::diagnostics::Strictness;
 use crate::document::extended::id::{for_client, reads_as_json};
 use crate::document::names::quote_json_truncated;
-use crate::document::{self, DatabaseName, ValueModel};
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{Op, Outcome, RequestKey};
 
@@ -101,9 +102,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
     let now_ms = service.cluster.time_ms();
     let mut source = Source::new(text.db, text.text, text.parameters)?;
     source.now_ms = Some(now_ms);
-    access::check_any(&context.principal, &source.db)?;
-
-    service.wait_until_readable(context).await?;
+    service.read_catalog(context, Need::AnyIn(&source.db)).await?;
 
     let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(source.cost, context.call.left()).await?;
@@ -115,7 +114,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
     let statement = Divisible::of(parsed.value)?;
     statement.check_constants(&again)?;
     let Divisible { collection, modification, settings } = statement;
-    access::check_write(&context.principal, &source.db, &collection)?;
+    let writing = service.write(context, Need::Change(access::WRITE, &source.db, &collection))?;
 
     let namespace = (source.db.clone(), collection);
     let mut token = Token {
@@ -149,7 +148,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
 
     // This creates the session, so that every step has a stored predecessor.
     let nothing = Op::Amend { matched: 0, writes: Vec::new(), search: None, returned: None };
-    let committed = service.propose(&numbered(service, context, &token.run, token.sequence), nothing).await?;
+    let committed = writing.propose(service, &numbered(service, context, &token.run, token.sequence), nothing).await?;
     committed.outcome.into_result()?;
 
     token.sequence += 1;
@@ -169,7 +168,7 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let mut token = Token::parse(token, &digest, update_parts::first_size(service)).map_err(not_resumable)?;
     source.now_ms = Some(token.now_ms);
 
-    let index = service.wait_until_readable(context).await?;
+    let index = service.read_catalog(context, Need::AnyIn(&source.db)).await?.index;
     let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
     // A decided step is never proposed again, because its session could expire on the way.
     if let Some(outcome) = stored_outcome(service, context, &token, model).await? {
@@ -215,20 +214,6 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let Some(part) = applied else { return Ok(Progress::new(&token, &digest, index)) };
 
     Ok(Progress::after_step(token, &digest, part, parts.position().filter(|_| has_more)))
-}
-
-/// Names the option in the error of an atomic statement that would succeed in steps. `apply` stores its errors, so
-/// their text is extended only here.
-pub(super) fn suggest(error: Error) -> Error {
-    let has_too_many = error.message().contains(update_writes::ATOMIC_LIMIT) || error.operation() > Some(0);
-    if error.code() != ErrorCode::TooLarge || !has_too_many || document::is_too_large(&error) {
-        return error;
-    }
-
-    let mut body = error.into_body();
-    body.error.message += "; or run it in steps, which is not atomic: write `steps` before it in the shell, or use \
-                           steps=start over HTTP, or command_in_steps or update_many_in_steps in the Rust client";
-    Error::from(body).with("steps", true)
 }
 
 /// Repeats the failed document in the message, which is all that the shell and the web UI show.

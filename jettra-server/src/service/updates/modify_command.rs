@@ -106,6 +106,10 @@ impl ModifyBuilder<'_> {
             && (has_simple_collation || !self.spec.compares_strings())
     }
 
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "only the plan depends on these documents, and `apply` finds the result"
+    )]
     fn access(&self, filter: &Filter, collation: &Collation, rule: MatchRule) -> Option<Access> {
         let ModifyBuilder { state, db, col, spec, .. } = *self;
         let modification = &spec.modification;

@@ -15,16 +15,16 @@ use tokio::time::Instant;
 use super::transactional_update::Statement;
 use super::update_spec::{PendingPart, UpdateResult, UpdateSpec};
 use super::update_writes::{Execution, Gathered};
-use crate::query::{Budget, Database};
+use crate::query::Budget;
+use crate::service::access;
 use crate::service::activity::contention_log::Delay;
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
 use crate::service::catalog::rules;
 use crate::service::contention::statements::Retries;
 use crate::service::context::{Context, Namespace};
-use crate::service::quarantine::Extent;
+use crate::service::frame::{Barrier, Extent, Need, Writing};
 use crate::service::shared::Service;
-use crate::service::{access, transactions};
 
 use super::update_one;
 use crate::cluster::may_depend_on_data;
@@ -101,20 +101,20 @@ pub(in crate::service) async fn run_part(
     mut spec: UpdateSpec,
     operation: &mut Option<Arc<Tracked>>,
 ) -> Result<UpdateResult> {
-    access::check_write(&context.principal, &db, &col)?;
+    let writing = service.write(context, Need::Change(access::WRITE, &db, &col))?;
 
     // `apply` returns the whole document, however little of it the projection keeps.
     let returns_document = context.transaction.is_none() && (spec.image.is_some() || spec.returning.is_some());
     let bytes = if returns_document { service.document_memory(&db, &col, COMMAND_COPIES) } else { 0 };
     let returned = service.reserve_work(bytes, context.call.left()).await?;
-    if let Some(result) = update_one::run(service, context, (&db, &col), &mut spec).await? {
+    if let Some(result) = update_one::run(service, context, writing, (&db, &col), &mut spec).await? {
         return Ok(result);
     }
     drop(returned);
     let spec = Arc::new(spec);
     let operation = operation
         .get_or_insert_with(|| service.activity.register(context, &db, Subject::Modify(col.clone(), spec.clone())));
-    let result = read_and_propose(service, context, (db, col), spec, operation).boxed().await;
+    let result = read_and_propose(service, context, writing, (db, col), spec, operation).boxed().await;
     operation.end(result.as_ref().err());
     result.inspect(|result| operation.add_returned(result.matched))
 }
@@ -122,13 +122,15 @@ pub(in crate::service) async fn run_part(
 async fn read_and_propose(
     service: &Service,
     context: &Context,
+    writing: Writing,
     (db, col): Namespace,
     spec: Arc<UpdateSpec>,
     operation: &Arc<Tracked>,
 ) -> Result<UpdateResult> {
-    service.check_sound(Extent::Collection(&db, col.as_str()))?;
-    if let Some(entered) = operation.switch.unless_killed(pin!(transactions::enter(service, context))).await? {
-        return run_in_transaction(service, context, entered.session(), (db, col), spec, operation).await;
+    let extent = Extent::Collection(&db, col.as_str());
+    let session = operation.switch.unless_killed(pin!(writing.enter(service, context, [extent]))).await?;
+    if let Some(session) = session {
+        return run_in_transaction(service, context, session, (db, col), spec, operation).await;
     }
     if spec.modification.condition.has_subqueries() {
         // The command below validates only the collection that it writes.
@@ -138,13 +140,13 @@ async fn read_and_propose(
     }
 
     let context = &mut context.clone();
-    let mut retries = Retries::new(service, &db, &col);
+    let mut retries = Retries::new(service, writing, &db, &col);
     let mut memory_bytes = service.document_memory(&db, &col, UPDATE_COPIES);
 
     // New rules get their indexes before the command is proposed.
     if col.as_str() != RULES {
         operation.set_queued();
-        let term = operation.switch.unless_killed(pin!(service.catch_up_unconfirmed(context))).await?;
+        let term = operation.switch.unless_killed(pin!(writing.defer_barrier(service, context))).await?;
         context.call.term = term;
     }
 
@@ -155,7 +157,7 @@ async fn read_and_propose(
         match done {
             Err(error) if error.has_cause(Cause::NeedsRestart) && error.code() == ErrorCode::Timeout => {
                 // The command may have been committed. After the barrier, its key has the outcome if it was.
-                service.wait_until_readable(context).await.map_err(Error::after_write)?;
+                writing.catch_up(service, context).await.map_err(Error::after_write)?;
                 match earlier_result(service, context).await? {
                     Some(result) => return Ok(result),
                     None => continue,
@@ -201,7 +203,7 @@ async fn run_in_transaction(
         Ok(UpdateResult { rows, document, ..UpdateResult::new(matched, &written, session.pin.index().unwrap_or(0)) })
     };
 
-    let deadline = context.search_deadline(service);
+    let deadline = context.deadline.of_search(&context.call, &service.config);
     if may_run_inline && let Some(result) = service.try_inline(operation, &service.cluster.state()?, deadline, &run) {
         return result;
     }
@@ -225,18 +227,16 @@ async fn attempt(
 ) -> Result<UpdateResult> {
     operation.set_queued();
     // An attempt conflicts only after its read was confirmed, which makes every later read of this request linearizable.
-    let is_current = retries.has_lease() || context.call.term.is_some();
+    let barrier = if retries.has_lease() || context.call.term.is_some() { Barrier::Passed } else { Barrier::Requested };
+    let writing = retries.writing;
     let admission = async {
-        if !is_current {
-            service.wait_until_readable(context).await?;
-        }
+        let documents = writing.documents(service, context, Extent::Collection(db, col.as_str()), barrier).await?;
         let memory = service.reserve_work(*memory_bytes, context.call.left()).await?;
-        Ok((service.scan_permit(context.call.left()).await?, memory))
+        Ok((documents, service.scan_permit(context.call.left()).await?, memory))
     };
-    let (turn, mut memory) = operation.switch.unless_killed(pin!(admission)).await?;
+    let (state, turn, mut memory) = operation.switch.unless_killed(pin!(admission)).await?;
     let tracked = operation.clone();
-    let (state, now_ms, budget) =
-        (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context, operation));
+    let (now_ms, budget) = (service.cluster.time_ms(), search_budget(service, context, operation));
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
     let cluster = service.cluster.clone();
     let gathered = service.run_search(move || {
@@ -250,7 +250,7 @@ async fn attempt(
             let found = seen.document_with_rev(id).map_err(|e| Error::internal(e.to_string()))?;
             Ok(found.map_or(0, |(rev, _)| rev))
         };
-        let database = Database::at(state.clone(), place.0.clone(), pin.clone(), task.model);
+        let database = state.database(place.0.clone(), pin.clone(), task.model);
         let task = task.collated(database.source(place.1.as_str()).collation());
         let time = UpdateTime::at(now_ms, pin.rev(), state.feature_level());
         let execution = Execution { time, budget: &budget, limit, environment: cluster.environment() };
@@ -277,7 +277,7 @@ async fn attempt(
     }
 
     if retries.may_take_long() {
-        context.discount_search(service, started.elapsed());
+        context.deadline.discount_search(&mut context.call, &service.config, started.elapsed());
     }
 
     if gathered.as_ref().is_err_and(may_depend_on_data) {
@@ -290,7 +290,8 @@ async fn attempt(
     };
     if has_match
         && !retries.has_lease()
-        && let Some(result) = update_one::run_sorted(service, context, (db, col), spec, operation).boxed().await?
+        && let Some(result) =
+            update_one::run_sorted(service, context, writing, (db, col), spec, operation).boxed().await?
     {
         return Ok(result);
     }
@@ -312,30 +313,26 @@ async fn attempt(
         confirm_read(service, context, operation).await?;
         // The statement is not atomic, so the unchanged documents need no checks.
         writes.truncate(positions.len());
-        rules::prepare_new(service, &context.call, &writes).await?;
-        let pending = Some(Box::new(PendingPart { matched, writes, positions }));
+        rules::prepare_new(service, writing, &context.call, &writes).await?;
+        let pending = Some(Box::new(PendingPart { writing, matched, writes, positions }));
         return Ok(UpdateResult { pending, document, ..UpdateResult::new(0, &[], 0) });
     }
 
     // Under a lease the `amend` succeeds, whereas a declined `modify` would use the lease up.
     if !retries.has_lease()
         && let (1, [write]) = (matched, &writes[..])
-        && let Some(result) = update_one::run_found(service, context, spec, write, search.as_ref())
+        && let Some(result) = update_one::run_found(service, context, writing, spec, write, search.as_ref())
             .await
             .map_err(|error| spec.blame_write(error, &writes))?
     {
         return Ok(result);
     }
-    rules::prepare_new(service, &context.call, &writes).await?;
+    rules::prepare_new(service, writing, &context.call, &writes).await?;
     let is_stored = key.is_some();
     let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
     let command = Command { request: key, op };
 
-    let timer = service.time_step(context);
-    let done = retries.propose(&context.call, &command).await;
-    timer.stop(&done);
-
-    let done = done?;
+    let done = retries.propose(context, &command).await?;
     operation.add_delay(Delay { conflicts: 0, waited: done.waited });
     if done.outcome.result.is_err() && spec.has_stable_targets(matched) {
         retries.expect_same_targets(&command);
@@ -358,7 +355,7 @@ async fn confirm_read(service: &Service, context: &mut Context, operation: &Trac
 }
 
 fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> Budget {
-    let deadline = context.search_deadline(service);
+    let deadline = context.deadline.of_search(&context.call, &service.config);
     let switch = operation.switch.clone();
     Budget::new(&service.query_memory, move || match Instant::now() > deadline {
         true => Err(Error::timeout(

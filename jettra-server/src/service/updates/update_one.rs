@@ -8,6 +8,7 @@ use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Result};
 use crate::service::activity::tracker::Tracked;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
+use crate::service::frame::Writing;
 use crate::service::sql_names::guard;
 use crate::service::{Context, Service};
 use crate::state::{Access, Modify, Op, Search, Write};
@@ -16,6 +17,7 @@ use crate::state::{Access, Modify, Op, Search, Write};
 pub(in crate::service) async fn run(
     service: &Service,
     context: &Context,
+    writing: Writing,
     namespace: (&DatabaseName, &CollectionName),
     spec: &mut UpdateSpec,
 ) -> Result<Option<UpdateResult>> {
@@ -23,11 +25,11 @@ pub(in crate::service) async fn run(
 
     let write_guard = &spec.modification.condition.guard;
     let needs_document = !write_guard.is_satisfied() || !write_guard.types.is_settled();
-    if needs_document && guard::may_reject(service, context, write_guard, &command).boxed().await? {
+    if needs_document && guard::may_reject(service, context, writing, write_guard, &command).boxed().await? {
         return Ok(None);
     }
 
-    let result = propose(service, context, spec, command).await?;
+    let result = propose(service, context, writing, spec, command).await?;
     spec.is_declined = result.is_none();
     Ok(result)
 }
@@ -37,6 +39,7 @@ pub(in crate::service) async fn run(
 pub(in crate::service) async fn run_found(
     service: &Service,
     context: &Context,
+    writing: Writing,
     spec: &UpdateSpec,
     write: &Write,
     search: Option<&Search>,
@@ -60,7 +63,7 @@ pub(in crate::service) async fn run_found(
     }
     .build(Some(found));
     match command {
-        Some(command) => propose(service, context, spec, command).await,
+        Some(command) => propose(service, context, writing, spec, command).await,
         None => Ok(None),
     }
 }
@@ -70,6 +73,7 @@ pub(in crate::service) async fn run_found(
 pub(in crate::service) async fn run_sorted(
     service: &Service,
     context: &Context,
+    writing: Writing,
     (db, col): (&DatabaseName, &CollectionName),
     spec: &UpdateSpec,
     operation: &Tracked,
@@ -86,7 +90,7 @@ pub(in crate::service) async fn run_sorted(
     let Some(command) = command else { return Ok(None) };
     operation.switch.check()?;
     operation.set_committing();
-    propose(service, context, spec, command).await
+    propose(service, context, writing, spec, command).await
 }
 
 /// The command for the update, if `apply` may be able to evaluate it. Counts the use of its indexes.
@@ -123,6 +127,7 @@ pub(in crate::service) fn prepare(
 async fn propose(
     service: &Service,
     context: &Context,
+    writing: Writing,
     spec: &UpdateSpec,
     command: Modify,
 ) -> Result<Option<UpdateResult>> {
@@ -132,7 +137,7 @@ async fn propose(
         returning.collate(&spec.modification.collation(|| default));
     }
 
-    let committed = service.propose(context, Op::Modify(Box::new(command))).await?;
+    let committed = writing.propose(service, context, Op::Modify(Box::new(command))).await?;
     let is_retry = committed.outcome.replayed;
     let mut result = match UpdateResult::of_outcome(committed.outcome, committed.index) {
         Err(error) if error.has_cause(Cause::Declined) && !error.has_cause(Cause::RevisionMismatch) => return Ok(None),

@@ -6,6 +6,7 @@ use super::update_one;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use crate::error::Result;
 use crate::service::documents::unexpected_result;
+use crate::service::frame::Writing;
 use crate::service::job::slice_size;
 use crate::service::{Context, Namespace, Service};
 use crate::state::{Access, Command, CommandResult, Edit, Modify, Op, is_operation_error};
@@ -75,12 +76,18 @@ impl UpdateSequence {
     }
 
     /// Proposes the statements, and leaves the sequence empty.
-    pub async fn propose(&mut self, service: &Service, context: &Context, is_ordered: bool) -> Result<SequenceOutcome> {
+    pub async fn propose(
+        &mut self,
+        service: &Service,
+        context: &Context,
+        writing: Writing,
+        is_ordered: bool,
+    ) -> Result<SequenceOutcome> {
         let commands = std::mem::take(&mut self.commands);
         // Each statement has its own key.
         let context = Context { idempotency_key: Ok(None), ..context.renewed(service) };
         let count = commands.len();
-        let progress = match service.propose(&context, Op::Sequence { commands, is_ordered }).await {
+        let progress = match writing.propose(service, &context, Op::Sequence { commands, is_ordered }).await {
             Ok(committed) => match committed.outcome.into_result()? {
                 CommandResult::Sequence(outcomes) if outcomes.is_empty() => {
                     SequenceOutcome::Stalled { is_declined: true }

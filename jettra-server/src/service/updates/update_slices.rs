@@ -49,11 +49,7 @@ impl PendingPart {
 
             let op = Op::Amend { matched, writes: writes.by_ref().take(count).collect(), search: None, returned: None };
             let started = Instant::now();
-            let timer = service.time_step(context);
-            let done = service.cluster.write(&context.renewed(service).call, &Command::new(op)).await;
-            timer.stop(&done);
-
-            let done = done?;
+            let done = self.writing.send(service, context, &context.renewed(service).call, &Command::new(op)).await?;
             steps.note_own_requests(1);
 
             let is_conflict = done.outcome.result.as_ref().is_err_and(|error| error.has_cause(Cause::RevisionMismatch));

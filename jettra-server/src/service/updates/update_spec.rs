@@ -14,6 +14,7 @@ use crate::query::Cursor;
 use crate::query::logical::FindProjection;
 use crate::service::budgets::parsing::ParseCost;
 use crate::service::documents::unexpected_result;
+use crate::service::frame::Writing;
 use crate::service::job::StepSize;
 use crate::state::{self, Image, Write};
 
@@ -81,6 +82,7 @@ pub(in crate::service) struct WritePosition {
 /// A part whose writes are computed but not proposed.
 #[derive(Debug)]
 pub(in crate::service) struct PendingPart {
+    pub writing: Writing,
     pub matched: u64,
     pub writes: Vec<Write>,
     /// One for each write.

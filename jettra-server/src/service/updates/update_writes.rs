@@ -11,7 +11,7 @@ use crate::dialect::Change;
 use crate::document::update::UpdateTime;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, Filter, Sort};
-use crate::error::{Cause, Error, Result};
+use crate::error::{Cause, Error, ImpliedCause, Result};
 use crate::limits;
 use crate::query::Cursor;
 use crate::query::logical::Scan;
@@ -28,18 +28,19 @@ const READ_LIMIT: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 /// The size of one part of a split write if an index may have an entry for each word or field.
 const DENSELY_INDEXED_BYTES: usize = 1 << 20;
 
-/// Names the limit in the errors of a statement that has too many matches.
-pub(in crate::service) const ATOMIC_LIMIT: &str = "the limit of one atomic write";
+/// The error of a statement that has too many matches. `subject` names what to split.
+fn atomic_limit(excess: &str, subject: &str) -> Error {
+    let message = format!("{excess}, {}: split {subject}, for example by ranges of _id", ImpliedCause::ATOMIC_LIMIT);
+    Error::too_large(message).implying(ImpliedCause::AtomicLimit)
+}
 
 pub(in crate::service) fn check_count(count: usize) -> Result<()> {
     if count <= limits::BULK_DOCUMENTS {
         return Ok(());
     }
     let limit = limits::BULK_DOCUMENTS;
-    let message = format!(
-        "the statement affects more than {limit} documents, {ATOMIC_LIMIT}: split it, for example by ranges of _id"
-    );
-    Err(Error::too_large(message).with("limit", limit as u64))
+    let excess = format!("the statement affects more than {limit} documents");
+    Err(atomic_limit(&excess, "it").with("limit", limit as u64))
 }
 
 /// The conflict with a concurrent write of a matching document.
@@ -184,10 +185,8 @@ impl UpdateSpec {
                     if let Some(last) = &last {
                         return Ok(gathered.split_after(&cursor_of(last)?, sort));
                     }
-                    let message = format!(
-                        "the changed documents exceed {max_bytes} bytes, {ATOMIC_LIMIT}: split the statement, for example by ranges of _id"
-                    );
-                    return Err(Error::too_large(message));
+                    let excess = format!("the changed documents exceed {max_bytes} bytes");
+                    return Err(atomic_limit(&excess, "the statement"));
                 }
                 memory.grow(bytes.min(max_reserved) - memory.bytes())?;
                 gathered.stored_bytes += found.body.len() as u64;

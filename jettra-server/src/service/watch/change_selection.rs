@@ -7,7 +7,8 @@ use jettra_client::wire::Position;
 use crate::auth::Principal;
 use crate::document::{CollectionName, DatabaseName};
 use crate::service::access::{ALL_DATABASES, READ};
-use crate::state::{Change, ChangeAccess, Changed, Changes, ChangesLimit, Halt, Scope, State, User};
+use crate::service::frame::Documents;
+use crate::state::{Change, ChangeAccess, Changed, Changes, ChangesLimit, Halt, Scope, User};
 
 pub(in crate::service) type Users = BTreeMap<String, User>;
 
@@ -31,7 +32,7 @@ impl Selection {
     }
 
     /// The next changes after `after`, up to revision `upto`. Blocks.
-    pub fn read(&self, state: &State, after: Position, upto: u64, limit: ChangesLimit) -> Result<Changes, Halt> {
+    pub fn read(&self, state: &Documents, after: Position, upto: u64, limit: ChangesLimit) -> Result<Changes, Halt> {
         let mut read = self.read_all(state, after, upto, limit)?;
         if let Changes::Run { changes, .. } = &mut read {
             changes.retain(|changed| changed.change != Change::Defined);
@@ -40,7 +41,13 @@ impl Selection {
     }
 
     /// Like [`Self::read`], including [`Change::Defined`].
-    pub fn read_all(&self, state: &State, after: Position, upto: u64, limit: ChangesLimit) -> Result<Changes, Halt> {
+    pub fn read_all(
+        &self,
+        state: &Documents,
+        after: Position,
+        upto: u64,
+        limit: ChangesLimit,
+    ) -> Result<Changes, Halt> {
         let wanted = |db: &str, col: &str| self.scope.covers(db, col);
         let users = state.users();
         if self.may_read(&users, ALL_DATABASES) {

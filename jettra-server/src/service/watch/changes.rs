@@ -9,7 +9,8 @@ use super::change_selection::{self, Selection};
 use crate::cluster::Stop;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::service::quarantine::Extent;
+use crate::service::frame::{Barrier, Extent, Need};
+use crate::service::shared::internal;
 use crate::service::{Context, Service, access};
 use crate::state::{Change, Changed, Changes, ChangesLimit, Scope, Subscription, Unread};
 use crate::sys::memory::Class;
@@ -28,15 +29,9 @@ pub async fn now(
     db: Option<&DatabaseName>,
     col: Option<&CollectionName>,
 ) -> Result<Position> {
-    if let Some(db) = db {
-        access::check_read(&context.principal, db)?;
-    }
-    service.wait_until_readable(context).await?;
-    service.check_quarantine(
-        context,
-        db.zip(col).map_or(Extent::Unknown, |(db, col)| Extent::Collection(db, col.as_str())),
-    )?;
-    Ok(Position::after(service.cluster.state()?.applied().rev))
+    let reading = service.read(context, db.map_or(Need::Login, |db| Need::Read(db, None))).await?;
+    let (documents, _) = reading.feed(db.zip(col)).await?;
+    Ok(Position::after(documents.applied().rev))
 }
 
 /// The second of cluster time in which a revision was applied.
@@ -153,8 +148,14 @@ impl Poller {
             return Ok(Polled::empty(after));
         }
 
+        let db = self.db.as_ref();
+        let reading = service.read(context, db.map_or(Need::Login, |db| Need::Read(db, None))).await?;
+        let extent = db.zip(self.scope.col.as_deref()).map_or(Extent::Unknown, |(db, col)| Extent::Collection(db, col));
+        let documents = reading.documents(extent, Barrier::Passed).await?;
+
         let selection = Selection::new(self.scope.clone(), &context.principal);
-        let read = service.read_state(move |state| Ok((selection.read_all(state, after, upto, READ_LIMIT)?, permit)));
+        let read = service
+            .blocking(move || Ok((selection.read_all(&documents, after, upto, READ_LIMIT).map_err(internal)?, permit)));
         let (Changes::Run { mut changes, mut through }, permit) = read.await? else {
             return Err(Error::new(
                 ErrorCode::Compacted,

@@ -37,14 +37,14 @@ pub use self::format::EventFormat;
 use self::memory::Memory;
 use self::outbox::Outbox;
 use self::watcher::Watcher;
-use super::access::{self, Grant};
+use super::access::Grant;
 use super::context::{Context, ReadLevel};
 use super::shared::Service;
 use super::stream::ChunkStream;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::service::quarantine::Extent;
+use crate::service::frame::Need;
 use crate::state::State;
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::task;
@@ -88,13 +88,8 @@ impl Watches {
 
     /// Opens a change stream. Returns its events and the log index at which it was opened.
     pub async fn open(&self, service: &Service, context: &Context, spec: WatchSpec) -> Result<(ChunkStream, u64)> {
-        if let Some(db) = &spec.db {
-            access::check_read(&context.principal, db)?;
-        }
-        let namespace = spec.db.as_ref().zip(spec.col.as_ref());
-        if let Some((db, col)) = namespace {
-            service.check_name(context, db, col).await?;
-        }
+        let need = spec.db.as_ref().map_or(Need::Login, |db| Need::Read(db, spec.col.as_ref()));
+        let reading = service.read(context, need).await?;
         let filter = match (&spec.filter, &spec.db) {
             (Some(text), Some(db)) => {
                 let model = service.model(context, db).await.unwrap_or(ValueModel::Json);
@@ -108,15 +103,14 @@ impl Watches {
             Error::busy("this node has reached its limit of watchers: use another node, or raise MaxConnections")
         })?;
         let quota = service.quotas.watchers.try_acquire(&context.principal, 1)?;
-        let index = service.wait_until_readable(context).await?;
-        let extent = namespace.map_or(Extent::Unknown, |(db, col)| Extent::Collection(db, col.as_str()));
-        service.check_quarantine(context, extent)?;
+        let namespace = spec.db.as_ref().zip(spec.col.as_ref());
+        let (documents, feed) = reading.feed(namespace).await?;
         if let Some((db, col)) = namespace {
-            service.cluster.state()?.check_stored(db, col)?;
+            documents.check_stored(db, col)?;
         }
 
         let scope = change_selection::scope(spec.db.as_ref(), spec.col.as_ref());
-        let position = start_position(&service.cluster.state()?, context, spec.resume_after)?;
+        let position = start_position(&documents, context, spec.resume_after)?;
         let outbox = Arc::new(Outbox::default());
         let watcher = Watcher {
             format: self.format,
@@ -126,6 +120,7 @@ impl Watches {
             selection: Arc::new(Selection::new(scope, &context.principal)),
             filter: filter.map(Arc::new),
             grant: Grant::of_stream(&context.principal),
+            feed,
             position,
             disconnect_log: self.disconnect_log.clone(),
             last_sent: None,
@@ -135,7 +130,7 @@ impl Watches {
         task::spawn(watcher.run());
         let reader = outbox::Reader::new(outbox);
         let chunks = futures_util::stream::unfold(reader, |reader| async move { Some((reader.take().await, reader)) });
-        Ok((chunks.boxed(), index))
+        Ok((chunks.boxed(), documents.index))
     }
 }
 

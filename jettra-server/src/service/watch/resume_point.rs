@@ -9,7 +9,8 @@ use super::change_selection::{self, Selection};
 use super::changes::{position_at, second_of};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::service::{Context, Service, access};
+use crate::service::frame::Need;
+use crate::service::{Context, Service};
 use crate::state::ResumeSearch;
 
 /// The resume point of a collection, a database or all that the user may read, and the log index that it reflects.
@@ -22,15 +23,12 @@ pub async fn find(
     db: Option<&DatabaseName>,
     col: Option<&CollectionName>,
 ) -> Result<(ResumePoint, u64)> {
-    if let Some(db) = db {
-        access::check_read(&context.principal, db)?;
-    }
-    let index = service.wait_until_readable(context).await?;
+    let catalog = service.read_catalog(context, db.map_or(Need::Login, |db| Need::Read(db, None))).await?;
 
     let selection = Arc::new(Selection::new(change_selection::scope(db, col), &context.principal));
     let deadline = context.call.deadline;
     let give_up_at = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-    let mut search = ResumeSearch::new(&service.cluster.state()?);
+    let mut search = ResumeSearch::new(&catalog);
 
     let oldest = loop {
         // Each step takes its turn among the streams that read the change log.
@@ -58,5 +56,5 @@ pub async fn find(
     let second = second_of(service, oldest.rev).await?;
     let is_complete = second > 0 && position_at(service, second, 0).await?.rev >= oldest.rev;
     let time = (second + u64::from(!is_complete)) * 1000;
-    Ok((ResumePoint::new(Position::after(oldest.rev), time, oldest.is_exact), index))
+    Ok((ResumePoint::new(Position::after(oldest.rev), time, oldest.is_exact), catalog.index))
 }

@@ -110,8 +110,9 @@ impl Tail {
             }
 
             // Waiting for documents does not count against the limit on work.
-            let work_deadline = context.work_deadline.map(|deadline| deadline + started.elapsed());
-            let context = Context { work_deadline, ..context.clone() }.renewed(service);
+            let mut context = context.clone();
+            context.deadline.discount_idle(started.elapsed());
+            let context = context.renewed(service);
             let scope =
                 Scope { is_one_collection: true, ..Scope::parsed_in(scan.filter.model(), self.namespace.clone()) };
             let subject = Subject::Scan("find", scan.clone());

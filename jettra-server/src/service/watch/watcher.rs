@@ -19,8 +19,9 @@ use crate::limits;
 use crate::planted::inject;
 use crate::service::access::Grant;
 use crate::service::budgets::quotas::QuotaPermit;
+use crate::service::frame::{Documents, Feed};
 use crate::service::watch::change_selection::Selection;
-use crate::state::{ChangesLimit, State};
+use crate::state::ChangesLimit;
 use crate::sys::log_limiter::LogLimiter;
 
 /// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
@@ -38,6 +39,7 @@ pub(super) struct Watcher {
     /// The filter on saved documents; `None` sends all of them.
     pub filter: Option<Arc<WatchFilter>>,
     pub grant: Grant,
+    pub feed: Feed,
     /// All changes up to this position have been sent.
     pub position: Position,
     /// The time of the last event, or `None` before the first.
@@ -53,8 +55,8 @@ enum End {
     Lagging,
     /// The changes after the watcher's position are no longer retained.
     Compacted { oldest: u64 },
-    /// The node stopped, was removed or failed, or the client disconnected or lost its permission. The client learns the
-    /// reason when it reconnects.
+    /// The node stopped, was removed, failed or is in quarantine, or the client disconnected or lost its permission. The
+    /// client learns the reason when it reconnects.
     Closed,
     /// Reading or filtering the changes failed.
     Broken,
@@ -126,8 +128,8 @@ impl Watcher {
     }
 
     /// Returns the current state, if the node still serves it and the user is still authorized.
-    fn state(&self) -> Result<State, End> {
-        let state = self.cluster.state()?;
+    fn state(&self) -> Result<Documents, End> {
+        let state = self.feed.documents(&self.cluster)?;
         self.grant.check(&state).map_or(Err(End::Closed), |()| Ok(state))
     }
 

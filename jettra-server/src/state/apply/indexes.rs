@@ -14,6 +14,7 @@ use crate::document::index::multikey::Multikey;
 use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error};
+use crate::feature;
 use crate::replay;
 use crate::state::command::IndexBy;
 use crate::state::model::{
@@ -473,6 +474,8 @@ impl UniqueClaims {
                 continue;
             }
             let body = stage.live(index.collection, &id)?.and_then(Envelope::into_body);
+            let reports_key = index.definition.model.is_bson() || stage.core.feature_level >= feature::DUPLICATE_KEYS;
+            let body = body.filter(|_| reports_key);
             let key = (stage.core.has(replay::DUPLICATE_ELEMENTS)).then_some(&key[..]);
             let error = unique_violation(&index.definition, &id, &other, body.as_deref(), key);
             return Err(if is_batch { error.with_operation(write as u64) } else { error }.into());

@@ -1,9 +1,7 @@
 //! Properties of an operation that decide whether it may be proposed: its effect on disk space and on restores.
 
-use super::collection::CollectionAction;
 use super::op::Op;
 use super::write::{Action, Write};
-use crate::document::DatabaseName;
 
 impl Op {
     /// The writes by id that it consists of, if any.
@@ -87,18 +85,6 @@ impl Op {
                 | Op::Collection { .. }
                 | Op::CreateIndex { .. }
         )
-    }
-
-    /// The database from which it removes or moves whole collections.
-    pub fn replaced_database(&self) -> Option<&DatabaseName> {
-        match self {
-            Op::DeleteDatabase { name: db }
-            | Op::RenameDatabase { from: db, .. }
-            | Op::DeleteCollection { db, .. }
-            | Op::RenameCollection { db, .. }
-            | Op::Collection { db, action: CollectionAction::Replace { .. }, .. } => Some(db),
-            _ => None,
-        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The errors that reject the key of a request. [`KeyRejection::decode`] depends on their messages.
 
-use crate::error::{Error, KeyRejection};
+use crate::error::{Error, ImpliedCause, KeyRejection};
 
 impl KeyRejection {
     /// The error for [`Self::Superseded`].
@@ -8,27 +8,27 @@ impl KeyRejection {
         let message = format!(
             "request {sequence} of the session was acknowledged (up to {acked}); number requests upwards from there"
         );
-        Error::bad_request(message).with_key_rejection(Self::Superseded)
+        Error::bad_request(message).implying(ImpliedCause::Key(Self::Superseded))
     }
 
     /// The error for [`Self::Reused`].
     pub fn reused() -> Error {
         let message = "this Idempotency-Key came with another request before; use a fresh key for each request";
-        Error::conflict(message).with_key_rejection(Self::Reused)
+        Error::conflict(message).implying(ImpliedCause::Key(Self::Reused))
     }
 
     /// The error for [`Self::Reused`] in a session.
     pub fn reused_number() -> Error {
         let message = "this Idempotency-Key or Jettra-Session number came with another request before; use a new number \
                        for each request";
-        Error::conflict(message).with_key_rejection(Self::Reused)
+        Error::conflict(message).implying(ImpliedCause::Key(Self::Reused))
     }
 
     /// The error for [`Self::SessionFull`].
     pub fn session_full(limit: usize) -> Error {
         let message =
             format!("the session has {limit} answers that were not acknowledged; raise the acknowledged number");
-        Error::bad_request(message).with_key_rejection(Self::SessionFull)
+        Error::bad_request(message).implying(ImpliedCause::Key(Self::SessionFull))
     }
 }
 

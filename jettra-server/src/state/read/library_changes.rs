@@ -13,6 +13,7 @@ use crate::sys::blocking::off_runtime;
 
 impl State {
     /// Describes each stored validator and document of `_rules` whose verdicts may have changed. Blocks.
+    #[allow(clippy::disallowed_methods, reason = "the node checks its own copy")]
     pub(crate) fn library_dependent_definitions(&self) -> Result<Vec<String>, Halt> {
         let mut found = Vec::new();
         let pin = self.pin();
@@ -58,6 +59,7 @@ impl State {
         }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the node checks its own copy")]
     fn library_change_in_rules(&self, write: &Write) -> Option<&'static str> {
         match &write.action {
             // A patch replaces each list of rules as a whole.

@@ -20,8 +20,6 @@ pub enum Class {
     Request,
     /// A small write, or one that waits. The write queue limits these, so they never wait for memory.
     SmallWrite,
-    /// A command that waits on the leader after its request has ended.
-    Abandoned,
     /// The body of a request that another node has admitted.
     Forwarded,
     /// The decoded form of a message, as far as the charge of its body does not cover it.
@@ -49,13 +47,12 @@ pub enum Class {
 }
 
 impl Class {
-    pub const ALL: [Class; 19] = [
+    pub const ALL: [Class; 18] = [
         Class::Login,
         Class::Control,
         Class::ReadRequest,
         Class::Request,
         Class::SmallWrite,
-        Class::Abandoned,
         Class::Forwarded,
         Class::Decoded,
         Class::Parsed,
@@ -103,8 +100,7 @@ impl Class {
     pub fn holder(self) -> &'static str {
         match self {
             Class::Login | Class::Control | Class::ReadRequest | Class::Request | Class::Forwarded => "requests",
-            Class::SmallWrite | Class::Abandoned => "requests",
-            Class::Decoded | Class::Parsed | Class::Constants | Class::Work => "requests",
+            Class::SmallWrite | Class::Decoded | Class::Parsed | Class::Constants | Class::Work => "requests",
             Class::Relayed | Class::Response | Class::Events => "responses",
             Class::LongQuery | Class::Queries => "queries",
             Class::Transactions => "transactions",

@@ -88,8 +88,8 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
     setText(cancel, "Close");
     cancel.onclick = () => dialog.close(called);
     try {
-      await api.post("/api/index", text);
-      say(`created the index ${called}`);
+      const { effect } = await api.request("POST", "/api/index", { body: text });
+      say(effect?.note ?? `created the index ${called}`);
       dialog.close(called);
     } catch (error) {
       fill(outcome, failure(error));

@@ -2,7 +2,7 @@
 //
 //   indexesView(place, context)     { element, leave() }
 
-import { api, session } from "../../api.js";
+import { api, session, effectOf } from "../../api.js";
 import { button, confirm, failure } from "../../dialog.js";
 import { fill, h, keyed } from "../../dom.js";
 import { count as figure, duration, percent } from "../../format.js";
@@ -109,8 +109,8 @@ export function indexesView(place, context) {
     const effect = operator ? `Queries with ${operator} fail without such an index.` : "Queries that use the index still work, but may be slower.";
     if (!await confirm({ title: `Drop the index ${seen(name, 60)}?`, text: `${effect} You can recreate it later.`, confirm: "Drop", danger: true })) return;
     try {
-      await api.delete("/api/index", { ...place, name });
-      context.bar.tell(`Dropped the index ${seen(name, 60)}.`);
+      const response = await api.request("DELETE", "/api/index", { query: { ...place, name } });
+      context.bar.tell(effectOf(response, `Dropped the index ${seen(name, 60)}.`));
     } catch (error) {
       context.bar.fail(error);
     }

@@ -1,7 +1,7 @@
 // The databases and collections: the tree, and making, renaming and dropping them. What is dropped has its name typed first.
 
 import { BASE_URL } from "../../address.js";
-import { api, session } from "../../api.js";
+import { api, session, effectOf } from "../../api.js";
 import { button, failure, prompt } from "../../dialog.js";
 import { copyButton, fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
@@ -129,7 +129,8 @@ async function ask(context, question, act, to, said) {
   const name = typed.normalize("NFC");
   try {
     const response = await act(name);
-    context.bar.tell(response?.warning ? `${said(name)} Warning: ${response.warning}.` : said(name));
+    const [outcome, warning] = [effectOf(response, said(name)), response.data?.warning];
+    context.bar.tell(warning ? `${outcome} Warning: ${warning}.` : outcome);
     location.hash = href(...to(name));
     await context.refresh();
   } catch (error) {
@@ -145,12 +146,12 @@ function newDatabase(context) {
   // The node checks the name of a bson database, which may have nearly any.
   const check = (name) => (name && model.value === "bson" ? "" : badName(name.normalize("NFC")));
   return ask(context, { title: "New database", confirm: "Create", content, check },
-    (name) => api.post("/api/dbs", { name, model: model.value }), (name) => [name], made);
+    (name) => api.request("POST", "/api/dbs", { body: { name, model: model.value } }), (name) => [name], made);
 }
 const newCollection = (database, context) => ask(context, { db: database, title: `New collection in ${database}`, confirm: "Create" },
-  (collection) => api.post("/api/cols", { database, collection }), (name) => [database, name], made);
+  (collection) => api.request("POST", "/api/cols", { body: { database, collection } }), (name) => [database, name], made);
 const rename = (context, oldName, path, body, to) => ask(context, { db: body.database, title: `Rename ${oldName}`, label: "New name", value: oldName, confirm: "Rename" },
-  (newName) => api.post(path, { ...body, oldName, newName }), to, (name) => `Renamed ${oldName} to ${name}.`);
+  (newName) => api.request("POST", path, { body: { ...body, oldName, newName } }), to, (name) => `Renamed ${oldName} to ${name}.`);
 const drop = (context, name, what, path, query, to) => ask(context, { title: `Drop ${name}`, text: `This deletes ${name} and ${what}. Undo can restore it only within the recovery window, which the Storage page shows.`,
   label: `Type ${name} to confirm`, confirm: "Drop", check: (typed) => (typed === name ? "" : `Type ${name} exactly.`) },
-() => api.delete(path, query), () => to, () => `Dropped ${name}.`);
+() => api.request("DELETE", path, { query }), () => to, () => `Dropped ${name}.`);

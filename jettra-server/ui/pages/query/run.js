@@ -42,7 +42,7 @@ export async function run(asked, { signal, after, limit = PAGE }) {
   const told = JSON.parse(answer.text);
   // The reply of a helper, such as db.stats().
   if (answer.text[0] === "{" && !told.plan && told.message === undefined) return { ...answer, rows: [answer.text] };
-  return told?.plan ? { plan: answer.text, warning: answer.warning } : { message: told?.message ?? answer.text, count: told?.count, warning: answer.warning };
+  return told?.plan ? { plan: answer.text, warning: answer.warning } : { message: told?.message ?? answer.text, count: told?.count, warning: answer.warning, effect: answer.effect };
 }
 
 export async function explain(asked, { signal }) {

@@ -25,6 +25,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if let Some(plan) = review(shell, dry_run, shell.client.plan_pause(node)).await? {
         return Ok(plan);
     }
-    let answer = shell.client.pause(node).await?;
+    let (answer, effect) = shell.client.with_effect(async |client| client.pause(node).await).await?;
+    shell.note_effect(effect);
     Ok(Report::Confirmation(format!("Paused {}", text::plain(node)), json!(answer)))
 }

@@ -25,7 +25,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if let Some(plan) = review(shell, dry_run, shell.client.plan_promote(node)).await? {
         return Ok(plan);
     }
-    let answer = shell.client.promote(node).await?;
+    let (answer, effect) = shell.client.with_effect(async |client| client.promote(node).await).await?;
+    shell.note_effect(effect);
     let said = match answer.status.as_str() {
         "joining" => format!(
             "{} will become a voter when it has caught up; check its progress with: cluster status",

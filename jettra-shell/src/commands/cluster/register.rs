@@ -41,17 +41,22 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let at = full_url(url);
-    let client = &shell.client;
+    let client = &shell.client.clone();
     let plan =
         async { if replica { client.plan_register_replica(&at).await } else { client.plan_register(&at).await } };
     if let Some(plan) = review(shell, dry_run, plan).await? {
         return Ok(plan);
     }
-    let answer = if replica {
-        shell.client.register_replica(&at, description).await?
-    } else {
-        shell.client.register_as(&at, description).await?
+    let register = async |client: JettraClient| {
+        if replica {
+            client.register_replica(&at, description).await
+        } else {
+            client.register_as(&at, description).await
+        }
     };
+    let (answer, effect) = client.with_effect(register).await?;
+    shell.note_effect(effect);
+
     let node = answer.node.as_ref().map_or(url, |node| node.id.as_str());
     // Show an interactive user the progress. Ctrl-C stops only the display; the node continues to join.
     if answer.status == "joining" && shell.is_interactive {

@@ -25,6 +25,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if let Some(plan) = review(shell, dry_run, shell.client.plan_resume(node)).await? {
         return Ok(plan);
     }
-    let answer = shell.client.resume(node).await?;
+    let (answer, effect) = shell.client.with_effect(async |client| client.resume(node).await).await?;
+    shell.note_effect(effect);
     Ok(Report::Confirmation(format!("Resumed {}", text::plain(node)), json!(answer)))
 }

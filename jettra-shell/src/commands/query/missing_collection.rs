@@ -9,7 +9,7 @@ use crate::output;
 use crate::shell::Shell;
 
 /// A notice is not worth a longer wait.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
+pub const TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Shell {
     /// Prints a notice for each of these collections that does not exist. Unless the query found nothing (`is_empty`), collections
@@ -32,6 +32,17 @@ impl Shell {
             Some(near) => format!("database {database:?} does not exist; did you mean {near:?}?"),
             None => format!("database {database:?} does not exist yet, or you have no access to it"),
         });
+    }
+
+    /// Suggests the database that the user may have meant by a missing one.
+    pub async fn suggest_database(&self, name: &str) -> Option<String> {
+        intended_database(self.outside(), name).await.map(|near| format!("did you mean {near:?}?"))
+    }
+
+    /// Suggests the collection that the user may have meant by a missing one.
+    pub async fn suggest_collection(&self, name: &str) -> Option<String> {
+        let existing = self.outside().database(self.database.as_deref()?).collection_names().await.ok()?;
+        nearest_name(name, &existing).map(|near| format!("did you mean {near:?}?"))
     }
 
     /// The notices that [`Shell::note_missing`] prints.

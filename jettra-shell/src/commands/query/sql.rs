@@ -1,6 +1,6 @@
 //! `[sql] <query>`
 
-use jettra_client::wire::{CommandAnswer, PlanReport};
+use jettra_client::wire::{CommandAnswer, Effect, PlanReport};
 use jettra_client::{CommandOutput, Document, StatementOutput};
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let database = if is_about_cluster { "admin" } else { shell.database()? };
     bind_prompted_passwords(&mut bound)?;
     let response = strict::send(shell, database, &bound).await.map_err(|failure| with_line_hint(failure, query))?;
-    let output = response.output;
+    let (output, effect) = response.output;
 
     let is_empty = match &output {
         StatementOutput::Rows(rows) => rows.buffered().is_empty(),
@@ -56,7 +56,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if !response.are_warnings_accepted {
         shell.note_warnings(warning, &collections, is_empty).await;
     }
-    shell.require_match(query, &output)?;
+    report_effect(shell, query, effect).await?;
 
     // The node's warning about a field replaces the shell's advice.
     let is_reported = |field: &str| warning.is_some_and(|warning| warning.contains(&format!("a field {field:?}, and")));
@@ -91,6 +91,21 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(explain::report(&explanation, &output.parse()?));
     }
     shown(&output)
+}
+
+/// Adds the note of a write without an effect, and applies `--must-find`.
+async fn report_effect(shell: &mut Shell, query: &str, effect: Option<Effect>) -> Result<(), Failure> {
+    if inspect::may_do_nothing(query) {
+        return Ok(());
+    }
+
+    let is_destructive = inspect::warning(query).is_some() && inspect::first_word(query) != "rs";
+    if effect.is_none() && !is_destructive {
+        return Ok(());
+    }
+    let dropped = inspect::receiver_name(query).filter(|_| inspect::methods(query).contains(&"drop"));
+    let dropped = dropped.filter(|name| !name.is_empty());
+    shell.require_effect(effect, async |shell| shell.suggest_collection(&dropped?).await).await
 }
 
 /// Explains a syntax error after a line break, where the user may have meant to start another command.

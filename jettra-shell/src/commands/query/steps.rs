@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::strict;
 use crate::commands::command::Command;
-use crate::effects::NO_MATCH;
+use crate::commands::effect::NO_MATCH;
 use crate::failure::Failure;
 use crate::language::inspect;
 use crate::output::Report;

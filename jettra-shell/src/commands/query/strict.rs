@@ -1,6 +1,7 @@
 //! Sends a statement, in strict mode where that is the default: in scripts, and for writes at the prompt.
 
-use jettra_client::{Error, ReadOptions, StatementOutput};
+use jettra_client::wire::Effect;
+use jettra_client::{Error, JettraClient, ReadOptions, StatementOutput};
 
 use crate::failure::Failure;
 use crate::language::inspect;
@@ -17,7 +18,7 @@ enum Level {
 }
 
 /// The output of a statement.
-pub struct Response<T = StatementOutput> {
+pub struct Response<T = (StatementOutput, Option<Effect>)> {
     pub output: T,
     /// Whether the user has seen its warnings, and has chosen to run it.
     pub are_warnings_accepted: bool,
@@ -28,7 +29,12 @@ pub struct Response<T = StatementOutput> {
 /// # Errors
 /// The statement's error, or if the user declines.
 pub async fn send(shell: &Shell, database: &str, query: &BoundQuery<'_>) -> Result<Response, Failure> {
-    let run = async |options| shell.client.stream_command_with(database, &query.text, &query.values, &options).await;
+    let run = async |options: ReadOptions| {
+        let send = async |client: JettraClient| {
+            client.stream_command_with(database, &query.text, &query.values, &options).await
+        };
+        shell.client.with_effect(send).await
+    };
     send_with(shell, query, run).await
 }
 

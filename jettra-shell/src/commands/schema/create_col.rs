@@ -1,5 +1,7 @@
 //! `create col <name> [options]`
 
+use jettra_client::JettraClient;
+
 use crate::commands::command::{Argument, Command};
 use crate::commands::relaxed;
 use crate::failure::Failure;
@@ -22,10 +24,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [name, options] if options.starts_with('{') => (*name, Some(relaxed::checked("the options", options)?)),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
-    let database = shell.database()?;
-    match options {
-        Some(options) => shell.client.create_collection_with(database, name, options).await?,
-        None => shell.client.create_collection(database, name).await?,
-    }
+    let database = &shell.database()?.to_owned();
+    let create = async |client: JettraClient| match options {
+        Some(options) => client.create_collection_with(database, name, options).await,
+        None => client.create_collection(database, name).await,
+    };
+    let ((), effect) = shell.client.with_effect(create).await?;
+    shell.note_effect(effect);
     Ok(Report::status(format!("Created collection {database}.{name}"), "created"))
 }

@@ -2,7 +2,7 @@
 
 use std::io::{IsTerminal, stderr};
 
-use jettra_client::ValueModel;
+use jettra_client::{JettraClient, ValueModel};
 
 use crate::commands::command::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
@@ -34,10 +34,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => exactly::<1>(arguments, &COMMAND)?[0],
     };
     let database = shell.client.database(checked_name(name)?);
-    match model {
-        Some(model) => database.create_with_model(model).await?,
-        None => database.create().await?,
-    }
+    let create = async |client: JettraClient| match model {
+        Some(model) => client.database(database.name()).create_with_model(model).await,
+        None => client.create_database(database.name()).await,
+    };
+    let ((), effect) = shell.client.with_effect(create).await?;
+    shell.note_effect(effect);
 
     // The database may have existed, with either model.
     if model.is_none() && stderr().is_terminal() && matches!(database.model().await, Ok(Some(ValueModel::Json))) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jettra_client::wire::{IndexReport, IndexState, IndexView};
-use jettra_client::{Error, IndexOptions, IndexSpec};
+use jettra_client::{Document, Error, IndexOptions, IndexSpec, JettraClient};
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command, flags};
@@ -72,7 +72,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         Ok::<_, Error>(indexes.find(|index| index.state == IndexState::Building))
     };
     let made = async {
-        let mut answer = handle.ensure_index(&index).await?;
+        let create = async |client: JettraClient| {
+            client.collection::<Document>(database, *collection).ensure_index(&index).await
+        };
+        let (mut answer, effect) = shell.client.with_effect(create).await?;
         // An interactive user waits for the build. Ctrl-C stops only the wait; the build continues.
         while shell.is_interactive && answer.status == "building" {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -81,10 +84,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
                 answer.status = handle.ensure_index(&index).await?.status;
             }
         }
-        Ok(answer)
+        Ok((answer, effect))
     };
     let percent = |index: IndexView| Progress::Fraction((index.progress.unwrap_or_default() * 100.0) as u64, 100);
-    let answer = with_progress("building", made, async || building().await.ok()?.map(percent)).await?;
+    let (answer, effect) = with_progress("building", made, async || building().await.ok()?.map(percent)).await?;
+    shell.note_effect(effect);
+
     let (collection, paths) = (text::plain(collection), text::plain(paths));
     let said = match answer.status.as_str() {
         "building" => {

@@ -19,7 +19,10 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
     shell.confirm(&format!("Delete the database {} and all its data?", text::plain(name)))?;
-    let report = shell.client.delete_database_with_report(checked_name(name)?).await?;
+    let checked = checked_name(name)?;
+    let (report, effect) =
+        shell.client.with_effect(async |client| client.delete_database_with_report(checked).await).await?;
+    shell.require_effect(effect, async |shell| shell.suggest_database(name).await).await?;
     report.warning.as_deref().into_iter().for_each(note);
 
     if shell.database.as_deref() == Some(name) {

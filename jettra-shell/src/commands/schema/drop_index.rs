@@ -1,5 +1,7 @@
 //! `drop index <col> <name>`
 
+use jettra_client::{Document, JettraClient};
+
 use crate::commands::command::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -18,6 +20,9 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, name] = exactly(arguments, &COMMAND)?;
-    shell.collection(collection)?.drop_index(name).await?;
+    let database = shell.database()?;
+    let write = async |client: JettraClient| client.collection::<Document>(database, collection).drop_index(name).await;
+    let ((), effect) = shell.client.with_effect(write).await?;
+    shell.require_effect(effect, async |_| None).await?;
     Ok(Report::status(format!("Deleted the index {}", text::plain(name)), "deleted"))
 }

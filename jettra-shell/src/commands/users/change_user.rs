@@ -34,7 +34,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
 
     let update = changes.iter().try_fold(UserUpdate::new(), |update, word| with_change(update, word, name))?;
-    shell.client.update_user(name, &update).await?;
+    let ((), effect) = shell.client.with_effect(async |client| client.update_user(name, &update).await).await?;
+    if changes.iter().all(|change| change.starts_with("revoke=")) {
+        shell.require_effect(effect, async |_| None).await?;
+    } else {
+        shell.note_effect(effect);
+    }
     Ok(Report::status(format!("Changed user {}", text::plain(name)), "changed"))
 }
 

@@ -18,7 +18,11 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [id] = exactly(arguments, &COMMAND)?;
-    shell.client.end_login(id).await?;
+    let ((), effect) = shell.client.with_effect(async |client| client.end_login(id).await).await?;
+    if id != "all" {
+        shell.require_effect(effect, async |_| None).await?;
+    }
+
     let said = match id {
         "all" => "Revoked all tokens and rotated the signing key".to_owned(),
         id => format!("Revoked token {}", text::plain(id)),

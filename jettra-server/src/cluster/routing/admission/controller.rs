@@ -13,9 +13,8 @@ use super::queue::{Charge, Position, Queue, Waiter};
 use super::usage::Usage;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::{Attempt, wait_as_leader};
-use crate::error::{Cause, Error, Result};
+use crate::error::{Cause, Error};
 use crate::raft::Consensus;
-use crate::sys::memory::{self, Class};
 use crate::sys::task;
 
 /// The interval at which the commit latency is estimated while commands arrive.
@@ -23,9 +22,6 @@ const LATENCY_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest pause of large commands for a checkpoint, and the interval at which the write buffer is checked.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_INTERVAL: Duration = Duration::from_millis(2);
-
-/// The memory of an abandoned command's task.
-const TASK_BYTES: usize = 4 << 10;
 
 /// The write capacity of this node as the leader.
 pub struct Admission {
@@ -70,11 +66,8 @@ impl Admission {
         self.shared.lock().queue.load()
     }
 
-    /// Admits or queues a command.
-    ///
-    /// # Errors
-    /// `busy` if it would wait behind too many abandoned commands. Any other is limited by the charges of its request.
-    pub fn request(self: &Arc<Self>, consensus: &Consensus, demand: Demand, deadline: Instant) -> Result<Ticket> {
+    /// Admits or queues a command. The charges of their requests limit the commands that wait.
+    pub fn request(self: &Arc<Self>, consensus: &Consensus, demand: Demand, deadline: Instant) -> Ticket {
         let now = Instant::now();
         let mut shared = self.shared.lock();
         if now >= shared.latency_due {
@@ -83,17 +76,14 @@ impl Admission {
             shared.queue.commit_latency = 2 * consensus.commit_latency();
         }
         if let Some(charge) = shared.queue.try_admit(&demand.profile, now) {
-            return Ok(Ticket { admission: self.clone(), demand, charge: Some(charge), waiting: None });
+            return Ticket { admission: self.clone(), demand, charge: Some(charge), waiting: None };
         }
 
-        if self.local.memory.held_by(Class::Abandoned) > self.local.options().raft.in_flight_bytes {
-            return Err(queue_full());
-        }
         let (handle, admitted) = oneshot::channel();
         let position = shared.queue.push(Waiter { profile: demand.profile, since: now, deadline, handle });
         metrics::gauge!("jettra_admission_waiting").increment(1.0);
         let waiting = Waiting { position, since: now, deadline, admitted };
-        Ok(Ticket { admission: self.clone(), demand, charge: None, waiting: Some(Box::new(waiting)) })
+        Ticket { admission: self.clone(), demand, charge: None, waiting: Some(Box::new(waiting)) }
     }
 
     /// Admits a command that must not wait. It counts against later ones.
@@ -155,7 +145,7 @@ impl Ticket {
         self.waiting.is_some()
     }
 
-    /// Waits until the command is admitted. It keeps its position if the future is dropped.
+    /// Waits until the command is admitted.
     ///
     /// # Errors
     /// Outer: `timeout`. Inner: this node does not lead.
@@ -179,11 +169,6 @@ impl Ticket {
             return Err(missed_deadline());
         }
         Ok(Ok(()))
-    }
-
-    /// Charges a waiting command whose request has ended, and has freed its own charges.
-    pub fn charge_abandoned(&self) -> memory::Charge {
-        self.admission.local.memory.force(Class::Abandoned, TASK_BYTES + self.demand.profile.bytes)
     }
 
     /// Records that the command was applied in `apply_time`.
@@ -235,6 +220,11 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
+        // A follower ends its call at the deadline, possibly before this node does.
+        if let Some(waiting) = &self.waiting {
+            let now = Instant::now();
+            self.admission.shared.lock().usage.totals(&self.demand, now).add_wait(now - waiting.since, false);
+        }
         self.stop_waiting();
         self.release();
     }
@@ -245,12 +235,6 @@ pub fn missed_deadline() -> Error {
     count_rejection("deadline");
     Error::timeout("earlier writes occupy the leader until this write's deadline: try again")
         .because(Cause::NotStarted, true)
-}
-
-/// The error of a write that has no room to wait.
-pub fn queue_full() -> Error {
-    count_rejection("memory");
-    Error::busy("too many bytes of writes are in flight: try again in a moment")
 }
 
 /// Counts a write that was not admitted.

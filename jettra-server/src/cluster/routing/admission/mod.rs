@@ -18,5 +18,5 @@ mod queue;
 mod tests;
 mod usage;
 
-pub use self::controller::{Admission, Ticket, count_rejection, missed_deadline, queue_full};
+pub use self::controller::{Admission, Ticket, count_rejection, missed_deadline};
 pub use self::demand::Demand;

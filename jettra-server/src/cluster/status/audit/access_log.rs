@@ -101,7 +101,11 @@ impl AccessLog {
     async fn replicate(&self) -> Result<()> {
         loop {
             let Some(command) = self.backlog.lock().front().cloned() else { return Ok(()) };
-            self.writer.commit(&Call::internal(EVENT_TIMEOUT), &command).await?.outcome.into_result()?;
+            self.writer
+                .commit_renewing_access(&Call::internal(EVENT_TIMEOUT), &command)
+                .await?
+                .outcome
+                .into_result()?;
 
             // During a shutdown, two tasks may have sent the command.
             self.backlog.lock().retain(|waiting| !Arc::ptr_eq(waiting, &command));

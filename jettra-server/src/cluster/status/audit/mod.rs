@@ -46,7 +46,7 @@ impl AuditLog {
     pub async fn write(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         let needs_entry = call.is_audited() && call.audit.is_none();
         let Some(audited) = audited_action(&command.op, &call.principal).filter(|_| needs_entry) else {
-            return self.writer.submit(call, command).await;
+            return self.writer.commit_or_recall(call, command).await;
         };
 
         // A task of its own completes the record even if the client disconnects.
@@ -57,7 +57,7 @@ impl AuditLog {
     async fn write_audited(self: Arc<Self>, call: Call, command: Command, audited: AuditedAction) -> Result<Committed> {
         let entry = self.entry(&call, audited);
         let call = Call { audit: Some(Arc::new(entry.clone())), ..call };
-        let done = self.writer.submit(&call, &command).await;
+        let done = self.writer.commit_or_recall(&call, &command).await;
 
         match done.as_ref().map(|done| &done.outcome.result) {
             Ok(Ok(CommandResult::Done { changed: false })) => {}
@@ -109,7 +109,7 @@ impl AuditLog {
         let command = Command::new(Op::Audit(Audit { outcome: outcome.to_owned(), ..entry }));
         let writer = self.writer.clone();
         task::spawn(async move {
-            if let Err(error) = writer.commit(&Call::internal(EVENT_TIMEOUT), &command).await {
+            if let Err(error) = writer.commit_renewing_access(&Call::internal(EVENT_TIMEOUT), &command).await {
                 tracing::warn!(%error, "failed to write an entry to the audit log");
             }
         });

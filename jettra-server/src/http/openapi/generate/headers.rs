@@ -36,12 +36,19 @@ pub fn idempotency() -> [Parameter; 2] {
     ]
 }
 
-/// The response headers of every operation.
-pub const COMMON: [&str; 6] =
-    ["X-Request-Id", "X-Jettra-Cluster", "X-Jettra-Node", "X-Jettra-Role", "X-Jettra-Leader", "X-Jettra-Index"];
+/// The response headers that any operation may have.
+pub const COMMON: [&str; 7] = [
+    "X-Request-Id",
+    "X-Jettra-Cluster",
+    "X-Jettra-Node",
+    "X-Jettra-Role",
+    "X-Jettra-Leader",
+    "X-Jettra-Index",
+    "X-Jettra-Effect",
+];
 
 /// Name, type and description of each response header.
-const RESPONSE: [(&str, &str, &str); 17] = [
+const RESPONSE: [(&str, &str, &str); 18] = [
     ("X-Request-Id", "string", "The id of the request in the logs."),
     ("X-Jettra-Cluster", "string", "The cluster's id. An unauthenticated client gets it if `Jettra-Cluster` names it."),
     ("X-Jettra-Feature-Level", "integer", "The cluster's feature level."),
@@ -49,6 +56,11 @@ const RESPONSE: [(&str, &str, &str); 17] = [
     ("X-Jettra-Role", "string", "That node's Raft role, such as `LEADER` or `FOLLOWER`."),
     ("X-Jettra-Leader", "string", "The leader's URL, such as `http://node1:8080`; absent if no leader is known."),
     ("X-Jettra-Index", "integer", "A log index that the response reflects. Use it as `min_index` or to start a watch."),
+    (
+        "X-Jettra-Effect",
+        "string",
+        "The effect of a write, as JSON: the counts `found` and `changed`, its `rev`, and a `note` if it had nothing to do.",
+    ),
     ("ETag", "string", "The document's revision in quotes, such as `\"812\"`; for the web UI, a hash of the file."),
     ("X-Jettra-Rev", "integer", "The revision that the query read."),
     ("X-Jettra-Next", "string", "The value of `after` for the next page; absent on the last page."),

@@ -14,7 +14,7 @@ use crate::mongo::request::Request;
 
 /// Returns the reply of `command` on `db`. A write error becomes an error.
 pub async fn run(request: &Request<'_>, db: &str, mut command: RawDocumentBuf) -> Result<RawDocumentBuf> {
-    if request.context.work_deadline.is_some_and(|deadline| deadline <= tokio::time::Instant::now()) {
+    if request.context.deadline.is_work_overdue() {
         return Err(Error::timeout("the command did not finish in time"));
     }
 

@@ -3,75 +3,63 @@
 //! The leader's admission orders single commands by their cost. Under overload that comes too late: a request has been
 //! decoded by then, and each of its steps waits behind new requests. Here the excess holds only its raw bytes.
 //!
-//! Only so many bulk writes start that their commands stay quick. Other writes have a wide window, which only limits their
-//! memory, so that the leader can still let a cheap one pass expensive ones.
+//! Only so many writes start that their commands stay quick. A started write runs to its end, also after a disconnect.
 //!
-//! - `order`: decides which writes start, as a pure core
-//! - `wait`: the wait of one write, and its limits
-//! - `step_timer`: measures the commands of bulk writes
+//! - `order`: decides which writes start or are dropped, as a pure core; `window`: how many may run
+//! - `wait`: the wait of one write, and its limits; `submitter`: its client and its turn
+//! - `step_timer`: measures the commands of started writes
 
 mod order;
 mod step_timer;
+mod submitter;
 #[cfg(test)]
 mod tests;
 mod wait;
+mod window;
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
-use self::order::{Class, MAX_WEIGHT, MemoryState, Order, STANDING, Verdict, Write};
-pub use self::wait::LastApplied;
+pub use self::order::STANDING;
+use self::order::{MemoryState, Order, Verdict, Write};
+pub use self::submitter::{Submitter, Turn};
+use self::window::{Step, Window};
 use super::permit::Permit;
 use super::work::{COMMAND_COPIES, SMALL_WORK_BYTES};
-use crate::cluster::{Call, missed_deadline};
+use crate::cluster::missed_deadline;
 use crate::error::Result;
 use crate::limits;
 use crate::service::{Context, Service};
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::memory::{self, Charge, Memory};
 
-/// The command of a bulk write should take [`STANDING`] and this many commits, so that a slow network stays busy.
+/// A command should take [`STANDING`] and this many commits, so that a slow network stays busy.
 const TARGET_COMMITS: u32 = 4;
-/// The weight of a request without its operations.
-const BASE_WEIGHT: usize = 4;
-/// An ordered write weighs at most this much, so that large ones, which wait for memory, leave room for small ones.
-const MAX_ORDERED_WEIGHT: usize = SMALL_WORK_BYTES >> 10;
+/// The interval at which that target is computed.
+const TARGET_INTERVAL: Duration = Duration::from_millis(500);
+/// The size of a request without its operations.
+const BASE_SIZE: usize = 4;
 /// The memory of an operation beside its text: for as long as its request runs, and in its step.
 const OPERATION_BYTES: usize = 320;
 const STEP_OPERATION_BYTES: usize = 768;
-const HEAD_START_POLL: Duration = Duration::from_millis(5);
 /// The early rejections in one round of the runtime's tasks.
 const REJECTIONS_PER_ROUND: usize = 12;
 
 pub(in crate::service) struct WriteQueue {
     order: Mutex<Order<oneshot::Sender<Charge>>>,
+    /// The target latency of commands, and when it was computed.
+    target: Mutex<Option<(Duration, Instant)>>,
     /// Held by the one waiter that lets the order see time pass.
     ticker: tokio::sync::Mutex<()>,
     /// The turns of the writes that are to be rejected early.
     rejections: Semaphore,
     drops: LogLimiter,
-}
-
-/// The sender of a write, which a protocol shares with the queue.
-#[derive(Debug, Default)]
-pub struct Submitter {
-    /// Identifies the connection, if it carries several requests at once.
-    connection: Option<SocketAddr>,
-    /// Canceled when the client disconnects.
-    pub departure: CancellationToken,
-    /// Once this is set, the request must run on after a disconnect: the queue decides whether it is dropped.
-    pub must_finish: AtomicBool,
-    /// Its latest write that has left the queue, and when that started.
-    started: Mutex<Option<(Write, Instant)>>,
 }
 
 /// A write that has not been decoded.
@@ -82,8 +70,8 @@ pub struct Applicant<'a> {
     pub bytes: usize,
     pub growth_bytes: usize,
     pub operations: usize,
-    /// Whether it may be passed, and dropped after a disconnect.
-    pub is_bulk: bool,
+    /// Whether it has `w: 0`. Its client would not learn of a rejection, so it always gets its turn.
+    pub is_unacknowledged: bool,
     /// The charge of its body, if it has one.
     pub permit: Option<&'a mut Permit>,
 }
@@ -113,9 +101,10 @@ impl WriteQueue {
 
     pub fn new(cores: usize, shared_bytes: usize) -> Self {
         // A unit of weight takes about 1 KiB.
-        let order = Order::new((shared_bytes / 8) >> 10, cores.clamp(3, 8), Instant::now());
+        let window = Window::new((shared_bytes / 8) >> 10, cores.clamp(3, 8));
         WriteQueue {
-            order: Mutex::new(order),
+            order: Mutex::new(Order::new(window)),
+            target: Mutex::new(None),
             ticker: tokio::sync::Mutex::new(()),
             rejections: Semaphore::new(REJECTIONS_PER_ROUND),
             drops: LogLimiter::default(),
@@ -132,15 +121,8 @@ impl WriteQueue {
     }
 }
 
-impl Submitter {
-    pub fn new(connection: Option<SocketAddr>, must_finish: bool) -> Self {
-        Submitter { connection, must_finish: must_finish.into(), ..Submitter::default() }
-    }
-}
-
-/// A write with this much time `left` spends only a part of it waiting for another client's abandoned write.
-fn max_hold(left: Duration) -> Duration {
-    left / 4
+fn tenant_of(context: &Context, db: &str) -> u64 {
+    hash((context.principal.name.as_str(), db))
 }
 
 fn hash(value: impl Hash) -> u64 {
@@ -157,10 +139,6 @@ impl Applicant<'_> {
 }
 
 impl MemoryState for Memory {
-    fn is_short(&self) -> bool {
-        Memory::is_short(self)
-    }
-
     fn has_room(&self, bytes: usize, waited: Duration) -> bool {
         bytes <= SMALL_WORK_BYTES || self.would_grant(memory::Class::Decoded, bytes, waited)
     }
@@ -181,16 +159,20 @@ impl Service {
             return Ok((self.admit_in_transaction(context, &applicant).boxed().await?, None));
         }
 
-        let write = self.classify(context, &applicant);
+        if let Some(submitter) = &context.submitter {
+            submitter.finish_after_disconnect();
+        }
+
+        let write = Write {
+            tenant: tenant_of(context, applicant.db),
+            size: BASE_SIZE + applicant.operations + (applicant.bytes >> 10),
+            bytes: applicant.lacking_bytes(),
+        };
         let (charge, pass) = match self.try_start(write) {
             Some(started) => started,
             None => self.wait_for_turn(context, &mut applicant, write).boxed().await?,
         };
-
-        if let Some(submitter) = &context.submitter {
-            submitter.must_finish.fetch_or(write.class != Class::Ordered || write.bytes > SMALL_WORK_BYTES, Relaxed);
-            *submitter.started.lock() = Some((write, pass.since));
-        }
+        context.turn = Some(Turn { write, started: pass.since });
         Ok((charge, Some(pass)))
     }
 
@@ -209,63 +191,46 @@ impl Service {
 
     /// An open transaction is started work. It waits only for memory, which it gets before the queue does.
     async fn admit_in_transaction(&self, context: &mut Context, applicant: &Applicant<'_>) -> Result<Charge> {
-        self.overtake_waiting_writes(&context.call, applicant.db).await;
+        self.note_write(context, applicant.db);
         let bytes = applicant.lacking_bytes();
         if bytes <= SMALL_WORK_BYTES {
             return Ok(self.charge(bytes));
         }
 
         let since = Instant::now();
-        let patience = if context.has_timeout { context.call.left() } else { self.max_queue_wait(context) };
+        let patience = context.deadline.queue_time(&context.call, &self.config);
         let charge = self.memory().acquire(memory::Class::Decoded, bytes, patience).await;
-        let charge = charge.map_err(|busy| if context.has_timeout { missed_deadline() } else { busy })?;
-        context.discount_wait(since.elapsed());
+        let charge = charge.map_err(|busy| if context.deadline.is_chosen() { missed_deadline() } else { busy })?;
+        context.deadline.discount_wait(&mut context.call, since.elapsed());
         Ok(charge)
     }
 
-    /// Announces a write that does not wait in its tenant's queue, such as a drop, so that no abandoned write follows it. One that
-    /// is too recent to be dropped goes first.
-    pub async fn overtake_waiting_writes(&self, call: &Call, db: &str) {
-        let tenant = self.announce_write(&call.principal, db);
-        let end = Instant::now() + max_hold(call.left());
-        while Instant::now() < end && self.write_queue.order.lock().has_head_start(tenant, Instant::now()) {
-            tokio::time::sleep(HEAD_START_POLL).await;
+    /// Records that a request is about to write to `db`. If it has not waited with that tenant's writes, it passes them, and
+    /// the abandoned ones among them are dropped.
+    pub(in crate::service) fn note_write(&self, context: &Context, db: &str) {
+        let tenant = tenant_of(context, db);
+        if context.turn.is_none_or(|turn| turn.write.tenant != tenant) {
+            self.change_order(|order| order.note_start(tenant));
         }
     }
 
-    /// Whether the request has passed the queue as a write to `db`.
-    pub fn has_queued_for(&self, context: &Context, db: &str) -> bool {
-        let started = context.submitter.as_ref().and_then(|submitter| *submitter.started.lock());
-        started.is_some_and(|(write, _)| write.tenant == hash((context.principal.name.as_str(), db)))
+    fn end_step(&self, write: Write, step: Step, now: Instant) {
+        let target = self.target_latency(now);
+        self.change_order(|order| order.end_step(write, step, target, now));
     }
 
-    /// Like [`Self::overtake_waiting_writes`], for a job that has long work ahead of its first write. Returns the tenant.
-    pub(in crate::service) fn announce_write(&self, user: &str, db: &str) -> u64 {
-        let tenant = hash((user, db));
-        self.change_order(|order| order.overtake(tenant));
-        tenant
-    }
-
-    fn classify(&self, context: &Context, applicant: &Applicant<'_>) -> Write {
-        let tenant = hash((context.principal.name.as_str(), applicant.db));
-        let weight = BASE_WEIGHT + applicant.operations + (applicant.bytes >> 10);
-        let bytes = applicant.lacking_bytes();
-        if !applicant.is_bulk && !self.config.reject_writes_early {
-            return Write { tenant, class: Class::Ordered, weight: weight.min(MAX_ORDERED_WEIGHT), bytes };
+    fn target_latency(&self, now: Instant) -> Duration {
+        let mut cached = self.write_queue.target.lock();
+        if let Some((target, computed)) = *cached
+            && now - computed < TARGET_INTERVAL
+        {
+            return target;
         }
 
-        // A write waits for the end of others of its flow, so those are of similar size.
-        let class = match weight / MAX_WEIGHT {
-            0 => Class::Bulk,
-            1..10 => Class::LongBulk,
-            _ => Class::VeryLongBulk,
-        };
-        Write { tenant, class, weight: weight.min(MAX_WEIGHT), bytes }
-    }
-
-    fn target_latency(&self) -> Duration {
         let commit_latency = self.cluster.running().map(|consensus| consensus.commit_latency());
-        STANDING + TARGET_COMMITS * commit_latency.unwrap_or_default()
+        let target = STANDING + TARGET_COMMITS * commit_latency.unwrap_or_default();
+        *cached = Some((target, now));
+        target
     }
 
     /// Changes the order, and ends the waits that are over afterwards.
@@ -273,7 +238,9 @@ impl Service {
         let mut order = self.write_queue.order.lock();
         let waiting = order.waiting();
         let result = change(&mut order);
-        while let Some(verdict) = order.pop(Instant::now(), &**self.memory()) {
+        while order.waiting() > 0
+            && let Some(verdict) = order.pop(Instant::now(), &**self.memory())
+        {
             if let Verdict::Start(handle, write) = verdict {
                 // A pass withdraws its handle before it drops the receiver.
                 handle.send(self.charge(write.bytes)).ok();
@@ -300,10 +267,10 @@ impl Drop for Pass<'_> {
             }
 
             // If the wait leaves clients too little time, they give up only after the start, and every write is wasted.
-            if let Some(entry) = self.entry.as_ref().filter(|entry| entry.submitter.departure.is_cancelled()) {
+            if let Some(entry) = self.entry.as_ref().filter(|entry| entry.submitter.has_left()) {
                 order.note_impatience(self.write, entry.arrival.elapsed(), Instant::now());
             }
-            order.finish(self.write, number, self.since.elapsed());
+            order.finish(self.write, self.since.elapsed());
         });
     }
 }

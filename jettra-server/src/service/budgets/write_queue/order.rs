@@ -1,64 +1,43 @@
 //! Decides which writes start, and which abandoned ones are dropped. It reads no clock and wakes no task.
 //!
-//! A write starts once its *window* has room and its memory is free. The tenant with the fewest started writes goes next, and normally with its
-//! oldest. While a tenant's bulk writes stand and some are given up, the newest goes first instead, because its client is the
-//! most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at Scale". A client that has outwaited
-//! those that gave up is evidently patient, and is passed no more.
+//! A write starts once the *window* has room and its memory is free. The writes of one tenant whose sizes have the same order
+//! of magnitude form a *flow*. The flow with the least started work goes next, so a small write does not wait for large ones.
+//!
+//! A flow normally starts its oldest write. While its writes stand and some are given up, the newest goes first instead,
+//! because its client is the most likely to be waiting still. This is the adaptive LIFO of Ben Maurer's "Fail at Scale". A
+//! client that has outwaited those that gave up is evidently patient, and is passed no more.
 //!
 //! The client of an abandoned write may have sent the tenant's next write over another connection. So an abandoned write either
-//! goes first, or is dropped.
+//! starts first, or is dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::window::{IMPATIENT_FOR, MAX_WEIGHT, Step, Window};
 use crate::sys::memory::MAX_MEDIUM_DECODED_BYTES;
 
-/// A write that has waited this long shows overload. Its client has also outlasted those that close right after sending.
-pub(super) const STANDING: Duration = Duration::from_millis(100);
+/// A write that has waited this long shows overload. It is dropped if its client has left.
+pub const STANDING: Duration = Duration::from_millis(100);
 /// The starts that may pass a flow's oldest write before that one has its turn.
 pub(super) const MAX_PASSES: u32 = 15;
-/// A write that was given up shows for this long that clients are impatient.
-pub(super) const IMPATIENT_FOR: Duration = Duration::from_secs(2);
-/// A bulk write proceeds in steps, so a larger one occupies the cluster no more at any moment.
-pub(super) const MAX_WEIGHT: usize = 1_000;
-/// The weight beyond a window for flows that have no started write, so that none waits for the long writes of others.
-const SPARE_WEIGHT: usize = 8 * MAX_WEIGHT;
-/// The window of bulk writes shrinks no further.
-const MIN_LIMIT: usize = 128;
-/// Bulk writes that have proposed nothing for this long are busy with something else, such as a search.
+/// Started writes that have proposed nothing for this long are busy with something else, such as a search.
 pub(super) const IDLE_AFTER: Duration = Duration::from_millis(200);
-/// Later writes of its tenant wait for at most this long for the end of an abandoned write that has started.
-pub(super) const HEAD_START: Duration = Duration::from_secs(1);
-/// Abandoned writes keep their connections, so only this many may wait.
-pub(super) const MAX_ABANDONED: usize = 256;
-
-/// The writes of one tenant and class form a *flow*.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Class {
-    /// It is never passed or dropped.
-    Ordered,
-    Bulk,
-    /// A bulk write of [`MAX_WEIGHT`], which may run for long.
-    LongBulk,
-    /// One of ten times that size.
-    VeryLongBulk,
-}
+/// The flows of a tenant. The last one has all sizes from 10,000.
+const FLOWS: usize = 5;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Write {
     pub tenant: u64,
-    pub class: Class,
-    /// Its part of the window: about one for each operation and for each KiB.
-    pub weight: usize,
+    /// About one for each operation and for each KiB. It is never zero.
+    pub size: usize,
     /// The memory that it takes when it starts.
     pub bytes: usize,
 }
 
 /// The node's memory, as far as it decides about starts.
 pub(super) trait MemoryState {
-    fn is_short(&self) -> bool;
     /// Whether a write that has `waited` can have `bytes` now.
     fn has_room(&self, bytes: usize, waited: Duration) -> bool;
 }
@@ -71,19 +50,7 @@ pub(super) struct Waiter<T> {
     pub since: Instant,
     /// When its client began to wait. That is before `since` if the request's body had to wait for memory.
     pub arrival: Instant,
-    /// How long it can afford to wait for the end of an abandoned write.
-    pub max_hold: Duration,
     pub handle: T,
-}
-
-/// A command of a bulk write that has just ended.
-#[derive(Clone, Copy)]
-pub(super) struct BulkStep {
-    pub weight: usize,
-    pub write_started: Instant,
-    pub started: Instant,
-    /// Whether the client has gone, or its deadline has passed.
-    pub is_given_up: bool,
 }
 
 pub(super) enum Verdict<T> {
@@ -92,16 +59,13 @@ pub(super) enum Verdict<T> {
 }
 
 #[derive(Default)]
-struct Window {
-    limit: usize,
-    weight: usize,
-    writes: usize,
-}
-
-#[derive(Default)]
 struct Flow {
     waiting: BTreeSet<u64>,
+    /// The weight of its started writes.
     started: usize,
+    /// Its commands that are in flight, and when it last had one or had no started write.
+    commands: usize,
+    idle_since: Option<Instant>,
     /// When a write that had to wait was last given up, and the longest wait of those that were given up recently.
     lost_at: Option<Instant>,
     patience: Duration,
@@ -113,10 +77,9 @@ struct Flow {
 
 #[derive(Default)]
 struct Tenant {
-    flows: [Flow; 4],
+    flows: [Flow; FLOWS],
+    /// The waiting writes whose clients have left.
     abandoned: BTreeSet<u64>,
-    /// The abandoned writes that have started, with the end of their [`HEAD_START`].
-    head_starts: BTreeMap<u64, Instant>,
     /// Every waiting write before this one has been passed.
     newest_started: u64,
     last_turn: u64,
@@ -129,16 +92,7 @@ pub(super) struct Order<T> {
     waiters: BTreeMap<u64, Waiter<T>>,
     /// The source and the number of each waiter.
     sources: BTreeSet<(u64, u64)>,
-    abandoned: BTreeSet<u64>,
-    /// That of ordered writes, which is fixed, and that of bulk writes.
-    windows: [Window; 2],
-    /// So many writes always fit into a window, which keeps parsing, replication and `apply` busy together.
-    min_writes: usize,
-    /// When a started write was last found to be given up.
-    wasted_at: Option<Instant>,
-    /// The commands of bulk writes that are in flight, and when the window last had one, was empty or was widened.
-    commands: usize,
-    idle_since: Instant,
+    window: Window,
     /// The waiters up to this number have waited for [`STANDING`].
     last_standing: u64,
     /// Numbers arrivals and starts.
@@ -146,64 +100,57 @@ pub(super) struct Order<T> {
 }
 
 impl Write {
-    fn window(self) -> usize {
-        usize::from(self.class != Class::Ordered)
+    /// Its part of the window.
+    pub fn weight(self) -> usize {
+        self.size.min(MAX_WEIGHT)
+    }
+
+    fn flow(self) -> usize {
+        (self.size.ilog10() as usize).min(FLOWS - 1)
     }
 }
 
-fn is_recent(time: Option<Instant>, now: Instant) -> bool {
-    time.is_some_and(|time| now - time < IMPATIENT_FOR)
+impl Flow {
+    fn has_recent_loss(&self, now: Instant) -> bool {
+        self.lost_at.is_some_and(|lost_at| now - lost_at < IMPATIENT_FOR)
+    }
 }
 
 impl<T> Order<T> {
-    /// The sum of all counts of waiting and started writes. It is zero if there is none.
-    pub fn load(&self) -> usize {
-        let started: usize = self.windows.iter().map(|window| window.weight + window.writes).sum();
-        started + self.commands + self.tenants.len() + self.waiters.len() + self.sources.len() + self.abandoned.len()
-    }
-
-    pub fn new(ordered_limit: usize, min_writes: usize, now: Instant) -> Self {
+    pub fn new(window: Window) -> Self {
         Order {
             tenants: BTreeMap::new(),
             waiters: BTreeMap::new(),
             sources: BTreeSet::new(),
-            abandoned: BTreeSet::new(),
-            windows: [ordered_limit, MAX_WEIGHT].map(|limit| Window { limit, ..Window::default() }),
-            min_writes,
-            wasted_at: None,
-            commands: 0,
-            idle_since: now,
+            window,
             last_standing: 0,
             counter: 0,
         }
+    }
+
+    /// The sum of all counts of waiting and started writes. It is zero if there is none.
+    pub fn load(&self) -> usize {
+        self.window.load() + self.tenants.len() + self.waiters.len() + self.sources.len()
     }
 
     pub fn waiting(&self) -> usize {
         self.waiters.len()
     }
 
-    /// Starts a write if no other waits and its window has room.
+    /// Starts a write if no other waits and the window has room.
     pub fn try_start(&mut self, write: Write, now: Instant) -> bool {
-        let may_start = self.waiters.is_empty()
-            && self.fits(write, false)
-            && self.tenants.get(&write.tenant).is_none_or(|tenant| tenant.head_starts.is_empty());
+        let may_start = self.waiters.is_empty() && self.window.has_room();
         if may_start {
             self.add_started(write, now);
         }
         may_start
     }
 
-    /// Records that a write which does not wait here passes the waiting ones of its tenant.
-    pub fn overtake(&mut self, tenant: u64) {
+    /// Records the start of a write that does not wait here. It passes the waiting ones of its tenant.
+    pub fn note_start(&mut self, tenant: u64) {
         if let Some(tenant) = self.tenants.get_mut(&tenant) {
-            self.counter += 1;
-            tenant.newest_started = self.counter;
+            tenant.newest_started = self.counter + 1;
         }
-    }
-
-    /// Whether an abandoned write of the tenant has started and should end before later ones start.
-    pub fn has_head_start(&self, tenant: u64, now: Instant) -> bool {
-        self.tenants.get(&tenant).is_some_and(|tenant| tenant.head_starts.values().any(|end| now < *end))
     }
 
     /// Queues a write. Returns its number, and the time that it is expected to take once it has started.
@@ -219,14 +166,11 @@ impl<T> Order<T> {
         (number, duration)
     }
 
-    /// Records that the client of a waiting bulk write has gone.
+    /// Records that the client of a waiting write has left.
     pub fn abandon(&mut self, number: u64, now: Instant) {
         let Some(&Waiter { write, .. }) = self.waiters.get(&number) else { return };
-        debug_assert_ne!(write.class, Class::Ordered);
-
         self.note_loss(number, now);
         self.tenant(write).abandoned.insert(number);
-        self.abandoned.insert(number);
     }
 
     /// Records that a waiting write is given up.
@@ -239,7 +183,7 @@ impl<T> Order<T> {
     /// Records that the client of a waiting or started write has given up after `patience`.
     pub fn note_impatience(&mut self, write: Write, patience: Duration, now: Instant) {
         let flow = self.flow(write);
-        let earlier = if is_recent(flow.lost_at, now) { flow.patience } else { Duration::ZERO };
+        let earlier = if flow.has_recent_loss(now) { flow.patience } else { Duration::ZERO };
         flow.patience = earlier.max(patience);
         flow.lost_at = Some(now);
     }
@@ -251,87 +195,46 @@ impl<T> Order<T> {
         Some(handle)
     }
 
-    /// Records the end of a started write, which has a `number` if it has waited.
-    pub fn finish(&mut self, write: Write, number: Option<u64>, duration: Duration) {
-        if let Some(number) = number {
-            self.tenant(write).head_starts.remove(&number);
-        }
-
-        let window = &mut self.windows[write.window()];
-        window.weight -= write.weight;
-        window.writes -= 1;
-        debug_assert_eq!(window.weight == 0, window.writes == 0);
+    /// Records the end of a started write.
+    pub fn finish(&mut self, write: Write, duration: Duration) {
+        self.window.remove(write.weight());
 
         let flow = self.flow(write);
-        flow.started -= 1;
+        flow.started -= write.weight();
         flow.duration = duration;
         self.forget_if_idle(write.tenant);
     }
 
-    /// Records that a bulk write proposes a command.
-    pub fn begin_step(&mut self) {
-        self.commands += 1;
+    /// Records that a started write proposes a command.
+    pub fn begin_step(&mut self, write: Write) {
+        if let Some(tenant) = self.tenants.get_mut(&write.tenant) {
+            tenant.flows[write.flow()].commands += 1;
+        }
     }
 
-    /// Adapts the window of bulk writes to the latency of a step. By Little's law, the window that meets `target`
-    /// is in proportion to their ratio. Each step corrects its write's part, and at most doubles it.
-    pub fn end_step(&mut self, step: BulkStep, target: Duration, now: Instant) {
-        self.commands -= 1;
-        self.idle_since = now;
+    /// Records the end of that command, and adapts the window to its latency.
+    pub fn end_step(&mut self, write: Write, step: Step, target: Duration, now: Instant) {
+        let Some(tenant) = self.tenants.get_mut(&write.tenant) else { return };
+        let flow = &mut tenant.flows[write.flow()];
+        flow.commands = flow.commands.saturating_sub(1);
+        flow.idle_since = Some(now);
 
-        self.wasted_at = if step.is_given_up { Some(now) } else { self.wasted_at };
-        // A patient client does not mind how many steps its write takes.
-        let latency = now - if is_recent(self.wasted_at, now) { step.write_started } else { step.started };
-
-        let window = &mut self.windows[1];
-        let change = step.weight as f64 * (target.div_duration_f64(latency).min(2.0) - 1.0);
-        // A window that is not used says nothing about a larger one.
-        if change < 0.0 || 2 * window.weight >= window.limit {
-            window.limit = window.limit.saturating_add_signed(change.round() as isize).max(MIN_LIMIT);
-        }
+        // Quick writes that do not wait say nothing about a wider window for the slow ones that do.
+        let may_grow = !flow.waiting.is_empty();
+        self.window.adapt(write.weight(), step, target, may_grow, now);
     }
 
     /// The next write whose wait is over. Call this until it returns `None` after every change, and as time passes.
     pub fn pop(&mut self, now: Instant, memory: &impl MemoryState) -> Option<Verdict<T>> {
         self.waiters.first_key_value()?;
-        if let Some(&oldest) = self.abandoned.first()
-            && (self.abandoned.len() > MAX_ABANDONED || memory.is_short())
-        {
-            return self.withdraw(oldest).map(Verdict::Drop);
+        self.advance_standing(now);
+        if let Some(number) = self.next_to_drop() {
+            return self.withdraw(number).map(Verdict::Drop);
         }
 
         self.widen_if_idle(now);
-        self.advance_standing(now);
-
-        let passed = self.tenants.values().find_map(|tenant| tenant.abandoned.range(..tenant.newest_started).next());
-        let number = match passed {
-            Some(&number) if self.has_stood(number, now) || !self.has_memory(self.first_of(number), now, memory) => {
-                return self.withdraw(number).map(Verdict::Drop);
-            }
-            // Its client has closed right after sending, so it cannot have been seen to leave before the later write started.
-            Some(&number) => number,
-            None => self.next_turn(now, memory)?,
-        };
-
-        let first = self.first_of(number);
-        if self.must_drop(first, number, now) {
-            return self.withdraw(first).map(Verdict::Drop);
-        }
-        self.start(first, now)
-    }
-
-    /// Whether `first` is dropped, and not started, to make way for `number`.
-    fn must_drop(&self, first: u64, number: u64, now: Instant) -> bool {
-        first != number && self.abandoned.contains(&first) && self.has_stood(first, now)
-    }
-
-    /// Doubles the window of bulk writes if those that fill it leave the log unused.
-    fn widen_if_idle(&mut self, now: Instant) {
-        if self.commands == 0 && now - self.idle_since >= IDLE_AFTER {
-            let window = &mut self.windows[1];
-            window.limit = window.limit.max(2 * window.weight);
-            self.idle_since = now;
-        }
+        let number = self.next_to_start(now, memory)?;
+        self.start(number, now)
     }
 
     fn advance_standing(&mut self, now: Instant) {
@@ -341,11 +244,30 @@ impl<T> Order<T> {
         }
     }
 
+    /// An abandoned write that has stood, or that a later write of its tenant has passed.
+    fn next_to_drop(&self) -> Option<u64> {
+        self.tenants.values().find_map(|tenant| {
+            let oldest = *tenant.abandoned.first()?;
+            (oldest <= self.last_standing || oldest < tenant.newest_started).then_some(oldest)
+        })
+    }
+
+    /// Makes room for a flow whose started writes leave the log unused.
+    fn widen_if_idle(&mut self, now: Instant) {
+        for flow in self.tenants.values_mut().flat_map(|tenant| &mut tenant.flows) {
+            let is_idle = flow.commands == 0 && flow.idle_since.is_some_and(|since| now - since >= IDLE_AFTER);
+            if is_idle && flow.started > 0 && !flow.waiting.is_empty() {
+                self.window.make_room(flow.started);
+                flow.idle_since = Some(now);
+            }
+        }
+    }
+
     /// The write whose turn it is, among those of all flows.
-    fn next_turn(&self, now: Instant, memory: &impl MemoryState) -> Option<u64> {
+    fn next_to_start(&self, now: Instant, memory: &impl MemoryState) -> Option<u64> {
         let flows = self.tenants.values().flat_map(|tenant| tenant.flows.iter().map(move |flow| (tenant, flow)));
         let mut turns: Vec<_> = flows
-            .filter_map(|(tenant, flow)| Some((flow.started, tenant.last_turn, self.next_of(tenant, flow, now)?)))
+            .filter_map(|(tenant, flow)| Some((flow.started, tenant.last_turn, self.next_of(flow, now)?)))
             .collect();
         turns.sort_unstable();
 
@@ -353,15 +275,12 @@ impl<T> Order<T> {
         let mut max_bytes = usize::MAX;
         for (_, _, number) in turns {
             let first = self.first_of(number);
-            if self.must_drop(first, number, now) {
-                return Some(number);
-            }
-
-            if self.is_held(first, now) || self.waiters[&first].write.bytes > max_bytes {
+            let Waiter { write, since, .. } = self.waiters[&first];
+            if write.bytes > max_bytes {
                 continue;
             }
-            if self.has_memory(first, now, memory) {
-                return Some(number);
+            if memory.has_room(write.bytes, now - since) {
+                return Some(first);
             }
             max_bytes = MAX_MEDIUM_DECODED_BYTES;
         }
@@ -369,24 +288,22 @@ impl<T> Order<T> {
     }
 
     /// The write that a flow would start now.
-    fn next_of(&self, tenant: &Tenant, flow: &Flow, now: Instant) -> Option<u64> {
-        let first_ordered = tenant.flows[Class::Ordered as usize].waiting.first();
-        let last_eligible = first_ordered.copied().unwrap_or(u64::MAX);
-        let oldest = *flow.waiting.range(..=last_eligible).next()?;
+    fn next_of(&self, flow: &Flow, now: Instant) -> Option<u64> {
+        let oldest = *flow.waiting.first()?;
         let Waiter { write, arrival, .. } = self.waiters[&oldest];
-        if !self.fits(write, flow.started == 0) {
+        if !self.window.admits(write.weight(), flow.started) {
             return None;
         }
-        let may_give_up = is_recent(flow.lost_at, now) && now - arrival <= flow.patience + flow.patience / 4;
-        if write.class == Class::Ordered || !may_give_up || flow.passes == MAX_PASSES {
+
+        let may_give_up = flow.has_recent_loss(now) && now - arrival <= flow.patience + flow.patience / 4;
+        if !may_give_up || flow.passes == MAX_PASSES {
             return Some(oldest);
         }
-
-        let standing = flow.waiting.range(..=last_eligible.min(self.last_standing));
-        Some(standing.copied().rfind(|number| !self.abandoned.contains(number)).unwrap_or(oldest))
+        // A more recent write may come from a client that gave up while the node had no time to read its request.
+        Some(flow.waiting.range(..=self.last_standing).next_back().copied().unwrap_or(oldest))
     }
 
-    /// The write that must start or be dropped next, so that `number` can start.
+    /// The write that must start next, so that `number` can start.
     fn first_of(&self, mut number: u64) -> u64 {
         while let Some(earlier) = self.predecessor(number) {
             number = earlier;
@@ -394,42 +311,15 @@ impl<T> Order<T> {
         number
     }
 
-    /// Whether a write waits for the end of an abandoned one.
-    fn is_held(&self, number: u64, now: Instant) -> bool {
-        let Waiter { write, since, max_hold, .. } = self.waiters[&number];
-        let tenant = &self.tenants[&write.tenant];
-        let can_wait = now - since < max_hold && !self.abandoned.contains(&number);
-        can_wait && tenant.head_starts.range(..number).any(|(_, end)| now < *end)
-    }
-
     /// A waiting write that `number` may not pass.
     fn predecessor(&self, number: u64) -> Option<u64> {
         let waiter = &self.waiters[&number];
-        let tenant = &self.tenants[&waiter.write.tenant];
-        let ordered = &tenant.flows[Class::Ordered as usize].waiting;
-        let of_tenant = tenant.abandoned.range(..number).chain(ordered.range(..number)).next();
+        let abandoned = self.tenants[&waiter.write.tenant].abandoned.range(..number).next();
         let of_source = |source| self.sources.range((source, 0)..(source, number)).next().map(|(_, earlier)| *earlier);
-        of_tenant.copied().or_else(|| waiter.sources.into_iter().flatten().find_map(of_source))
-    }
-
-    fn fits(&self, write: Write, is_flow_idle: bool) -> bool {
-        let window = &self.windows[write.window()];
-        // A write leaves as much of the spare weight as it takes, so large ones never exclude small ones.
-        let fits_spare = is_flow_idle && window.weight + 2 * write.weight <= window.limit + SPARE_WEIGHT;
-        window.weight < window.limit || window.writes < self.min_writes || fits_spare
-    }
-
-    fn has_memory(&self, number: u64, now: Instant, memory: &impl MemoryState) -> bool {
-        let waiter = &self.waiters[&number];
-        memory.has_room(waiter.write.bytes, now - waiter.since)
-    }
-
-    fn has_stood(&self, number: u64, now: Instant) -> bool {
-        now - self.waiters[&number].since >= STANDING
+        abandoned.copied().or_else(|| waiter.sources.into_iter().flatten().find_map(of_source))
     }
 
     fn start(&mut self, number: u64, now: Instant) -> Option<Verdict<T>> {
-        let is_abandoned = self.abandoned.contains(&number);
         let Waiter { write, handle, .. } = self.remove(number)?;
         let flow = self.flow(write);
         let has_passed = flow.waiting.first().is_some_and(|oldest| *oldest < number);
@@ -437,24 +327,20 @@ impl<T> Order<T> {
 
         let tenant = self.add_started(write, now);
         tenant.newest_started = tenant.newest_started.max(number);
-        if is_abandoned {
-            tenant.head_starts.insert(number, now + HEAD_START);
-        }
         Some(Verdict::Start(handle, write))
     }
 
     fn add_started(&mut self, write: Write, now: Instant) -> &mut Tenant {
-        let window = &mut self.windows[write.window()];
-        if window.writes == 0 && write.class != Class::Ordered {
-            self.idle_since = now;
-        }
-        window.weight += write.weight;
-        window.writes += 1;
-
+        self.window.add(write.weight());
         self.counter += 1;
+
         let tenant = self.tenants.entry(write.tenant).or_default();
-        tenant.flows[write.class as usize].started += 1;
         tenant.last_turn = self.counter;
+        let flow = &mut tenant.flows[write.flow()];
+        if flow.started == 0 {
+            flow.idle_since = Some(now);
+        }
+        flow.started += write.weight();
         tenant
     }
 
@@ -463,9 +349,8 @@ impl<T> Order<T> {
         for source in waiter.sources.into_iter().flatten() {
             self.sources.remove(&(source, number));
         }
-        self.abandoned.remove(&number);
         self.flow(waiter.write).waiting.remove(&number);
-        self.tenants.get_mut(&waiter.write.tenant)?.abandoned.remove(&number);
+        self.tenant(waiter.write).abandoned.remove(&number);
         Some(waiter)
     }
 
@@ -474,12 +359,15 @@ impl<T> Order<T> {
     }
 
     fn flow(&mut self, write: Write) -> &mut Flow {
-        &mut self.tenant(write).flows[write.class as usize]
+        &mut self.tenant(write).flows[write.flow()]
     }
 
     fn forget_if_idle(&mut self, tenant: u64) {
         if self.tenants[&tenant].flows.iter().all(|flow| flow.started == 0 && flow.waiting.is_empty()) {
             self.tenants.remove(&tenant);
+        }
+        if self.tenants.is_empty() {
+            self.window.end_overload();
         }
     }
 }

@@ -5,28 +5,22 @@ use std::time::Duration;
 use proptest::prelude::*;
 use tokio::time::Instant;
 
-use super::order::{
-    BulkStep, Class, HEAD_START, IDLE_AFTER, IMPATIENT_FOR, MAX_ABANDONED, MAX_PASSES, MAX_WEIGHT, MemoryState, Order,
-    STANDING, Verdict, Waiter, Write,
-};
+use super::order::{IDLE_AFTER, MAX_PASSES, MemoryState, Order, STANDING, Verdict, Waiter, Write};
+use super::window::{IMPATIENT_FOR, MAX_WEIGHT, Step, Window};
 use super::{REJECTIONS_PER_ROUND, WriteQueue};
 
 const MIN_WRITES: usize = 2;
-const BULK: Write = Write { tenant: 1, class: Class::LongBulk, weight: MAX_WEIGHT, bytes: 0 };
-const SMALL: Write = Write { tenant: 1, class: Class::Ordered, weight: 5, bytes: 0 };
+const MAX_LIMIT: usize = 100 * MAX_WEIGHT;
+const LARGE: Write = Write { tenant: 1, size: MAX_WEIGHT, bytes: 0 };
+const SMALL: Write = Write { tenant: 1, size: 5, bytes: 0 };
 const MIB: usize = 1 << 20;
 const MEMORY_BYTES: usize = 100 * MIB;
 
 struct Memory {
-    is_short: bool,
     free_bytes: usize,
 }
 
 impl MemoryState for Memory {
-    fn is_short(&self) -> bool {
-        self.is_short
-    }
-
     fn has_room(&self, bytes: usize, _: Duration) -> bool {
         bytes <= self.free_bytes
     }
@@ -37,7 +31,6 @@ struct Node {
     order: Order<usize>,
     now: Instant,
     memory: Memory,
-    max_hold: Duration,
     /// Each write, with its number in the queue.
     writes: Vec<(Write, u64)>,
     running: VecDeque<usize>,
@@ -47,15 +40,10 @@ struct Node {
 
 impl Node {
     fn new() -> Self {
-        let now = Instant::now();
-        let mut order = Order::new(10 * SMALL.weight, MIN_WRITES, now);
-        // The writes keep the log busy.
-        order.begin_step();
         Node {
-            order,
-            now,
-            memory: Memory { is_short: false, free_bytes: MEMORY_BYTES },
-            max_hold: Duration::MAX,
+            order: Order::new(Window::new(MAX_LIMIT, MIN_WRITES)),
+            now: Instant::now(),
+            memory: Memory { free_bytes: MEMORY_BYTES },
             writes: Vec::new(),
             running: VecDeque::new(),
             started: Vec::new(),
@@ -63,25 +51,25 @@ impl Node {
         }
     }
 
-    /// A node on which the writes 0 and 1 run, and `waiting` further ones have stood.
-    fn overloaded(waiting: usize) -> Self {
+    /// A node whose window is full of `write`, and on which `waiting` further ones have stood.
+    fn overloaded_by(write: Write, waiting: usize) -> Self {
         let mut node = Node::new();
-        node.send_many(BULK, MIN_WRITES + waiting);
+        node.send_many(write, MIN_WRITES.max(MAX_WEIGHT.div_ceil(write.weight())) + waiting);
+        // The started writes keep the log busy.
+        node.order.begin_step(write);
         node.now += STANDING;
         node.started.clear();
         node
     }
 
+    /// A node on which the large writes 0 and 1 run.
+    fn overloaded(waiting: usize) -> Self {
+        Node::overloaded_by(LARGE, waiting)
+    }
+
     fn send_in_session(&mut self, write: Write, session: Option<u64>) -> usize {
         let handle = self.writes.len();
-        let waiter = Waiter {
-            write,
-            sources: [None, session],
-            since: self.now,
-            arrival: self.now,
-            max_hold: self.max_hold,
-            handle,
-        };
+        let waiter = Waiter { write, sources: [None, session], since: self.now, arrival: self.now, handle };
         let (number, _) = self.order.push(waiter);
         self.writes.push((write, number));
         self.dispatch();
@@ -106,16 +94,19 @@ impl Node {
     fn finish(&mut self, count: usize) {
         for _ in 0..count {
             let Some(write) = self.running.pop_front() else { return };
-            let (write, number) = self.writes[write];
+            let (write, _) = self.writes[write];
             self.memory.free_bytes += write.bytes;
-            self.order.finish(write, Some(number), Duration::ZERO);
+            self.order.finish(write, Duration::ZERO);
             self.dispatch();
         }
     }
 
-    fn step(&mut self, step: BulkStep, end: Instant) {
-        self.order.begin_step();
-        self.order.end_step(step, STANDING, end);
+    /// Ends a command of `write` that has taken `latency`, within a write that has taken `total`.
+    fn step(&mut self, write: Write, latency: Duration, total: Duration, is_given_up: bool) {
+        let end = self.now + total;
+        let step = Step { write_started: self.now, started: end - latency, is_given_up };
+        self.order.begin_step(write);
+        self.order.end_step(write, step, STANDING, end);
     }
 
     fn wait(&mut self, time: Duration) {
@@ -159,7 +150,7 @@ fn the_newest_go_first_after_a_disconnect_and_the_oldest_has_a_share() {
 #[test]
 fn the_newest_go_first_if_clients_give_up_only_after_their_start() {
     let mut node = Node::overloaded(5);
-    node.order.note_impatience(BULK, STANDING, node.now);
+    node.order.note_impatience(LARGE, STANDING, node.now);
     node.finish(usize::MAX);
     assert_eq!(node.started, [6, 5, 4, 3, 2]);
 }
@@ -167,7 +158,7 @@ fn the_newest_go_first_if_clients_give_up_only_after_their_start() {
 #[test]
 fn a_client_that_has_outwaited_the_impatient_ones_is_not_passed() {
     let mut node = Node::overloaded(5);
-    let impatient = node.send(BULK);
+    let impatient = node.send(LARGE);
     node.disconnect(impatient);
     node.finish(usize::MAX);
     assert_eq!(node.started, Vec::from_iter(2..8));
@@ -185,84 +176,67 @@ fn the_order_returns_once_no_client_gives_up() {
 }
 
 #[test]
-fn abandoned_writes_run_in_order_unless_a_waiting_client_passes_them() {
-    let mut node = Node::overloaded(5);
-    (2..7).for_each(|write| node.disconnect(write));
-    // This client may be about to close its connection too.
-    node.send(BULK);
-    node.finish(usize::MAX);
-    assert_eq!(node.started, Vec::from_iter(2..8));
-    assert!(node.dropped.is_empty());
+fn an_abandoned_write_of_any_size_is_dropped_once_it_has_stood() {
+    for size in [5, 34, 104, 4_004, 100_000] {
+        let write = Write { size, ..SMALL };
+        let mut node = Node::overloaded_by(write, 1);
+        let standing = node.writes.len() - 1;
+        let recent = node.send(write);
+        node.disconnect(standing);
+        node.disconnect(recent);
+        assert_eq!(node.dropped, [standing], "size {size}");
+
+        node.wait(STANDING);
+        assert_eq!(node.dropped, [standing, recent], "size {size}");
+        assert!(node.started.is_empty());
+    }
 }
 
 #[test]
-fn a_small_write_follows_a_recently_abandoned_one_and_drops_one_that_has_stood() {
-    let mut node = Node::overloaded(1);
-    let recent = node.send(BULK);
-    node.disconnect(2);
-    node.disconnect(recent);
-    let small = node.send(SMALL);
-    assert_eq!(node.dropped, [2]);
-    assert_eq!(node.started, [recent]);
-
-    node.finish(MIN_WRITES);
-    assert_eq!(node.started, [recent]);
+fn an_abandoned_write_whose_turn_comes_before_it_has_stood_runs() {
+    let mut node = Node::overloaded(0);
+    let abandoned = node.send(LARGE);
+    node.disconnect(abandoned);
+    node.wait(STANDING / 2);
     node.finish(1);
-    assert_eq!(node.started, [recent, small]);
-}
-
-#[test]
-fn the_head_start_of_an_abandoned_write_is_limited_and_concerns_only_its_tenant() {
-    let mut node = Node::overloaded(0);
-    let abandoned = node.send(BULK);
-    node.disconnect(abandoned);
-    let small = node.send(SMALL);
-    let other = node.send(Write { tenant: 2, ..SMALL });
-    assert_eq!(node.started, [abandoned, other]);
-    assert!(!node.order.try_start(SMALL, node.now));
-
-    node.wait(HEAD_START);
-    assert_eq!(node.started, [abandoned, other, small]);
-}
-
-#[test]
-fn a_write_outside_the_queue_ends_the_wait_of_its_tenants_abandoned_ones() {
-    let mut node = Node::overloaded(2);
-    let recent = node.send(BULK);
-    node.disconnect(2);
-    node.disconnect(recent);
-    node.order.overtake(2);
-    node.dispatch();
-    assert!(node.started.is_empty() && node.dropped.is_empty());
-
-    node.order.overtake(BULK.tenant);
-    node.dispatch();
-    node.disconnect(3);
-    assert_eq!(node.dropped, [2, 3]);
-    assert_eq!(node.started, [recent]);
-    assert!(node.order.has_head_start(BULK.tenant, node.now));
-
-    node.finish(usize::MAX);
-    assert!(!node.order.has_head_start(BULK.tenant, node.now));
-}
-
-#[test]
-fn a_write_with_little_time_does_not_wait_for_a_whole_head_start() {
-    let mut node = Node::overloaded(0);
-    let abandoned = node.send(BULK);
-    node.disconnect(abandoned);
-    node.max_hold = STANDING;
-    let small = node.send(SMALL);
     assert_eq!(node.started, [abandoned]);
+}
 
-    node.wait(STANDING);
-    assert_eq!(node.started, [abandoned, small]);
+#[test]
+fn a_small_write_follows_a_recently_abandoned_one_of_its_tenant_only() {
+    let mut node = Node::overloaded(0);
+    let abandoned = node.send(LARGE);
+    node.disconnect(abandoned);
+    let other = node.send(Write { tenant: 2, ..SMALL });
+    assert_eq!(node.started, [other]);
+
+    let small = node.send(SMALL);
+    assert_eq!(node.started, [other, abandoned, small]);
+}
+
+#[test]
+fn a_write_outside_the_queue_drops_the_earlier_abandoned_ones_of_its_tenant() {
+    let mut node = Node::overloaded(0);
+    let abandoned = node.send(LARGE);
+    let unnoticed = node.send(LARGE);
+    node.disconnect(abandoned);
+    node.order.note_start(2);
+    node.dispatch();
+    assert!(node.dropped.is_empty());
+
+    node.order.note_start(LARGE.tenant);
+    let later = node.send(LARGE);
+    node.disconnect(unnoticed);
+    node.disconnect(later);
+    node.finish(usize::MAX);
+    assert_eq!(node.dropped, [abandoned, unnoticed]);
+    assert_eq!(node.started, [later]);
 }
 
 #[test]
 fn only_modest_writes_pass_one_that_lacks_memory() {
     let mut node = Node::new();
-    let needing = |tenant, mebibytes| Write { tenant, bytes: mebibytes * MIB, ..BULK };
+    let needing = |tenant, mebibytes| Write { tenant, bytes: mebibytes * MIB, ..LARGE };
     for (tenant, mebibytes) in [(1, 60), (2, 60), (3, 10), (4, 2)] {
         node.send(needing(tenant, mebibytes));
     }
@@ -273,20 +247,16 @@ fn only_modest_writes_pass_one_that_lacks_memory() {
 }
 
 #[test]
-fn a_write_that_lacks_memory_keeps_its_order_or_is_dropped() {
+fn a_write_that_lacks_memory_keeps_the_order_of_its_session() {
     let mut node = Node::new();
-    node.send(Write { tenant: 2, bytes: MEMORY_BYTES, ..BULK });
-    let abandoned = node.send(Write { bytes: 10 * MIB, ..BULK });
-    node.wait(STANDING);
-    node.disconnect(abandoned);
-
-    let unacknowledged = node.send(Write { bytes: 10 * MIB, ..SMALL });
-    let later = node.send(SMALL);
-    assert_eq!(node.started, [0]);
-    assert_eq!(node.dropped, [abandoned]);
+    node.send(Write { tenant: 2, bytes: MEMORY_BYTES, ..LARGE });
+    let earlier = node.send_in_session(Write { bytes: 10 * MIB, ..LARGE }, Some(7));
+    let later = node.send_in_session(SMALL, Some(7));
+    let unrelated = node.send(Write { size: 50, ..SMALL });
+    assert_eq!(node.started, [0, unrelated]);
 
     node.finish(1);
-    assert_eq!(node.started, [0, unacknowledged, later]);
+    assert_eq!(node.started, [0, unrelated, earlier, later]);
 }
 
 #[test]
@@ -295,8 +265,8 @@ fn writes_that_leave_the_log_unused_do_not_fill_the_window() {
     node.wait(10 * IDLE_AFTER);
     assert!(node.started.is_empty());
 
-    let step = BulkStep { weight: 0, write_started: node.now, started: node.now, is_given_up: false };
-    node.order.end_step(step, STANDING, node.now);
+    let step = Step { write_started: node.now, started: node.now - STANDING, is_given_up: false };
+    node.order.end_step(LARGE, step, STANDING, node.now);
     node.wait(IDLE_AFTER);
     assert_eq!(node.started, [2, 3]);
     node.wait(IDLE_AFTER);
@@ -304,78 +274,98 @@ fn writes_that_leave_the_log_unused_do_not_fill_the_window() {
 }
 
 #[test]
-fn a_write_that_was_passed_is_dropped_when_its_client_leaves() {
-    let mut node = Node::overloaded(1);
+fn a_recent_write_that_was_passed_is_dropped_when_its_client_leaves() {
+    let mut node = Node::overloaded(0);
+    let passed = node.send(LARGE);
     node.send(SMALL);
-    node.disconnect(2);
-    assert_eq!(node.dropped, [2]);
+    node.disconnect(passed);
+    assert_eq!(node.dropped, [passed]);
 }
 
 #[test]
-fn abandoned_writes_give_way_to_their_limit_and_to_a_shortage_of_memory() {
-    let mut node = Node::overloaded(MAX_ABANDONED + 2);
-    (3..MAX_ABANDONED + 4).for_each(|write| node.disconnect(write));
-    assert_eq!(node.dropped, [3]);
-
-    node.memory.is_short = true;
-    node.finish(usize::MAX);
-    assert_eq!(node.started, [2]);
-    assert_eq!(node.dropped.len(), MAX_ABANDONED + 1);
-}
-
-#[test]
-fn other_tenants_and_smaller_bulk_writes_do_not_wait_for_long_ones() {
+fn other_tenants_and_smaller_writes_do_not_wait_for_large_ones() {
     let mut node = Node::overloaded(10);
-    (2..40).for_each(|tenant| node.send_many(Write { tenant, ..BULK }, 1));
+    (2..40).for_each(|tenant| node.send_many(Write { tenant, ..LARGE }, 1));
     assert!((4..8).contains(&node.started.len()), "{:?}", node.started);
 
-    let small = node.send(Write { class: Class::Bulk, weight: 100, ..BULK });
+    let small = node.send(Write { size: 100, ..LARGE });
     assert_eq!(node.started.last(), Some(&small));
+}
+
+#[test]
+fn many_single_writes_run_beside_a_loader_of_their_tenant() {
+    let mut node = Node::overloaded(10);
+    node.send_many(SMALL, 300);
+    assert_eq!(node.started.len(), 200);
 }
 
 #[test]
 fn tenants_take_turns_whatever_their_connections() {
     let mut node = Node::overloaded(100);
-    node.send_many(Write { tenant: 2, ..BULK }, 10);
+    node.send_many(Write { tenant: 2, ..LARGE }, 10);
     node.finish(19);
     assert_eq!(node.started.iter().filter(|write| node.writes[**write].0.tenant == 2).count(), 10);
 }
 
+/// The writes that run once the window has adapted. A command takes the round trip, or the time to apply all started ones.
+fn running_after_steps(write: Write, round_trip: Duration, cost: Duration, is_given_up: bool) -> usize {
+    let mut node = Node::new();
+    node.send_many(write, 5_000);
+    for _ in 0..5_000 {
+        let latency = round_trip.max(cost * node.running.len() as u32);
+        node.step(write, latency, latency, is_given_up);
+        node.finish(1);
+        node.send(write);
+    }
+    node.running.len()
+}
+
 #[test]
 fn the_window_follows_the_latency_of_commands() {
-    let write = Write { class: Class::Bulk, weight: 100, ..BULK };
-    // A command takes the round trip, or the time to apply all started ones.
-    for (round_trip_ms, cost_ms, expected) in [(1, 1, 80..125), (1, 20, 4..8), (1, 500, 2..3), (60, 1, 80..125)] {
-        let mut node = Node::new();
-        node.send_many(write, 300);
-        for _ in 0..1_000 {
-            let latency = Duration::from_millis(round_trip_ms.max(cost_ms * node.running.len() as u64));
-            let step =
-                BulkStep { weight: write.weight, write_started: node.now, started: node.now, is_given_up: false };
-            node.step(step, node.now + latency);
-            node.finish(1);
-            node.send(write);
-        }
-        assert!(expected.contains(&node.running.len()), "{cost_ms} ms: {}", node.running.len());
+    let ms = Duration::from_millis;
+    let medium = Write { size: 100, ..LARGE };
+    for (write, round_trip, cost, expected) in
+        [(medium, ms(1), ms(1), 80..125), (medium, ms(60), ms(1), 80..125), (SMALL, ms(60), ms(1) / 10, 800..1_250)]
+    {
+        let running = running_after_steps(write, round_trip, cost, false);
+        assert!(expected.contains(&running), "{write:?}, {cost:?}: {running}");
     }
+}
+
+#[test]
+fn the_window_gets_narrow_only_while_clients_give_up() {
+    let running = |write, is_given_up| running_after_steps(write, Duration::ZERO, 5 * STANDING, is_given_up);
+    let medium = Write { size: 100, ..LARGE };
+    assert_eq!([running(medium, false), running(medium, true)], [10, MIN_WRITES]);
+    assert_eq!([running(SMALL, false), running(SMALL, true)], [200, 26]);
+}
+
+#[test]
+fn quick_writes_that_do_not_wait_admit_no_more_slow_ones() {
+    let mut node = Node::overloaded(10);
+    node.send(SMALL);
+    for _ in 0..1_000 {
+        node.step(SMALL, STANDING / 100, STANDING / 100, false);
+    }
+    node.dispatch();
+    assert_eq!(node.started.len(), 1);
 }
 
 #[test]
 fn the_window_follows_whole_writes_only_while_clients_give_up() {
     let mut node = Node::new();
-    node.send_many(BULK, 10);
+    node.send_many(LARGE, 30);
     let mut running_after_steps = |is_given_up| {
-        for _ in 0..20 {
-            let now = node.now + 30 * STANDING;
-            let step =
-                BulkStep { weight: BULK.weight, write_started: node.now, started: now - STANDING / 2, is_given_up };
-            node.step(step, now);
+        for _ in 0..30 {
+            node.step(LARGE, STANDING / 2, 30 * STANDING, is_given_up);
             node.finish(1);
-            node.send(BULK);
+            node.send(LARGE);
         }
         node.running.len()
     };
-    assert_eq!([false, true].map(&mut running_after_steps), [10, MIN_WRITES]);
+    assert!(running_after_steps(false) > 20);
+    running_after_steps(true);
+    assert_eq!(running_after_steps(true), MIN_WRITES);
 }
 
 #[tokio::test]
@@ -403,7 +393,7 @@ async fn started_writes_take_steps_between_early_rejections() {
 
 proptest! {
     #[test]
-    fn every_write_ends_and_only_bulk_writes_are_passed_or_dropped(
+    fn every_write_ends_in_the_order_of_its_session_and_only_abandoned_ones_are_dropped(
         steps in prop::collection::vec((0..8_u8, 0..2_u64, 0..12_u64), 0..400),
     ) {
         let mut node = Node::new();
@@ -413,7 +403,7 @@ proptest! {
         for (action, tenant, choice) in steps {
             match action {
                 0..=4 => {
-                    let write = [SMALL, SMALL, BULK, BULK, Write { class: Class::Bulk, weight: 300, ..BULK }];
+                    let write = [SMALL, SMALL, LARGE, LARGE, Write { size: 300, ..LARGE }];
                     let bytes = [0, MIB, 40 * MIB][choice as usize % 3];
                     sessions.push((choice < 3).then_some(10 * tenant + choice));
                     node.send_in_session(Write { tenant, bytes, ..write[action as usize] }, sessions[sessions.len() - 1]);
@@ -422,7 +412,7 @@ proptest! {
                 6 => node.now += STANDING / 2,
                 _ => {
                     let write = node.writes.len().saturating_sub(choice as usize + 1);
-                    if node.writes.get(write).is_some_and(|(write, _)| write.class != Class::Ordered) {
+                    if write < node.writes.len() {
                         abandoned.push((write, node.started.len()));
                         node.disconnect(write);
                     }
@@ -434,16 +424,15 @@ proptest! {
         let ended: BTreeSet<_> = node.started.iter().chain(&node.dropped).collect();
         prop_assert_eq!(ended.len(), node.writes.len());
         prop_assert_eq!(node.started.len() + node.dropped.len(), node.writes.len());
+        prop_assert_eq!(node.order.load(), 0);
         prop_assert!(node.dropped.iter().all(|dropped| abandoned.iter().any(|(write, _)| write == dropped)));
 
         for (position, &later) in node.started.iter().enumerate() {
             for &earlier in node.started[position..].iter().filter(|earlier| **earlier < later) {
-                let passed = node.writes[earlier].0;
-                let was_abandoned = abandoned.iter().any(|(write, since)| *write == earlier && *since <= position);
+                let start = node.started.iter().position(|write| *write == earlier).unwrap();
+                let was_abandoned = abandoned.iter().any(|(write, since)| *write == earlier && *since <= start);
                 prop_assert!(sessions[earlier].is_none() || sessions[earlier] != sessions[later]);
-                prop_assert!(
-                    passed.tenant != node.writes[later].0.tenant || (passed.class != Class::Ordered && !was_abandoned)
-                );
+                prop_assert!(node.writes[earlier].0.tenant != node.writes[later].0.tenant || !was_abandoned);
             }
         }
     }

@@ -26,6 +26,7 @@ use crate::formats::documents::{Entry, SyntaxError};
 use crate::formats::encoding::NOT_TEXT;
 use crate::raft::Committed;
 use crate::service::catalog::rules::create_needed_indexes;
+use crate::service::frame::{Documents, Extent, Writing};
 use crate::service::job::{JobWriter, StepSize};
 use crate::service::shared::Service;
 use crate::state::{Action, Condition, Op, RULES, Stats, Write};
@@ -135,15 +136,15 @@ impl Loader {
     /// Creates a loader that stops at the first rejected document, or continues past it if `skips` is true.
     pub(in crate::service) fn new(
         service: Arc<Service>,
+        writing: Writing,
         call: Call,
         place: (DatabaseName, CollectionName),
         mode: Mode,
         skips: bool,
         model: ValueModel,
     ) -> Self {
-        service.announce_write(&call.principal, place.0.as_str());
         Loader {
-            writer: JobWriter::new(&service.cluster),
+            writer: JobWriter::new(&service.cluster, writing),
             service,
             call,
             place,
@@ -244,8 +245,9 @@ impl Loader {
     /// In a dry run, records what would happen to a document. Otherwise returns the document.
     fn tried(&mut self, document: IdentifiedDocument) -> Result<Option<IdentifiedDocument>> {
         let Some(trial) = &mut self.trial else { return Ok(Some(document)) };
-        let ((db, col), state) = (&self.place, self.service.cluster.state()?);
-        let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
+        let (db, col) = &self.place;
+        let state = self.writer.writing.lookup(&self.service.cluster, Extent::Collection(db, col.as_str()))?;
+        let known = state.get(db, col, &document.id)?;
         let old = known.as_ref().map(|known| known.body.clone());
         let (exists, id_hash) = (known.is_some(), xxh3_64(document.id.as_str().as_bytes()));
         let is_repeated = trial.id_hashes.contains(&id_hash);
@@ -282,12 +284,16 @@ impl Loader {
         Ok(None)
     }
 
+    /// This node's copy of the collection.
+    fn stored(&self) -> Result<Documents> {
+        self.writer.writing.lookup(&self.service.cluster, Extent::Collection(&self.place.0, self.place.1.as_str()))
+    }
+
     /// In insert mode, rejects a document that already exists in this node's state.
     fn unknown(&self, document: IdentifiedDocument) -> Result<IdentifiedDocument> {
         let (db, col) = &self.place;
-        let state = self.service.cluster.state()?;
-        if self.mode == Mode::Insert && state.count(db, col) > 0 {
-            let known = state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?;
+        if self.mode == Mode::Insert && self.service.cluster.state()?.count(db, col) > 0 {
+            let known = self.stored()?.get(db, col, &document.id)?;
             Condition::Absent.check(known.map(|known| known.rev), &document.id, self.model)?;
         }
         Ok(document)
@@ -389,7 +395,12 @@ impl Loader {
         });
         let writes = writes.collect::<Result<Vec<_>>>()?;
         if are_rules {
-            Handle::current().block_on(create_needed_indexes(&self.service, &self.call, &writes))?;
+            Handle::current().block_on(create_needed_indexes(
+                &self.service,
+                self.writer.writing,
+                &self.call,
+                &writes,
+            ))?;
         }
         if self.is_unordered {
             return Ok(Op::UnorderedBatch(writes));
@@ -401,7 +412,6 @@ impl Loader {
     /// Counts the documents that `op` will replace, unless its result will.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     fn count_existing(&self, op: &Op, batch: &[NumberedDocument]) -> Result<u64> {
-        let ((db, col), state) = (&self.place, self.service.cluster.state()?);
         match op {
             _ if !self.counts_replaced || self.mode == Mode::Insert || self.is_unordered => return Ok(0),
             Op::Load { .. } => return Ok(0),
@@ -414,10 +424,10 @@ impl Loader {
         let call = Call { deadline: Instant::now() + 2 * self.service.config.election_max, ..self.call.clone() };
         let local = Consistency::Local { max_lag: None };
         Handle::current().block_on(self.service.cluster.ready_to_read(&call, local, self.report.index)).ok();
+        let ((db, col), state) = (&self.place, self.stored()?);
         let (mut earlier, mut existing) = (HashSet::new(), 0);
         for (_, document) in batch {
-            let exists = !earlier.insert(document.id.as_str())
-                || state.get(db, col, &document.id).map_err(|e| Error::internal(e.to_string()))?.is_some();
+            let exists = !earlier.insert(document.id.as_str()) || state.get(db, col, &document.id)?.is_some();
             existing += u64::from(exists);
         }
         Ok(existing)
@@ -437,13 +447,7 @@ impl Loader {
             Mode::Upsert => {}
             Mode::Insert => condition = Some(Condition::Absent),
             Mode::Merge => {
-                let known = || {
-                    self.service
-                        .cluster
-                        .state()?
-                        .get(&db, &col, &document.id)
-                        .map_err(|e| Error::internal(e.to_string()))
-                };
+                let known = || self.stored()?.get(&db, &col, &document.id);
                 if is_again || self.known.contains(document.id.as_str()) || known()?.is_some() {
                     let patch = MergePatch::trusted(document.json.clone());
                     action = Action::Update { id: document.id.clone(), patch };

@@ -1,0 +1,72 @@
+//! The header `X-Jettra-Effect`.
+
+use serde_json::{Value, json};
+
+use crate::common::Node;
+
+const DOCUMENT: &str = "/api/doc?db=d&col=c&id=a";
+
+/// Sends a request that must succeed, and returns its effect, or `null`.
+async fn effect(node: &Node, method: &str, path: &str, body: Value, key: Option<&str>) -> Value {
+    let mut request = node.request(method, path);
+    if !body.is_null() {
+        request = request.header("content-type", "application/json").body(body.to_string());
+    }
+    if let Some(key) = key {
+        request = request.header("idempotency-key", key);
+    }
+
+    let response = node.send(request).await;
+    response.ok();
+    response.header("x-jettra-effect").map_or(Value::Null, |json| serde_json::from_slice(json.as_bytes()).unwrap())
+}
+
+fn counts(effect: &Value) -> Value {
+    json!([effect["found"], effect["changed"]])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_reports_the_effect_of_its_first_attempt() {
+    let node = Node::standalone(json!({})).await;
+    assert_eq!(counts(&effect(&node, "PUT", DOCUMENT, json!({}), None).await), json!([0, 1]));
+
+    for (path, key) in [(DOCUMENT, "document"), ("/api/cols?database=d&collection=c", "collection")] {
+        let first = effect(&node, "DELETE", path, Value::Null, Some(key)).await;
+        assert_eq!(counts(&first), json!([1, 1]), "{path}");
+        assert!(first["rev"].is_u64(), "{first}");
+
+        assert_eq!(effect(&node, "DELETE", path, Value::Null, Some(key)).await, first, "{path}");
+        assert_eq!(counts(&effect(&node, "DELETE", path, Value::Null, None).await), json!([0, 0]), "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_in_a_transaction_reports_its_effect_without_a_revision() {
+    let node = Node::standalone(json!({})).await;
+    effect(&node, "PUT", DOCUMENT, json!({}), None).await;
+    let begun = node.post("/api/tx/begin", "").await;
+    let begun: Value = serde_json::from_str(&begun.body).unwrap();
+    let path = format!("{DOCUMENT}&tx={}", begun["txID"].as_str().unwrap());
+
+    assert_eq!(effect(&node, "DELETE", &path, Value::Null, None).await, json!({"found": 1, "changed": 1}));
+    assert_eq!(effect(&node, "DELETE", &path, Value::Null, None).await, json!({"found": 0, "changed": 0}));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_statement_reports_its_effect_whatever_it_returns() {
+    let node = Node::standalone(json!({})).await;
+    for (statement, expected) in [
+        ("INSERT INTO c (_id, n) VALUES ('a', 1), ('b', 2)", json!([0, 2])),
+        ("UPDATE c SET m = 1 WHERE n = 1 RETURNING n", json!([1, 1])),
+        ("db.c.findOneAndDelete({n: 2})", json!([1, 1])),
+        ("db.c.findOneAndDelete({n: 2})", json!([0, 0])),
+        ("db.c.createIndex({n: 1})", json!([0, 1])),
+        ("db.c.createIndex({n: 1})", json!([1, 0])),
+        ("SELECT * FROM c", json!([null, null])),
+        ("db.dropDatabase()", json!([1, 1])),
+        ("db.dropDatabase()", json!([0, 0])),
+    ] {
+        let reported = effect(&node, "POST", "/api/command?db=d", json!({"command": statement}), None).await;
+        assert_eq!(counts(&reported), expected, "{statement}");
+    }
+}
