@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::addresses::Address;
 use super::data_dir::DataDir;
 use super::identity::Identity;
 use super::json_file;
@@ -27,6 +28,13 @@ impl FoundingPlan {
     pub fn raft_id_of(&self, node: &Member) -> Option<u64> {
         let is_node = |founder: &Member| founder.incarnation == node.incarnation && founder.name == node.name;
         (1..).zip(&self.founders).find(|(_, founder)| is_node(founder)).map(|(id, _)| id)
+    }
+
+    /// The addresses of the founders.
+    pub fn addresses(&self) -> Vec<Address> {
+        let address =
+            |(raft_id, node): (u64, &Member)| Address { raft_id, name: node.name.clone(), url: node.url.clone() };
+        (1..).zip(&self.founders).map(address).collect()
     }
 }
 

@@ -25,7 +25,7 @@ pub struct JoinRequest {
     pub raft_id: u64,
     /// The leader that sends the request.
     pub leader: Member,
-    /// The members that the leader knows. A leader of 0.7.0 names none.
+    /// The founders, or the members that the leader knows. A leader of 0.7.0 names none.
     #[serde(default)]
     pub members: Vec<Address>,
     /// The cluster's feature level.

@@ -73,7 +73,7 @@ pub async fn agree(survey: &Survey) -> Result<Option<Envelope<JoinRequest>>, Str
                 let body = JoinRequest {
                     raft_id,
                     leader: local.member(),
-                    members: Vec::new(),
+                    members: plan.addresses(),
                     feature_level: plan.feature_level,
                     secret,
                 };
