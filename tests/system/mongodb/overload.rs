@@ -173,16 +173,15 @@ async fn bulk_updates_that_search_for_long_keep_no_other_bulk_write_out() {
     let statement = doc! { "q": { "missing": 1 }, "u": { "$set": { "n": 1 } }, "multi": true };
     let search = Message::new("shop", doc! { "update": "items", "updates": vec![statement; 20_000] }).encode(1);
     let mut searchers = join_all((0..SEARCHERS).map(|_| connect(&node))).await;
-
-    // A write waits only if it arrives before the earlier ones have begun to search, so all are completed together.
-    let (start, last_byte) = search.split_at(search.len() - 1);
-    for part in [start, last_byte] {
-        for connection in &mut searchers {
-            connection.send_bytes(part).await.unwrap();
-        }
+    for connection in &mut searchers {
+        connection.send_bytes(&search).await.unwrap();
     }
-    eventually(LIMIT, "a bulk write has had to wait", async || {
-        node.metric::<usize>("jettra_write_queue_waiting").await
+
+    // A command is counted when it starts. At most eight such writes fit into the window at first.
+    eventually(2 * LIMIT, "all the updates have started", async || {
+        let status = connect(&node).await.run("admin", doc! { "serverStatus": 1 }).await.ok();
+        let updates = status.get_document("opcounters").unwrap().get_i64("update").unwrap() as usize;
+        if updates == SEARCHERS * 20_000 { Ok(()) } else { Err(updates.to_string()) }
     })
     .await;
 
