@@ -27,7 +27,7 @@ impl From<AttemptError> for Rejection {
     fn from(attempt: AttemptError) -> Rejection {
         match attempt {
             AttemptError::Failed(failure, _) if failure.is_other_cluster() => Rejection::OtherCluster,
-            AttemptError::Failed(Failure::Unreachable(message) | Failure::Lost { message, .. }, _) => {
+            AttemptError::Failed(Failure::Unreachable { message, .. } | Failure::Lost { message, .. }, _) => {
                 Rejection::Unreachable(message)
             }
             _ => Rejection::Unconfirmed,

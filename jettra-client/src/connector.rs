@@ -1,5 +1,6 @@
 //! Connection pools, with an optional check of each new connection.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -9,7 +10,6 @@ use futures_util::future::BoxFuture;
 use tower::{BoxError, Service};
 
 use crate::error::{Error, Result};
-use crate::transport::NO_CONNECTION;
 
 /// Nodes close a connection after 30 s without a request. A request that meets that moment would fail.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(20);
@@ -109,7 +109,7 @@ where
         let check = self.layer.check.clone();
         Box::pin(async move {
             // The check comes second: a process that takes the address after it cannot inherit this connection.
-            let connection = connecting.await.map_err(|_elapsed| NO_CONNECTION)??;
+            let connection = connecting.await.map_err(|_elapsed| io::Error::from(io::ErrorKind::TimedOut))??;
             check().await?;
             Ok(connection)
         })

@@ -165,7 +165,7 @@ impl Inner {
             let url = self.pick(false, &tried)?;
             match self.attempt_at(&url, &request, TIMEOUT, MAX_RESPONSE_BYTES).await {
                 Ok(response) => break response,
-                Err(AttemptError::Failed(Failure::Unreachable(_), _)) => tried.push(url),
+                Err(AttemptError::Failed(Failure::Unreachable { .. }, _)) => tried.push(url),
                 Err(_) => return None,
             }
         };

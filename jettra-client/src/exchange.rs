@@ -18,7 +18,7 @@ use crate::request::{Request, Source};
 use crate::retry::{self, Failure, Next, Safety};
 use crate::session::Ticket;
 use crate::span;
-use crate::transport::{Answer, AttemptContext, AttemptError, Authorization, NO_CONNECTION, ResponseMetadata, attempt};
+use crate::transport::{Answer, AttemptContext, AttemptError, Authorization, ResponseMetadata, attempt};
 use crate::wire::ErrorCode;
 
 /// The number of consecutive unanswered liveness probes after which a node counts as hung.
@@ -111,7 +111,7 @@ impl Inner {
             // Any response proves that the node is alive. So does a closed connection: the node may be at its limit.
             let is_there = !matches!(
                 self.ask("/livez", url, &route).await,
-                Err(AttemptError::Failed(Failure::Unreachable(_) | Failure::Lost { timed_out: true, .. }, _))
+                Err(AttemptError::Failed(Failure::Unreachable { .. } | Failure::Lost { timed_out: true, .. }, _))
             );
             silent = if is_there { 0 } else { silent + 1 };
         }
@@ -195,7 +195,7 @@ impl<'a> Exchange<'a> {
                     if self.leave_if_replaced(&route, &url).await {
                         continue;
                     }
-                    (Failure::Unreachable(Rejection::OtherCluster.to_string()), signs)
+                    (Failure::Unreachable { message: Rejection::OtherCluster.to_string(), timed_out: false }, signs)
                 }
                 Err(AttemptError::Failed(failure, signs)) => (failure, signs),
             };
@@ -219,7 +219,7 @@ impl<'a> Exchange<'a> {
             if self.inner.pick(self.prefers_leader(), &self.tried).is_none() {
                 let at_least = match &failure {
                     Failure::Refused(refusal) => refusal.retry_after.unwrap_or_default(),
-                    Failure::Unreachable(_) | Failure::Lost { .. } => Duration::ZERO,
+                    Failure::Unreachable { .. } | Failure::Lost { .. } => Duration::ZERO,
                 };
                 self.pause(at_least, &failure).await?;
             }
@@ -322,11 +322,11 @@ impl<'a> Exchange<'a> {
         let is_patient = self.request.attempt.is_some() && !self.request.is_long();
         // Allow for the connect timeout: a shorter attempt could not show that the request was never sent.
         let to_connect = match failure {
-            Failure::Unreachable(message) if message == NO_CONNECTION => self.inner.settings.connect_timeout,
+            Failure::Unreachable { timed_out: true, .. } => self.inner.settings.connect_timeout,
             _ => Duration::ZERO,
         };
         let is_out_of_reach =
-            (matches!(failure, Failure::Unreachable(_)) || is_patient) && pause + to_connect > self.time_to_reach();
+            (matches!(failure, Failure::Unreachable { .. }) || is_patient) && pause + to_connect > self.time_to_reach();
         if is_out_of_reach || pause + self.least_attempt() > self.time_left() {
             return Err(self.out_of_time(Some(failure.clone())));
         }
@@ -340,7 +340,7 @@ impl<'a> Exchange<'a> {
         self.unavailable.remove(url);
 
         let what = match failure {
-            Failure::Unreachable(message) | Failure::Lost { message, .. } => {
+            Failure::Unreachable { message, .. } | Failure::Lost { message, .. } => {
                 self.inner.targets().failed(url, Instant::now());
                 message.clone()
             }
@@ -383,7 +383,7 @@ impl<'a> Exchange<'a> {
     fn give_up(&self, url: &str, failure: Failure) -> Error {
         let safety = self.request.safety;
         match failure {
-            Failure::Unreachable(_) => self.no_connection(),
+            Failure::Unreachable { .. } => self.no_connection(),
             Failure::Lost { message, timed_out: false } => {
                 Error::Disconnected { url: url.to_owned(), message, written: safety.is_write() }
             }
@@ -409,7 +409,7 @@ impl<'a> Exchange<'a> {
     /// The error for a call that has reached its deadline. `last` is the failure of its final attempt.
     fn out_of_time(&self, last: Option<Failure>) -> Error {
         match last {
-            Some(Failure::Unreachable(_)) if !self.doubt => self.no_connection(),
+            Some(Failure::Unreachable { .. }) if !self.doubt => self.no_connection(),
             Some(Failure::Refused(refusal)) => self.give_up("", Failure::Refused(refusal)),
             _ => self.timeout(self.doubt),
         }

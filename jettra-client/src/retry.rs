@@ -40,7 +40,12 @@ impl Safety {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Failure {
     /// No connection was established, so nothing was sent.
-    Unreachable(String),
+    Unreachable {
+        /// The cause of the failure.
+        message: String,
+        /// Whether the connect timeout expired.
+        timed_out: bool,
+    },
     /// The connection broke or the attempt timed out after the request may have been sent.
     Lost {
         /// The cause of the failure.
@@ -92,7 +97,7 @@ pub(crate) fn next(safety: Safety, failure: &Failure) -> Next {
     match failure {
         Failure::Refused(refusal) if refusal.code == ErrorCode::Unauthorized => Next::LogIn,
         _ if safety == Safety::SingleRead => Next::GiveUp,
-        Failure::Unreachable(_) => Next::Elsewhere,
+        Failure::Unreachable { .. } => Next::Elsewhere,
         Failure::Lost { .. } if safety == Safety::Once => Next::GiveUp,
         Failure::Lost { .. } => Next::Elsewhere,
         Failure::Refused(refusal) => after_refusal(safety, refusal),
@@ -122,7 +127,7 @@ fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
 pub(crate) fn may_have_happened(safety: Safety, failure: &Failure) -> bool {
     safety.is_write()
         && match failure {
-            Failure::Unreachable(_) => false,
+            Failure::Unreachable { .. } => false,
             Failure::Lost { .. } => true,
             Failure::Refused(refusal) => match refusal.code {
                 ErrorCode::Timeout | ErrorCode::Internal | ErrorCode::Unknown => true,
@@ -173,7 +178,7 @@ mod tests {
     #[test]
     fn what_was_never_sent_goes_elsewhere() {
         for safety in EVERY {
-            let failure = Failure::Unreachable("refused".into());
+            let failure = Failure::Unreachable { message: "refused".into(), timed_out: false };
             assert_eq!(next(safety, &failure), Next::Elsewhere);
             assert!(!may_have_happened(safety, &failure));
         }

@@ -220,13 +220,10 @@ async fn read(mut answer: reqwest::Response, limit: usize) -> reqwest::Result<Op
     Ok(Some(body.into()))
 }
 
-/// The failure message for a connect timeout. The retry loop recognizes that failure by this text.
-pub(crate) const NO_CONNECTION: &str = "connection timed out";
-
 fn failure(error: &reqwest::Error) -> Failure {
     let message = innermost(error);
     if error.is_connect() || tls_failure::is_rejection(&message) {
-        return Failure::Unreachable(message);
+        return Failure::Unreachable { message, timed_out: error.is_timeout() };
     }
     Failure::Lost { message, timed_out: error.is_timeout() }
 }
@@ -234,7 +231,7 @@ fn failure(error: &reqwest::Error) -> Failure {
 /// Describes the root cause of an error, such as `Connection refused` instead of `error sending request`.
 fn innermost(error: &reqwest::Error) -> String {
     if error.is_timeout() {
-        return if error.is_connect() { NO_CONNECTION } else { "timed out" }.to_owned();
+        return if error.is_connect() { "connection timed out" } else { "timed out" }.to_owned();
     }
     let mut cause: &dyn std::error::Error = error;
     while let Some(source) = cause.source() {
