@@ -69,7 +69,9 @@ async fn a_user_who_may_not_read_does_not_learn_the_other_document() {
 
     for (name, model) in DATABASES {
         let users = eva.database(name).collection::<Value>("users");
-        let error = users.insert_one(&json!({"_id": "b", "mail": "a", "team": "red", "nick": "bo"})).await.unwrap_err();
+        // This role inserts only with statements. The route of `insert_one` can also replace a document.
+        let document = json!({"_id": "b", "mail": "a", "team": "red", "nick": "bo"});
+        let error = users.insert_many(&[document]).await.unwrap_err();
 
         // As in MongoDB, a `bson` database repeats the caller's own value.
         let key = if model == ValueModel::Bson { json!({"mail": "a"}) } else { Value::Null };
