@@ -90,6 +90,6 @@ impl Batch {
         self.out.scalar("id", Typed::Long(cursor.unwrap_or(0)));
         self.out.string("ns", namespace);
         self.out.end();
-        Ok(Reply { body: self.out, ..Reply::empty() })
+        Ok(Reply { body: self.out, cursor, ..Reply::empty() })
     }
 }

@@ -23,6 +23,9 @@ pub struct Client {
     pub is_export_tool: AtomicBool,
     /// Whether its handshake had `loadBalanced`. Its next connection may reach any node.
     pub is_load_balanced: AtomicBool,
+    /// Behind a load balancer, its last cursor and the context that may close it. A driver reserves the connection for
+    /// that cursor until it ends.
+    pub pinned_cursor: Mutex<Option<(i64, Box<Context>)>>,
     /// When the current message arrived, less the time for which it has waited for memory.
     pub received: Mutex<tokio::time::Instant>,
     pub submitter: Arc<Submitter>,
@@ -55,6 +58,7 @@ impl Client {
             login: Mutex::default(),
             is_export_tool: AtomicBool::new(false),
             is_load_balanced: AtomicBool::new(false),
+            pinned_cursor: Mutex::default(),
             received: Mutex::new(tokio::time::Instant::now()),
             submitter: Arc::default(),
         }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -55,6 +56,19 @@ pub async fn serve(
         ended = run => ended.unwrap_or_else(|error| tracing::debug!(%peer, %error, "MongoDB connection failed")),
         () = slot.connection().is_cut() => {}
     }
+    if client.is_load_balanced.load(Ordering::Relaxed) {
+        Box::pin(release_pinned(&server, &client)).await;
+    }
+}
+
+/// Ends the cursor and the transactions of a closed connection. Behind a load balancer, a driver cannot return to this
+/// node to end them.
+async fn release_pinned(server: &Server, client: &Client) {
+    let cursor = client.pinned_cursor.lock().take();
+    if let Some((id, context)) = cursor {
+        server.close_cursor(&context, id);
+    }
+    server.transactions.abort_pinned(&server.service, client.id).await;
 }
 
 async fn converse(

@@ -1,5 +1,7 @@
 //! Runs a command: finds its handler, builds the service's context from the generic arguments, and completes the reply.
 
+use std::sync::atomic::Ordering;
+
 use bson::RawBsonRef;
 use jettra_client::wire::ErrorCode;
 use smol_str::SmolStr;
@@ -82,7 +84,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>, ra
     let started = Instant::now();
     let mut progress = Progress::new();
     let (mut body, index, is_complete, result) = match run(server, client, message, raw, &fields, &mut progress).await {
-        Ok(Reply { mut body, index, has_write_errors }) => {
+        Ok(Reply { mut body, index, has_write_errors, .. }) => {
             audit::command(&server.service.cluster, client, &progress.user, &fields, None);
             body.scalar("ok", Typed::Double(1.0));
             (body, index, !has_write_errors, "ok")
@@ -195,7 +197,7 @@ async fn run(
             let hints = || first_write::identify(fields, message);
             let has_session_key = client.replica_set(server).is_some();
             context.transaction =
-                Some(server.transactions.enter(service, &context, session, has_session_key, hints).await?);
+                Some(server.transactions.enter(service, &context, client.id, session, has_session_key, hints).await?);
             progress.transaction.clone_from(&context.transaction);
         }
         (Some(session), Kind::Write) => {
@@ -225,6 +227,11 @@ async fn run(
         }
         Err(error) => Err(error),
     };
+    if let Ok(Reply { cursor: Some(id), .. }) = &result
+        && client.is_load_balanced.load(Ordering::Relaxed)
+    {
+        *client.pinned_cursor.lock() = Some((*id, Box::new(request.context.clone())));
+    }
     // A failed statement leaves its transaction open, and its error keeps the service's code.
     if matches!(client.channel, Channel::Statement(_)) {
         return result;

@@ -186,11 +186,13 @@ pub struct Reply {
     pub index: u64,
     /// Whether some statements have failed, which aborts a transaction.
     pub has_write_errors: bool,
+    /// The id of the cursor that the command leaves open.
+    pub cursor: Option<i64>,
 }
 
 impl Reply {
     pub fn empty() -> Reply {
-        Reply { body: Writer::new(), index: 0, has_write_errors: false }
+        Reply { body: Writer::new(), index: 0, has_write_errors: false, cursor: None }
     }
 
     /// A reply with the fields of an object in Extended JSON.

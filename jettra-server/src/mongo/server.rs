@@ -17,9 +17,9 @@ use super::sessions::Transactions;
 use super::stream_state::ChangeStream;
 use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
-use crate::service::Service;
 use crate::service::cursors::{self, Registry};
 use crate::service::sessions::{SessionOwner, SessionSet, SessionUse};
+use crate::service::{Context, Service};
 use crate::sys::opaque::Opaque;
 
 /// The interval at which the node looks for a leader.
@@ -97,6 +97,14 @@ impl Server {
         self.streams.remove_sessions(sessions);
         self.tails.remove_sessions(sessions);
         self.listings.remove_sessions(sessions);
+    }
+
+    /// Closes a cursor of this user, and returns whether it was open.
+    pub fn close_cursor(&self, context: &Context, id: i64) -> bool {
+        cursors::close(&self.service, context, id)
+            || self.streams.remove(&context.principal, id)
+            || self.tails.remove(&context.principal, id)
+            || self.listings.remove(&context.principal, id)
     }
 
     pub async fn maintain(&self) {

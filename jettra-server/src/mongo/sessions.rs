@@ -84,6 +84,8 @@ pub struct Started {
     id: String,
     pub at: Instant,
     by: Option<AuthContext>,
+    /// The connection of all its statements, or `None` once they have used several.
+    connection: Option<i64>,
 }
 
 fn no_such_transaction(session: &Session) -> Error {
@@ -114,12 +116,17 @@ impl Transactions {
         &self,
         service: &Arc<Service>,
         context: &Context,
+        connection: i64,
         session: &Session,
         has_session_key: bool,
         statement_hints: impl FnOnce() -> Option<Hints>,
     ) -> Result<String> {
         if !session.starts_transaction {
-            return self.find(context, session).ok_or_else(|| no_such_transaction(session));
+            let mut all = self.0.lock();
+            let last = all.get_mut(&(context.principal.name.clone(), session.id));
+            let last = last.filter(|last| last.number == session.number).ok_or_else(|| no_such_transaction(session))?;
+            last.connection.take_if(|first| *first != connection);
+            return Ok(last.id.clone());
         }
         self.check_number(context, session)?;
         if let Some(last) = self.last(context, &session.id) {
@@ -156,6 +163,7 @@ impl Transactions {
                 id: id.clone(),
                 at: Instant::now(),
                 by: context.call.by.clone(),
+                connection: Some(connection),
             },
         );
         Ok(id)
@@ -178,9 +186,18 @@ impl Transactions {
 
     /// Rolls back the open transactions of sessions that remain in use, so that their commits report the abort.
     pub async fn abort(&self, service: &Service, sessions: &SessionSet) {
+        self.abort_if(service, |user, session, _| sessions.contains(user, Some(session))).await;
+    }
+
+    /// Rolls back the open transactions whose statements have all arrived on one connection.
+    pub async fn abort_pinned(&self, service: &Service, connection: i64) {
+        self.abort_if(service, |_, _, started| started.connection == Some(connection)).await;
+    }
+
+    async fn abort_if(&self, service: &Service, is_selected: impl Fn(&str, SessionId, &Started) -> bool) {
         let selected: Vec<Started> = {
             let all = self.0.lock();
-            let selected = all.iter().filter(|((user, session), _)| sessions.contains(user, Some(*session)));
+            let selected = all.iter().filter(|((user, session), started)| is_selected(user, *session, started));
             selected.map(|(_, started)| started.clone()).collect()
         };
 

@@ -56,10 +56,9 @@ async fn check_cluster(cluster: &Cluster) {
     let (_, events) = pinned.run("shop", next_events).await.batch();
     assert_eq!(events[0].get_document("documentKey").unwrap(), &doc! { "_id": 1 });
 
-    // The pinned connection breaks before the commit or the abort.
+    // The commit or the abort arrives at another node.
     let commit = begin(&mut pinned, 3).await;
     let aborted = begin(&mut pinned, 4).await;
-    drop(pinned);
     other.run("admin", commit).await.ok();
     let mut abort = doc! { "abortTransaction": 1 };
     abort.extend(aborted.clone().into_iter().skip(1));
@@ -73,6 +72,40 @@ async fn routers_serve_a_client_behind_a_load_balancer() {
     let cluster = Cluster::with_mongo_ports(3).await;
     cluster.settled().await;
     check_cluster(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_closed_connection_ends_its_cursor_and_its_transaction() {
+    let cluster = Cluster::with_mongo_ports(1).await;
+    cluster.settled().await;
+    let (mut pinned, _) = connect_balanced(&cluster.nodes[0]).await;
+    let (mut other, _) = connect_balanced(&cluster.nodes[0]).await;
+    pinned.run("shop", doc! { "insert": "items", "documents": [{ "_id": 1 }, { "_id": 2 }] }).await.ok();
+
+    // One session has a cursor on each connection.
+    let find = doc! { "find": "items", "batchSize": 1, "lsid": session_id() };
+    let (closed_cursor, _) = pinned.run("shop", find.clone()).await.batch();
+    let (open_cursor, _) = other.run("shop", find).await.batch();
+
+    let aborted = begin(&mut pinned, 3).await;
+    let moved = begin(&mut pinned, 4).await;
+    let statement = in_transaction(insert(doc! { "_id": 5 }), moved.get_document("lsid").unwrap(), 1, false);
+    other.run("shop", statement).await.ok();
+
+    drop(pinned);
+    let pipeline = [doc! { "$currentOp": { "idleSessions": true } }, doc! { "$match": { "type": "idleSession" } }];
+    let list = doc! { "aggregate": 1, "pipeline": pipeline.to_vec(), "cursor": {} };
+    eventually(LIMIT, "one transaction remains open", async || {
+        let (_, open) = connect(&cluster.nodes[0]).await.run("admin", list.clone()).await.batch();
+        if open.len() == 1 { Ok(()) } else { Err(format!("{open:?}")) }
+    })
+    .await;
+
+    other.run("shop", doc! { "getMore": closed_cursor, "collection": "items" }).await.error(code::CURSOR_NOT_FOUND);
+    other.run("shop", doc! { "getMore": open_cursor, "collection": "items" }).await.ok();
+    other.run("admin", aborted).await.error(code::NO_SUCH_TRANSACTION);
+    other.run("admin", moved).await.ok();
+    assert_eq!(contents(&mut other, "shop", "items").await, [1, 2, 4, 5].map(|id| doc! { "_id": id }));
 }
 
 #[tokio::test(flavor = "multi_thread")]
