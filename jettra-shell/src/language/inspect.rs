@@ -32,7 +32,7 @@ pub fn is_sql_write(query: &str) -> bool {
 pub fn may_do_nothing(query: &str) -> bool {
     let has = |word: &str| syntax::tokens(query, Language::Sql).any(|token| token.is(word));
     match first_word(query).as_str() {
-        "db" => methods(query).iter().any(|method| matches!(*method, "runCommand" | "adminCommand")),
+        "db" => methods(query).iter().any(|method| matches!(*method, "runCommand" | "adminCommand" | "aggregate")),
         "create" | "drop" => has("if") && has("exists"),
         _ => has("into"),
     }

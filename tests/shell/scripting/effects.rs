@@ -111,6 +111,7 @@ async fn must_find_fails_exactly_the_writes_that_find_nothing() {
             "SELECT * FROM c WHERE n = 9",
             "db.c.findOne({n: 9})",
             "db.c.countDocuments({n: 9})",
+            "db.c.aggregate([{$match: {n: 9}}, {$merge: 'merged'}])",
             "DROP INDEX IF EXISTS i ON c",
             "create col c",
             "db.c.updateOne({n: 3}, {$set: {m: 1}}, {upsert: true})",
