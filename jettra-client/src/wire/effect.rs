@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 /// What a write has found and changed. A response has it in the header `X-Jettra-Effect`, because the body may be a document.
 ///
 /// The items are those that the write addresses: documents, indexes, collections, databases, users, tokens or members.
+/// A write that takes effect as a whole, such as a commit, a restore or a change of settings, is one item.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Effect {
@@ -29,6 +30,16 @@ impl Effect {
     /// The effect of a write that had nothing to do.
     pub fn unchanged(found: u64, note: String) -> Effect {
         Effect { found, changed: 0, rev: None, note: Some(note) }
+    }
+
+    /// The effect of a write that has taken effect as a whole at `rev`.
+    pub fn whole(rev: u64) -> Effect {
+        Effect::new(1, 1, Some(rev))
+    }
+
+    /// Adds the effect of one step of a write. The revision is that of the last change.
+    pub fn include(&mut self, step: &Effect) {
+        *self = Effect::new(self.found + step.found, self.changed + step.changed, self.rev.max(step.rev));
     }
 
     /// Whether the write has neither found nor created anything.

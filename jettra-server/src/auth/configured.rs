@@ -37,7 +37,7 @@ impl Auth {
                 let call = Call::internal(Duration::from_secs(10));
                 let change = PasswordChange { new: Some(password), ..PasswordChange::default() };
                 let changed = self.change_password(&Principal::admin(), &call, change, &Origin::internal()).await;
-                match self.cluster.local.failures.track(&Task::ADMIN_PASSWORD, changed) {
+                match self.cluster.local.failures.track(&Task::ADMIN_PASSWORD, changed.map(drop)) {
                     Ok(()) => return,
                     Err(e) => tracing::info!(error = %e, "failed to set AdminPassword; retrying"),
                 }

@@ -98,8 +98,8 @@ impl Auth {
     }
 
     /// Replaces the signing key, which revokes all tokens.
-    pub async fn rotate_token_key(&self, call: &Call) -> Result<()> {
+    pub async fn rotate_token_key(&self, call: &Call) -> Result<Effect> {
         let token_key = self.cluster.environment().random.bytes::<32>().to_vec();
-        self.run((call, None), Op::RotateTokenKey { token_key }).await
+        self.commit((call, None), Op::RotateTokenKey { token_key }).await.map(Effect::whole)
     }
 }

@@ -72,7 +72,7 @@ use crate::limits;
 use crate::state::{Authorization, Command, NewUser, Op, State, User};
 use crate::sys::opaque::Opaque;
 use crate::sys::task;
-use jettra_client::wire::{ErrorCode, LoginAnswer};
+use jettra_client::wire::{Effect, ErrorCode, LoginAnswer};
 
 /// The administrator's name.
 pub const ADMIN: &str = "admin";
@@ -478,7 +478,7 @@ impl Auth {
     ///
     /// # Errors
     /// `bad_request` if the caller sent no token, and the errors of a write.
-    pub async fn logout(&self, caller: &Principal, call: &Call) -> Result<()> {
+    pub async fn logout(&self, caller: &Principal, call: &Call) -> Result<Effect> {
         let Some(id) = caller.token.clone() else {
             return Err(Error::bad_request(
                 "logout requires a token: send the token to revoke in the Authorization header",
@@ -486,17 +486,14 @@ impl Auth {
         };
         let until_ms = token::remembered_until(&self.cluster.state()?, self.cluster.time_ms());
         let op = Op::TokenEnd { id, user: caller.name.clone(), until_ms };
-        let done = self.cluster.write(call, &Command::new(op)).await?;
-        done.outcome.into_result()?;
-        self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
-        Ok(())
+        self.commit((call, None), op).await.map(Effect::whole)
     }
 
     /// Revokes all tokens of the caller by storing the unchanged user at a new revision.
     ///
     /// # Errors
     /// `conflict` in protected mode, and the errors of a write.
-    pub async fn logout_everywhere(&self, caller: &Principal, call: &Call) -> Result<()> {
+    pub async fn logout_everywhere(&self, caller: &Principal, call: &Call) -> Result<Effect> {
         let state = self.cluster.state()?;
         let Some(user) = state.user(&caller.name) else {
             return Err(Error::conflict("there are no tokens to revoke until a password is set"));
@@ -506,10 +503,7 @@ impl Auth {
         let expected = Some(user.changed);
         let user = NewUser::new(caller.name.clone(), user.roles, user.password_hash);
         let op = Op::SetUser { user, only_if_no_admin: false, expected };
-        let done = self.cluster.write(call, &Command::new(op)).await?;
-        done.outcome.into_result()?;
-        self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
-        Ok(())
+        self.commit((call, None), op).await.map(Effect::whole)
     }
 }
 

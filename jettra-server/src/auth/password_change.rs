@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jettra_client::wire::Effect;
+
 use super::password::check_fitness;
 use super::{ADMIN, Auth, Basis, OldPasswordOptions, Origin, Permission, Principal, Roles};
 use crate::cluster::Call;
@@ -33,7 +35,7 @@ impl Auth {
         call: &Call,
         change: PasswordChange<'_>,
         origin: &Origin,
-    ) -> Result<()> {
+    ) -> Result<Effect> {
         let PasswordChange { user, old, new, keeps_connections, old_password } = change;
         let name = user.unwrap_or(&caller.name);
         if name != caller.name {
@@ -76,11 +78,12 @@ impl Auth {
             NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins, old_password };
         // Must not undo a concurrent change or deletion of the user.
         let expected = known.map(|user| user.changed);
-        self.run((call, None), Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
+        let found = u64::from(expected.is_some());
+        let rev = self.commit((call, None), Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
         if let Some(new) = new {
             self.store_verifier(name, new, password_hash).await;
         }
-        Ok(())
+        Ok(Effect::new(found, 1, Some(rev)))
     }
 
     async fn check_current_password(&self, name: &str, given: Option<&str>, origin: &Origin) -> Result<()> {

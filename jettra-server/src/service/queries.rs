@@ -1,5 +1,7 @@
 //! Queries whose operands arrive as JSON text: they are relayed to the owner of their transaction, or parsed and executed.
 
+use jettra_client::wire::Effect;
+
 use super::context::{Context, Namespace};
 use super::execute::{Delivery, Outcome, execute};
 use super::frame::{Barrier, Extent, Need};
@@ -105,7 +107,7 @@ async fn execute_count(
 }
 
 /// Runs an aggregation pipeline, given as a JSON array. Returns its rows, or its plan and statistics if `is_explained`.
-/// `batch` is as in [`find`].
+/// `batch` is as in [`find`]. A pipeline with an output stage also has an effect.
 pub async fn aggregate(
     service: &Service,
     context: &Context,
@@ -114,7 +116,7 @@ pub async fn aggregate(
     collation: Option<String>,
     is_explained: bool,
     batch: Option<usize>,
-) -> Result<QueryResult<Output>> {
+) -> Result<(QueryResult<Output>, Option<Effect>)> {
     // Invalid UTF-8 cannot be relayed, and fails when it is parsed.
     if let Some(owner) = relay::owner(service, context)
         && let Ok(pipeline) = String::from_utf8(json.to_vec())
@@ -125,7 +127,7 @@ pub async fn aggregate(
         } else {
             relay::Operation::Aggregate { db, col, pipeline, collation }
         };
-        return Ok(owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of));
+        return Ok((owner.call::<QueryResult<_>>(service, context, operation).await?.map(relay::output_of), None));
     }
     let collation = Collation::of_text(collation.as_deref())?;
     let parse = |model: ValueModel| {
@@ -135,7 +137,9 @@ pub async fn aggregate(
         ))
     };
     let delivery = Delivery::of_batch_size(batch);
-    parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, delivery).await?.into_output()
+    let outcome = parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, delivery).await?;
+    let effect = outcome.effect();
+    Ok((outcome.into_output()?, effect))
 }
 
 fn explain_if(is_explained: bool, statement: Statement) -> Statement {

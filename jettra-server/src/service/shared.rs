@@ -203,7 +203,13 @@ impl Service {
     /// # Errors
     /// The error of that attempt, if it failed.
     pub(super) async fn was_applied(&self, context: &Context) -> Result<bool> {
-        self.earlier_outcome(context).await?.map_or(Ok(false), |outcome| outcome.result.map(|_| true))
+        Ok(self.earlier_rev(context).await?.is_some())
+    }
+
+    /// The revision of an earlier attempt of the request, or its error.
+    pub(super) async fn earlier_rev(&self, context: &Context) -> Result<Option<u64>> {
+        let Some(outcome) = self.earlier_outcome(context).await? else { return Ok(None) };
+        outcome.result.map(|_| Some(outcome.rev))
     }
 
     /// The outcome of the request, if this node has applied an earlier attempt, its session has acknowledged it, or another

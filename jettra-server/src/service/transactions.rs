@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{Effect, ErrorCode};
 use serde::{Deserialize, Serialize};
 
 use super::access::CHANGE_SCHEMA;
@@ -39,11 +39,18 @@ pub struct CommitResult {
     pub rev: u64,
     /// The log index of the commit, if this request applied it.
     pub index: Option<u64>,
+    /// An owner that runs 0.7.0 sends none.
+    #[serde(default)]
+    pub effect: Option<Effect>,
 }
 
 impl CommitResult {
     fn at(rev: u64) -> Self {
-        CommitResult { rev, index: None }
+        CommitResult { rev, index: None, effect: Some(Effect::whole(rev)) }
+    }
+
+    fn read_only(rev: u64) -> Self {
+        CommitResult { rev, index: None, effect: Some(Effect::new(1, 0, None)) }
     }
 }
 
@@ -94,7 +101,7 @@ pub async fn commit(service: &Service, context: &Context, id: &str) -> Result<Co
         Ok(transaction) => transaction,
         // The transaction is not open, so this may be a retry. Report the earlier outcome, or fence off a late commit.
         Err(error) => match service.transactions.read_at(id) {
-            Some(rev) => return Ok(CommitResult::at(rev)),
+            Some(rev) => return Ok(CommitResult::read_only(rev)),
             None => return outcome(service, context, id, true).await?.ok_or(error)?.map(CommitResult::at),
         },
     };
@@ -113,7 +120,7 @@ pub async fn commit_by_key(
         return commit_open(service, context, &transaction).await;
     }
     if let Some(rev) = id.and_then(|id| service.transactions.read_at(id)) {
-        return Ok(CommitResult::at(rev));
+        return Ok(CommitResult::read_only(rev));
     }
     // Whichever reaches the log first, this fence or the commit, takes the key, and the other gets its outcome.
     let fence = Command { request: Some(key), op: Op::Batch(Vec::new()) };
@@ -143,7 +150,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
                 // A read-only transaction is serialized at its snapshot, so it needs neither validation nor a log entry.
                 service.transactions.end_read(id, rev);
                 service.attempts.end(id);
-                return Ok(CommitResult::at(rev));
+                return Ok(CommitResult::read_only(rev));
             }
             Commit::Write(command) => {
                 inject!(ValidateBeforeApply, command = validated_here(service, &command)?.into());
@@ -195,7 +202,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
     match committed.outcome.result {
         Ok(_) => {
             service.transactions.end_written(id, committed.outcome.rev);
-            Ok(CommitResult { rev: committed.outcome.rev, index: Some(committed.index) })
+            Ok(CommitResult { index: Some(committed.index), ..CommitResult::at(committed.outcome.rev) })
         }
         // The caller's credentials were revoked, or are newer than the state that checked them.
         Err(error) if error.has_cause(Cause::UserChanged) => Err(error),

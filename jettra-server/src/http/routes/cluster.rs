@@ -123,12 +123,12 @@ async fn settings(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn change_settings(app: &Arc<App>, request: &Request) -> Result<Response> {
     let changes: serde_json::Map<String, serde_json::Value> = request.json()?;
     let affects_backups = changes.keys().any(|name| name.starts_with("backup"));
-    let (settings, index) = admin::change_settings(&app.service, &request.context, changes).await?;
+    let (settings, applied) = admin::change_settings(&app.service, &request.context, changes).await?;
 
     // The change has succeeded, even if its warnings cannot be read.
     let warnings = if affects_backups { app.service.cluster.backup_warnings().await.ok() } else { None };
     let warning = warnings.filter(|all| !all.is_empty()).map(|all| all.join("; "));
-    Ok(Response::json(&*settings)?.index(index).warning(warning.as_deref()))
+    Ok(Response::json(&*settings)?.applied(&applied).warning(warning.as_deref()))
 }
 
 async fn safe_to_stop(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -142,12 +142,16 @@ async fn show_autopilot(app: &Arc<App>, _: &Request) -> Result<Response> {
 async fn change_autopilot(app: &Arc<App>, request: &Request) -> Result<Response> {
     let change: AutopilotChange = request.json()?;
     let dry_run = request.query.flag("dry_run")?;
-    Response::json(&autopilot::change_policy(&app.service, &request.context, &change, dry_run).await?)
+    autopilot_changed(&autopilot::change_policy(&app.service, &request.context, &change, dry_run).await?)
 }
 
 async fn change_placement(app: &Arc<App>, request: &Request) -> Result<Response> {
     let dry_run = request.query.flag("dry_run")?;
-    Response::json(&autopilot::change_placement(&app.service, &request.context, request.json()?, dry_run).await?)
+    autopilot_changed(&autopilot::change_placement(&app.service, &request.context, request.json()?, dry_run).await?)
+}
+
+fn autopilot_changed(changed: &autopilot::Changed) -> Result<Response> {
+    Ok(changed.effect.iter().fold(Response::json(&changed.status)?, Response::effect))
 }
 
 async fn transfer(app: &Arc<App>, request: &Request) -> Result<Response> {

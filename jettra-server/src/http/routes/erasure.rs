@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jettra_client::wire::Effect;
+
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::http::app::App;
@@ -22,5 +24,6 @@ async fn erase(app: &Arc<App>, request: &Request) -> Result<Response> {
     let col = CollectionName::parse(request.query.required("col")?)?;
     let EraseRequest { ids } = request.json()?;
     let (erased, index) = erasure::erase(&app.service, &request.context, (db, col), ids).await?;
-    Ok(Response::json(&erased)?.index(index))
+    let effect = Effect::new(erased.documents, erased.documents, Some(erased.rev));
+    Ok(Response::json(&erased)?.index(index).effect(&effect))
 }

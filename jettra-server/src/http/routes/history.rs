@@ -44,8 +44,8 @@ async fn set_retention(app: &Arc<App>, request: &Request) -> Result<Response> {
     let col = CollectionName::parse(request.query.required("col")?)?;
     let NewRetention { max_versions, max_age_ms } = request.json()?;
     let retention = Retention { max_versions, max_age_ms };
-    let index = history::set_retention(&app.service, &request.context, (&db, &col), retention).await?;
-    Ok(Response::json(&retention)?.index(index))
+    let applied = history::set_retention(&app.service, &request.context, (&db, &col), retention).await?;
+    Ok(Response::json(&retention)?.applied(&applied))
 }
 
 async fn purge(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -56,11 +56,11 @@ async fn purge(app: &Arc<App>, request: &Request) -> Result<Response> {
         (None, true) if col.is_none() => None,
         _ => return Err(Error::bad_request("give either db, optionally with col, or all=true")),
     };
-    let (mut purged, index) = history::purge(service, &request.context, scope, query.flag("clean")?).await?;
+    let (mut purged, applied) = history::purge(service, &request.context, scope, query.flag("clean")?).await?;
     for (node, files) in list_backups(app, request).await? {
         purged.copies.extend(history::backup_copies(&node, files));
     }
-    Ok(Response::json(&purged)?.index(index))
+    Ok(Response::json(&purged)?.applied(&applied))
 }
 
 async fn cleanup_status(app: &Arc<App>, request: &Request) -> Result<Response> {

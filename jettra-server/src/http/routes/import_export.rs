@@ -73,7 +73,8 @@ async fn import(app: &Arc<App>, request: &Request) -> Result<Response> {
         warnings: result.warnings,
         dry_run: result.dry_run,
     };
-    Ok(result.index.into_iter().fold(Response::json(&response)?, Response::index))
+    let response = result.effect.iter().fold(Response::json(&response)?, Response::effect);
+    Ok(result.index.into_iter().fold(response, Response::index))
 }
 
 fn import_spec(request: &Request, model: ValueModel) -> Result<ImportSpec> {

@@ -119,7 +119,8 @@ async fn aggregate(app: &Arc<App>, request: &Request) -> Result<Response> {
     let batch = cursors::batch_size(request)?;
 
     let rows = queries::aggregate(&app.service, &request.context, namespace, &request.body, collation, explains, batch);
-    cursors::respond(rows.await?, batch)
+    let (rows, effect) = rows.await?;
+    Ok(effect.iter().fold(cursors::respond(rows, batch)?, Response::effect))
 }
 
 async fn check_rules(app: &Arc<App>, request: &Request) -> Result<Response> {

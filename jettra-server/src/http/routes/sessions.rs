@@ -30,12 +30,12 @@ pub(super) async fn login(app: &Arc<App>, request: &Request) -> Result<Response>
 
 async fn logout(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: LogoutRequest = if request.body.is_empty() { LogoutRequest::default() } else { request.json()? };
-    if body.everywhere {
-        app.service.auth.logout_everywhere(&request.context.principal, &request.context.call).await?;
+    let effect = if body.everywhere {
+        app.service.auth.logout_everywhere(&request.context.principal, &request.context.call).await?
     } else {
-        app.service.auth.logout(&request.context.principal, &request.context.call).await?;
-    }
-    Response::status_only("Logged out")
+        app.service.auth.logout(&request.context.principal, &request.context.call).await?
+    };
+    Ok(Response::status_only("Logged out")?.effect(&effect))
 }
 
 async fn logins(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -46,11 +46,11 @@ async fn logins(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn end_login(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let response = Response::status_only("Logged out")?;
-    match request.query.required("id")? {
-        "all" => users::revoke_all_logins(&app.service, &request.context).await.map(|()| response),
-        id => Ok(response.effect(&users::revoke_login(&app.service, &request.context, id).await?)),
-    }
+    let effect = match request.query.required("id")? {
+        "all" => users::revoke_all_logins(&app.service, &request.context).await?,
+        id => users::revoke_login(&app.service, &request.context, id).await?,
+    };
+    Ok(Response::status_only("Logged out")?.effect(&effect))
 }
 
 async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -68,6 +68,6 @@ async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> 
     };
 
     let context = &request.context;
-    app.service.auth.change_password(&context.principal, &context.call, change, &request.origin).await?;
-    Response::status_only("Password updated")
+    let effect = app.service.auth.change_password(&context.principal, &context.call, change, &request.origin).await?;
+    Ok(Response::status_only("Password updated")?.effect(&effect))
 }

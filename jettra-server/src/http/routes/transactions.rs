@@ -39,7 +39,8 @@ async fn commit(app: &Arc<App>, request: &Request) -> Result<Response> {
         submitter.finish_after_disconnect();
     }
     let commit = transactions::commit(&app.service, &request.context, request.query.required("txID")?).await?;
-    Ok(commit.index.into_iter().fold(Response::status_with_rev("committed", commit.rev)?, Response::index))
+    let response = commit.effect.iter().fold(Response::status_with_rev("committed", commit.rev)?, Response::effect);
+    Ok(commit.index.into_iter().fold(response, Response::index))
 }
 
 async fn rollback(app: &Arc<App>, request: &Request) -> Result<Response> {

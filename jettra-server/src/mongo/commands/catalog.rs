@@ -22,12 +22,8 @@ use crate::service::frame::Need;
 use crate::service::output::copy::{self, Purpose};
 use crate::service::{access, catalog};
 
-fn done(index: u64) -> Reply {
-    Reply { index, ..Reply::empty() }
-}
-
 pub(super) fn reply_to(request: &Request<'_>, applied: &Applied) -> Reply {
-    done(applied.index).with_effect(request, &applied.effect)
+    Reply { index: applied.index, ..Reply::empty() }.with_effect(request, &applied.effect)
 }
 
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
@@ -143,7 +139,7 @@ pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
     let target = (request.database()?, CollectionName::parse(name)?);
     copy::run(request.service, &request.context, request.namespace()?, target, Purpose::Capped(cap(request)?))
         .await
-        .map(done)
+        .map(|applied| reply_to(request, &applied))
 }
 
 pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
@@ -197,7 +193,8 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
 
     if to_db != db {
         let purpose = Purpose::Move { drops_target };
-        return copy::run(request.service, &request.context, (db, from), (to_db, to), purpose).await.map(done);
+        let applied = copy::run(request.service, &request.context, (db, from), (to_db, to), purpose).await?;
+        return Ok(reply_to(request, &applied));
     }
     match options::rename(request.service, &request.context, db, (from, to), drops_target).await {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::NAMESPACE_EXISTS)),

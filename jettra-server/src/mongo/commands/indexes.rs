@@ -170,9 +170,10 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     // An index stays once it is built, because another client may have been told that it exists. Conflicts with
     // existing indexes are therefore found first.
     wanted.sort_by_key(|index| before.iter().all(|other| other.name != index.name));
+    let mut rev = None;
     // Documents often violate a unique or special index, so the indexes after one wait for its result.
     for group in wanted.split_inclusive(|index| index.unique || index.special.is_some()) {
-        build_together(request, &mut context, deadline, &namespace, group).await?;
+        rev = rev.max(build_together(request, &mut context, deadline, &namespace, group).await?);
     }
     let after = existing(request.service, &context, &namespace).await?;
     if is_new && after.is_empty() {
@@ -186,7 +187,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     }
 
     let found = wanted.iter().filter(|index| before.iter().any(|other| other.name == index.name)).count();
-    Ok(reply.with_effect(request, &Effect::new(found as u64, (wanted.len() - found) as u64, None)))
+    Ok(reply.with_effect(request, &Effect::new(found as u64, (wanted.len() - found) as u64, rev)))
 }
 
 /// The definition to propose, given the indexes that exist. Fails if one of them is equivalent but not the same.
@@ -224,24 +225,29 @@ fn reconcile(mut definition: IndexDefinition, before: &[IndexDefinition]) -> Res
 }
 
 /// Starts the builds at once, so that they share a pass over the collection. Drivers expect each index to be ready when the
-/// command returns, or else to be absent.
+/// command returns, or else to be absent. Returns the revision of the last creation.
 async fn build_together(
     request: &Request<'_>,
     context: &mut Context,
     deadline: Instant,
     namespace: &Namespace,
     group: &[IndexDefinition],
-) -> Result<()> {
+) -> Result<Option<u64>> {
+    let mut rev = None;
     let (mut building, mut result) = (Vec::new(), Ok(()));
-    let mut is_ready = |definition, wait: Duration| {
+    let mut request_build = |definition, wait: Duration| {
         context.call.deadline = deadline.min(Instant::now() + limits::TIMEOUT);
         build(request, context.clone(), namespace, definition, wait.min(context.call.left()))
     };
     for (n, definition) in group.iter().enumerate() {
         let wait = if n + 1 == group.len() { limits::INDEX_BUILD } else { Duration::ZERO };
-        match is_ready(definition, wait).await {
-            Ok(true) => {}
-            Ok(false) => building.push(definition),
+        match request_build(definition, wait).await {
+            Ok(creation) => {
+                rev = rev.max(creation.effect.rev);
+                if creation.status == CreationStatus::Building {
+                    building.push(definition);
+                }
+            }
             Err(error) => {
                 result = Err(error);
                 break;
@@ -253,23 +259,23 @@ async fn build_together(
         if Instant::now() >= deadline {
             return result.and(Err(Error::timeout(format!("the index {} is still being built", definition.name))));
         }
-        match is_ready(definition, limits::INDEX_BUILD).await {
-            Ok(true) => {}
-            Ok(false) => building.push(definition),
+        match request_build(definition, limits::INDEX_BUILD).await {
+            Ok(creation) if creation.status == CreationStatus::Building => building.push(definition),
+            Ok(_) => {}
             Err(error) => result = Err(error),
         }
     }
-    result
+    result.map(|()| rev)
 }
 
-/// Starts a build, unless it is running, and returns whether it ends within `wait`. Drops an index that the documents violate.
+/// Starts a build, unless it is running, and waits at most `wait` for it. Drops an index that the documents violate.
 async fn build(
     request: &Request<'_>,
     context: Context,
     namespace: &Namespace,
     definition: &IndexDefinition,
     wait: Duration,
-) -> Result<bool> {
+) -> Result<indexes::IndexCreation> {
     match indexes::create_within(request.service, &context, namespace.clone(), Some(definition.clone()), false, wait)
         .await
     {
@@ -277,7 +283,7 @@ async fn build(
             indexes::drop(request.service, &context, namespace.clone(), definition.name.clone(), IndexBy::Name).await?;
             Err(explain_failure(request, &context, namespace, definition, error).await)
         }
-        result => Ok(result?.status != CreationStatus::Building),
+        result => result,
     }
 }
 
@@ -357,7 +363,7 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
             indexes::drop(request.service, &request.context, namespace.clone(), name.to_owned(), IndexBy::Name).await?;
         reply.index = applied.index;
         if applied.effect.changed > 0 {
-            effect = Effect::new(effect.found + 1, effect.changed + 1, applied.effect.rev);
+            effect.include(&applied.effect);
         }
     }
     Ok(reply.with_effect(request, &effect))

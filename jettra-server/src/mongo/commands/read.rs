@@ -76,13 +76,13 @@ async fn open(
     };
     let target = target.map(|target| (target.db.as_ref().unwrap_or(&db).clone(), target.collection.clone()));
 
-    let Outcome::Cursor(cursor) = execute(request.service, &request.context, (db, model), operation, delivery).await?
-    else {
-        return Err(Outcome::unexpected());
-    };
+    let outcome = execute(request.service, &request.context, (db, model), operation, delivery).await?;
     if let Some(target) = target {
         super::type_loss::record(request, &target, model, request.fields.get("pipeline"));
+        let reply = batch.finish(&name, None, b"{}")?;
+        return Ok(outcome.effect().iter().fold(reply, |reply, effect| reply.with_effect(request, effect)));
     }
+    let Outcome::Cursor(cursor) = outcome else { return Err(Outcome::unexpected()) };
     Ok(Reply { index: unapplied_index(request, &cursor), ..batch.finish(&name, cursor.value, b"{}")? })
 }
 

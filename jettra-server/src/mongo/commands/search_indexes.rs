@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use jettra_client::wire::Effect;
 use serde_json::{Value, json};
 
 use super::report_rows::run_later_stages;
@@ -49,13 +50,15 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     // An idempotency key covers one command. None is needed, since creating an existing index succeeds.
     let context = Context { idempotency_key: Ok(None), ..request.context.clone() };
     let mut created = Vec::new();
+    let mut effect = Effect::default();
     for definition in wanted {
         let selector = Selector { name: Some(definition.name.clone()), id: None };
-        indexes::create(request.service, &context, namespace.clone(), Some(definition), false).boxed().await?;
+        let creation = indexes::create(request.service, &context, namespace.clone(), Some(definition), false);
+        effect.include(&creation.boxed().await?.effect);
         let (id, name) = find(request, &namespace, &selector).await?;
         created.push(json!({ "id": id_text(id), "name": name }));
     }
-    Reply::of(&json!({ "indexesCreated": created }))
+    Ok(Reply::of(&json!({ "indexesCreated": created }))?.with_effect(request, &effect))
 }
 
 pub async fn update(request: &Request<'_>) -> Result<Reply> {

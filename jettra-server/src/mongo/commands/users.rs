@@ -124,11 +124,11 @@ pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
         let grants = user.roles.list();
         user.name != caller.name && !grants.is_empty() && grants.iter().all(|grant| grant.db == db.as_str())
     });
+    let mut effect = Effect::default();
     for user in &all {
-        users::delete(request.service, &request.context, &user.name).await?;
+        effect.include(&users::delete(request.service, &request.context, &user.name).await?);
     }
-    let count = all.len() as u64;
-    Ok(Reply::of(&json!({ "n": count }))?.with_effect(request, &Effect::new(count, count, None)))
+    Ok(Reply::of(&json!({ "n": effect.changed }))?.with_effect(request, &effect))
 }
 
 /// The users or roles that the command's first field names; `None` for the number that stands for all.

@@ -1,6 +1,6 @@
 //! Changes of the autopilot's policy and of a member's placement.
 
-use jettra_client::wire::{AutopilotChange, AutopilotStatus, PlacementChange};
+use jettra_client::wire::{AutopilotChange, AutopilotStatus, Effect, PlacementChange};
 use serde_json::Map;
 
 use super::check_distributed;
@@ -9,6 +9,7 @@ use crate::config;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::service::access::MANAGE_CLUSTER;
+use crate::service::catalog::Applied;
 use crate::service::context::Context;
 use crate::service::frame::{Need, Writing};
 use crate::service::shared::Service;
@@ -16,13 +17,19 @@ use crate::state::{NodeChange, Op, PlacementUpdate, Settings};
 
 const MAX_PRIORITY: u32 = 1_000;
 
+/// The status after a change. A dry run has no effect.
+pub struct Changed {
+    pub status: AutopilotStatus,
+    pub effect: Option<Effect>,
+}
+
 /// Changes the policy, or with `dry_run` reports what the autopilot would then do.
 pub async fn change_policy(
     service: &Service,
     context: &Context,
     change: &AutopilotChange,
     dry_run: bool,
-) -> Result<AutopilotStatus> {
+) -> Result<Changed> {
     let writing = service.write(context, Need::Cluster(MANAGE_CLUSTER))?;
     let fields = [
         (Settings::AUTOPILOT_VOTERS, change.voters),
@@ -48,7 +55,7 @@ pub async fn change_placement(
     context: &Context,
     change: PlacementChange,
     dry_run: bool,
-) -> Result<AutopilotStatus> {
+) -> Result<Changed> {
     let writing = service.write(context, Need::Cluster(MANAGE_CLUSTER))?;
     let update = PlacementUpdate { zone: change.zone, priority: change.priority, spare: change.spare };
     check_placement(&update)?;
@@ -87,17 +94,18 @@ async fn check_available(service: &Service, context: &Context) -> Result<()> {
     service.read_catalog(context, Need::Cluster(MANAGE_CLUSTER)).await.map(drop)
 }
 
-async fn preview(service: &Service, context: &Context, change: &AutopilotPreview) -> Result<AutopilotStatus> {
+async fn preview(service: &Service, context: &Context, change: &AutopilotPreview) -> Result<Changed> {
     let mut status = service.cluster.autopilot.preview(&context.call, change).await?;
     status.dry_run = true;
-    Ok(status)
+    Ok(Changed { status, effect: None })
 }
 
-async fn commit(service: &Service, context: &Context, writing: Writing, op: Op) -> Result<AutopilotStatus> {
+async fn commit(service: &Service, context: &Context, writing: Writing, op: Op) -> Result<Changed> {
     let committed = writing.propose(service, context, op).await?;
-    committed.outcome.into_result()?;
+    let Applied { index, effect } = Applied::of(committed.outcome, committed.index)?;
 
     // The status falls back on this node's state if the leader fails now.
-    service.cluster.wait_for_write(committed.index, context.call.left()).await;
-    service.cluster.autopilot.status().await.map_err(Error::after_write)
+    service.cluster.wait_for_write(index, context.call.left()).await;
+    let status = service.cluster.autopilot.status().await.map_err(Error::after_write)?;
+    Ok(Changed { status, effect: Some(effect) })
 }

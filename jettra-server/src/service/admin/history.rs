@@ -1,12 +1,13 @@
 //! The size, retention and erasure of history. Each function also returns the log index that its result reflects.
 
-use jettra_client::wire::{HistoryReport, Purged, RemainingCopy, Retention};
+use jettra_client::wire::{Effect, HistoryReport, Purged, RemainingCopy, Retention};
 
 use super::erasure;
 use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::service::access::{self, ADMINISTER};
+use crate::service::catalog::Applied;
 use crate::service::context::Context;
 use crate::service::frame::Need;
 use crate::service::shared::Service;
@@ -38,7 +39,7 @@ pub async fn set_retention(
     context: &Context,
     (db, col): (&DatabaseName, &CollectionName),
     retention: Retention,
-) -> Result<u64> {
+) -> Result<Applied> {
     let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, db, col))?;
     // `apply` exempts staging areas from the lock of the recovery window.
     let is_staging = staging_name(db.as_str()).is_some() || staging_name(col.as_str()).is_some();
@@ -54,7 +55,7 @@ pub async fn set_retention(
     }
     let op = HistoryOp::SetRetention { db: db.to_string(), col: col.to_string(), retention };
     let committed = writing.propose(service, context, Op::History(op)).await?;
-    committed.outcome.into_result().map(|_| committed.index)
+    Applied::of(committed.outcome, committed.index)
 }
 
 /// Erases the history of a collection, of a database or, without a `scope`, of all. The caller adds the [`backup_copies`].
@@ -64,7 +65,7 @@ pub async fn purge(
     context: &Context,
     scope: Option<(DatabaseName, Option<CollectionName>)>,
     cleans: bool,
-) -> Result<(Purged, u64)> {
+) -> Result<(Purged, Applied)> {
     let writing = service.write(context, Need::Cluster(ADMINISTER))?;
     let (db, col) = scope.unzip();
     db.as_ref().map_or(Ok(()), DatabaseName::check_creatable)?;
@@ -72,16 +73,16 @@ pub async fn purge(
     let col = col.flatten().map(|col| col.to_string());
 
     let committed = writing.propose(service, context, Op::History(HistoryOp::Purge { db, col })).await?;
-    let mut index = committed.index;
     let mut purged = Purged::default();
     purged.rev = committed.outcome.rev;
-    committed.outcome.into_result()?;
+    let mut applied = Applied::of(committed.outcome, committed.index)?;
     if cleans {
-        (purged.rev, index) = erasure::clean_after_purge(service, context, writing, purged.rev).await?;
+        (purged.rev, applied.index) = erasure::clean_after_purge(service, context, writing, purged.rev).await?;
+        applied.effect = Effect::whole(purged.rev);
     }
 
     purged.copies = remaining_copies(&service.cluster.state().map_err(Error::after_write)?, purged.rev, cleans);
-    Ok((purged, index))
+    Ok((purged, applied))
 }
 
 fn copy(kind: &str, node: Option<&str>, location: &str, removal: &str) -> RemainingCopy {

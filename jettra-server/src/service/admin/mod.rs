@@ -27,6 +27,7 @@ use serde_json::{Map, Value};
 use tokio::time::Instant;
 
 use super::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, STOP_NODES};
+use super::catalog::Applied;
 use super::context::Context;
 use super::frame::Need;
 use super::shared::{Service, internal};
@@ -113,12 +114,12 @@ fn effective_settings(service: &Service) -> Result<Arc<Settings>> {
     Ok(Arc::new(settings.with_window().with_scrub_interval()))
 }
 
-/// Changes the named settings. Returns all settings and the log index of the change.
+/// Changes the named settings. Returns all settings and the effect.
 pub async fn change_settings(
     service: &Service,
     context: &Context,
     changes: Map<String, Value>,
-) -> Result<(Arc<Settings>, u64)> {
+) -> Result<(Arc<Settings>, Applied)> {
     let writing = service.write(context, Need::Cluster(ADMINISTER))?;
     Settings::check(&changes)?;
     let names: Vec<&str> = changes.keys().map(String::as_str).collect();
@@ -126,9 +127,9 @@ pub async fn change_settings(
         service.cluster.status.events.record_request(&context.principal.name, "change", &names.join(", ")).await;
     }
     let committed = writing.propose(service, context, Op::SetSettings(changes)).await?;
-    committed.outcome.into_result()?;
-    service.cluster.wait_for_write(committed.index, context.call.left()).await;
-    Ok((effective_settings(service).map_err(Error::after_write)?, committed.index))
+    let applied = Applied::of(committed.outcome, committed.index)?;
+    service.cluster.wait_for_write(applied.index, context.call.left()).await;
+    Ok((effective_settings(service).map_err(Error::after_write)?, applied))
 }
 
 /// The effective configuration with its secrets masked, and the fixed limits under `limits`.

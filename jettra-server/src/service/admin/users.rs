@@ -47,7 +47,7 @@ pub fn own(service: &Service, context: &Context) -> UserSummary {
 
 pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
-    if let Some(rev) = earlier_rev(service, context).await? {
+    if let Some(rev) = service.earlier_rev(context).await? {
         return Ok(Effect::new(0, 1, Some(rev)));
     }
     service.auth.create_user(&context.principal, (&context.call, context.key()?), name, user).await
@@ -61,7 +61,7 @@ pub async fn update(service: &Service, context: &Context, name: &str, change: Us
              newPassword",
         ));
     }
-    if let Some(rev) = earlier_rev(service, context).await? {
+    if let Some(rev) = service.earlier_rev(context).await? {
         return Ok(Effect::new(1, 1, Some(rev)));
     }
     service.auth.change_user(&context.principal, (&context.call, context.key()?), name, change).await
@@ -69,17 +69,10 @@ pub async fn update(service: &Service, context: &Context, name: &str, change: Us
 
 pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<Effect> {
     context.principal.require(MANAGE_USERS)?;
-    if let Some(rev) = earlier_rev(service, context).await? {
+    if let Some(rev) = service.earlier_rev(context).await? {
         return Ok(Effect::new(1, 1, Some(rev)));
     }
     service.auth.delete_user(&context.principal, (&context.call, context.key()?), name).await
-}
-
-/// The revision of an earlier attempt of the request, or its error.
-async fn earlier_rev(service: &Service, context: &Context) -> Result<Option<u64>> {
-    let Some(outcome) = service.earlier_outcome(context).await? else { return Ok(None) };
-    let rev = outcome.rev;
-    outcome.into_result().map(|_| Some(rev))
 }
 
 /// Lists the active logins, newest first, with the log index that the list reflects.
@@ -96,7 +89,7 @@ pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Res
 }
 
 /// Revokes every login by replacing the key that signs tokens.
-pub async fn revoke_all_logins(service: &Service, context: &Context) -> Result<()> {
+pub async fn revoke_all_logins(service: &Service, context: &Context) -> Result<Effect> {
     context.principal.require(ADMINISTER)?;
     service.auth.rotate_token_key(&context.call).await
 }

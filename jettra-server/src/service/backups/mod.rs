@@ -234,9 +234,9 @@ async fn run_restore(
         .await
 }
 
-/// Whether an earlier attempt of a restore request has completed.
-pub async fn was_restored(service: &Service, context: &Context) -> Result<bool> {
-    service.was_applied(context).await
+/// The revision at which an earlier attempt of the request has completed its restore, if one has.
+pub async fn restored_at(service: &Service, context: &Context) -> Result<Option<u64>> {
+    service.earlier_rev(context).await
 }
 
 /// Stores an uploaded backup and restores from it. Returns the file's name. The file is kept only if the restore succeeds.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jettra_client::period;
-use jettra_client::wire::{BackupPolicy, BackupScheduleChange};
+use jettra_client::wire::{BackupPolicy, BackupScheduleChange, Effect};
 use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep};
 
@@ -32,6 +32,12 @@ const MAX_TEST_TIME: Duration = Duration::from_secs(15);
 const MAX_HEAD_WAIT: Duration = Duration::from_millis(2_500);
 const HEAD_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The result of a change of the schedule.
+pub struct Changed {
+    pub effect: Effect,
+    pub bucket_warnings: Vec<String>,
+}
+
 /// Waits until the schedule can be read as the context requires, and returns the log index that it reflects.
 pub async fn prepare_read(service: &Service, context: &Context) -> Result<u64> {
     let index = service.read_catalog(context, Need::Cluster(LIST_BACKUPS)).await?.index;
@@ -50,8 +56,8 @@ async fn refresh_archive_end(service: &Service, context: &Context) {
     }
 }
 
-/// Replaces the schedule. Omitted fields get their defaults. Returns the warnings about the bucket.
-pub async fn replace(service: &Service, context: &Context, policy: BackupPolicy) -> Result<Vec<String>> {
+/// Replaces the schedule. Omitted fields get their defaults.
+pub async fn replace(service: &Service, context: &Context, policy: BackupPolicy) -> Result<Changed> {
     context.principal.require(ADMINISTER)?;
 
     let mut change = BackupScheduleChange::default();
@@ -66,22 +72,21 @@ pub async fn replace(service: &Service, context: &Context, policy: BackupPolicy)
     if policy.keep.is_none() && former_keep > DEFAULT_KEEP {
         record(service, context, &keep_omission(&context.principal.name, former_keep)).await?;
     }
-    admin::change_settings(service, context, settings).await?;
-    Ok(test_bucket(service, context, &change).await)
+    let (_, applied) = admin::change_settings(service, context, settings).await?;
+    Ok(Changed { effect: applied.effect, bucket_warnings: test_bucket(service, context, &change).await })
 }
 
 /// Changes the named fields. Only these are proposed, so concurrent changes of other fields are preserved.
-/// Returns the warnings about the bucket.
-pub async fn alter(service: &Service, context: &Context, change: BackupScheduleChange) -> Result<Vec<String>> {
+pub async fn alter(service: &Service, context: &Context, change: BackupScheduleChange) -> Result<Changed> {
     context.principal.require(ADMINISTER)?;
 
     let settings = validate(service, context, &change).await?;
-    admin::change_settings(service, context, settings).await?;
+    let (_, applied) = admin::change_settings(service, context, settings).await?;
 
     if change.acknowledge {
         record(service, context, &acknowledgement(&context.principal.name)).await?;
     }
-    Ok(test_bucket(service, context, &change).await)
+    Ok(Changed { effect: applied.effect, bucket_warnings: test_bucket(service, context, &change).await })
 }
 
 /// Tests the bucket that `change` names, if any. A failure is only a warning, because the operator may be about to

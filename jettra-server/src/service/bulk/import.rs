@@ -3,6 +3,8 @@
 use std::io::Read;
 use std::sync::Arc;
 
+use jettra_client::wire::Effect;
+
 pub use super::bulk_load::{DryRun, Mode, RowError};
 use crate::document::ValueModel;
 use crate::error::{Error, Result};
@@ -38,6 +40,8 @@ pub struct ImportResult {
     pub dry_run: Option<DryRun>,
     /// The log index of the last batch.
     pub index: Option<u64>,
+    /// A dry run has none.
+    pub effect: Option<Effect>,
 }
 
 /// Imports `file`, which is read on a blocking thread. The import is not atomic: an error says how many documents were
@@ -73,6 +77,7 @@ pub async fn import(
         .await?;
     warnings.extend(id_warnings(&report, &detected));
     Ok(ImportResult {
+        effect: report.trial.is_none().then(|| Effect::new(report.replaced, report.count, report.rev)),
         inserted: report.count - report.replaced,
         replaced: report.replaced,
         skipped: report.failed,

@@ -113,8 +113,8 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         return Err(CollectionFault::InvalidOptions.error(message));
     }
     if model.value(&json).member("capped").is_some() {
-        let index = output::capped::convert(service, context, writing, (db, name), model, json).boxed().await?;
-        return Ok(Altered { applied: Applied { index, effect: Effect::new(1, 1, None) }, index_change: None });
+        let applied = output::capped::convert(service, context, writing, (db, name), model, json).boxed().await?;
+        return Ok(Altered { applied, index_change: None });
     }
     let mut changes = Vec::new();
     let mut object = ObjectWriter::new(&mut changes);

@@ -13,7 +13,6 @@ use futures_util::FutureExt as _;
 
 use super::context::Context;
 use super::output;
-use super::query::rows::QueryResult;
 use super::shared::Service;
 use crate::dialect::Operation;
 use crate::document::{DatabaseName, ValueModel};
@@ -30,12 +29,9 @@ pub async fn execute(
     if let Operation::Aggregate { scan, pipeline } = &operation
         && let Some(target) = pipeline.target.clone()
     {
-        let index = output::run(service, context, database, (scan.clone(), pipeline.clone()), target).boxed().await?;
-        return Ok(if matches!(delivery, Delivery::Cursor(_)) {
-            Outcome::Cursor(QueryResult { value: None, position: None, next: None })
-        } else {
-            Outcome::no_rows(index)
-        });
+        let (index, effect) =
+            output::run(service, context, database, (scan.clone(), pipeline.clone()), target).boxed().await?;
+        return Ok(Outcome::no_rows(index, effect));
     }
     if let (Delivery::Csv { is_raw }, true) = (&delivery, operation.writes()) {
         let columns = operation.columns();

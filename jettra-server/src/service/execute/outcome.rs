@@ -19,7 +19,7 @@ pub enum Outcome {
     Count(QueryResult<u64>),
     /// The first batch was delivered, and this cursor has the other rows.
     Cursor(QueryResult<Option<i64>>),
-    /// The rows of `RETURNING`.
+    /// The rows of `RETURNING`, or the empty result of a pipeline with an output stage.
     Returned(QueryResult<Output>, Effect),
     /// The result of a find-and-modify.
     Modified(UpdateResult),
@@ -34,12 +34,16 @@ impl Outcome {
     }
 
     /// An empty result that reflects the log up to `index`.
-    pub(super) fn no_rows(index: u64) -> Outcome {
+    pub(super) fn no_rows(index: u64, effect: Option<Effect>) -> Outcome {
         let position = Some(ReadPosition { index, rev: None });
-        Outcome::Rows(QueryResult { value: Output::Complete("[]".into()), position, next: None })
+        let rows = QueryResult { value: Output::Complete("[]".into()), position, next: None };
+        match effect {
+            Some(effect) => Outcome::Returned(rows, effect),
+            None => Outcome::Rows(rows),
+        }
     }
 
-    /// The effect of a write. A pipeline with an output stage reports none.
+    /// The effect of a write.
     pub fn effect(&self) -> Option<Effect> {
         match self {
             Outcome::Rows(_) | Outcome::Value(_) | Outcome::Count(_) | Outcome::Cursor(_) => None,
@@ -50,10 +54,10 @@ impl Outcome {
         }
     }
 
-    /// The JSON of a read.
+    /// The JSON of a query.
     pub fn into_output(self) -> Result<QueryResult<Output>> {
         match self {
-            Outcome::Rows(output) | Outcome::Value(output) => Ok(output),
+            Outcome::Rows(output) | Outcome::Value(output) | Outcome::Returned(output, _) => Ok(output),
             _ => Err(Outcome::unexpected()),
         }
     }

@@ -15,13 +15,14 @@ use crate::query::logical::Scan;
 use crate::query::source::{Items, Source};
 use crate::query::{Budget, Cursor, Pinned, find};
 use crate::service::activity::subject::Subject;
+use crate::service::catalog::Applied;
 use crate::service::context::{Context, Namespace};
 use crate::service::frame::Writing;
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::state::{CollectionAction, Op};
 
-/// `cap` is the compact object `{capped: true, size, max?}`. Returns the log index.
+/// `cap` is the compact object `{capped: true, size, max?}`.
 ///
 /// # Errors
 /// `conflict` if the collection changes in the meantime. It then stays as it is.
@@ -32,7 +33,7 @@ pub async fn convert(
     namespace: Namespace,
     model: ValueModel,
     cap: Vec<u8>,
-) -> Result<u64> {
+) -> Result<Applied> {
     if context.transaction.is_some() {
         return Err(CollectionFault::NotInTransaction.error("a collection cannot be converted in a transaction"));
     }
@@ -49,11 +50,11 @@ pub async fn convert(
     let converted = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
         let (state, _) = writer.snapshot()?;
         writer.check_target(&state)?;
-        copy(&mut writer, &cap, limits, &executor.budget).map(|()| writer.index)
+        copy(&mut writer, &cap, limits, &executor.budget).map(|()| writer.applied())
     });
-    let index = converted.await?.value;
-    service.cluster.wait_for_write(index, context.renewed(service).call.left()).await;
-    Ok(index)
+    let applied = converted.await?.value;
+    service.cluster.wait_for_write(applied.index, context.renewed(service).call.left()).await;
+    Ok(applied)
 }
 
 fn copy(writer: &mut Writer, cap: &[u8], limits: Cap, budget: &Budget) -> Result<()> {

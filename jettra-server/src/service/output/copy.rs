@@ -9,6 +9,7 @@ use crate::feature;
 use crate::query::Budget;
 use crate::service::access;
 use crate::service::activity::subject::Subject;
+use crate::service::catalog::Applied;
 use crate::service::context::{Context, Namespace};
 use crate::service::frame::{Barrier, Extent, Need};
 use crate::service::query::view::{self, Scope};
@@ -22,7 +23,7 @@ pub enum Purpose {
     Move { drops_target: bool },
 }
 
-/// Returns the log index.
+/// Copies `source` to `target`.
 ///
 /// # Errors
 /// `conflict` if the source of a move changes in the meantime. Both the source and its copy then exist.
@@ -32,7 +33,7 @@ pub async fn run(
     source: Namespace,
     target: Namespace,
     purpose: Purpose,
-) -> Result<u64> {
+) -> Result<Applied> {
     let (db, name) = &source;
     access::check_schema_change(&context.principal, db, name)?;
     let writing = service.write(context, Need::Change(access::CHANGE_SCHEMA, &target.0, &target.1))?;
@@ -53,11 +54,11 @@ pub async fn run(
 
     let scope = Scope { is_full_scan: true, is_inspection: true, ..Scope::parsed_in(model, source.clone()) };
     let copied = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
-        copy(&mut writer, &source, &purpose, &executor.budget).map(|()| writer.index)
+        copy(&mut writer, &source, &purpose, &executor.budget).map(|()| writer.applied())
     });
-    let index = copied.await?.value;
-    service.cluster.wait_for_write(index, context.renewed(service).call.left()).await;
-    Ok(index)
+    let applied = copied.await?.value;
+    service.cluster.wait_for_write(applied.index, context.renewed(service).call.left()).await;
+    Ok(applied)
 }
 
 fn missing((db, name): &Namespace) -> Error {

@@ -8,10 +8,10 @@
 //! the completion.
 
 use bytes::Bytes;
-use jettra_client::wire::ErrorCode;
+use jettra_client::wire::{Effect, ErrorCode};
 use tokio::time::Instant;
 
-use super::merge_batch;
+use super::merge_batch::{self, Computed};
 use super::writer::{MAX_STEP, Writer, fill};
 use crate::error::{Cause, Error, Result};
 use crate::query::Budget;
@@ -129,23 +129,32 @@ impl Attempt<'_> {
 
         let (key, earlier) = self.batch_key(&state, done)?;
         if let Some(earlier) = earlier {
+            self.writer.merged = None;
             return written(earlier);
         }
 
-        let (count, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
+        let Computed { count, found, writes } =
+            merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
         if count == 0 {
             return Ok(BatchOutcome::Complete);
         }
         if writes.is_empty() && key.is_none() {
+            self.record(&Effect::new(found, 0, None));
             return Ok(BatchOutcome::Written { count, digest: None });
         }
 
         let rows = &rows[..count];
         let inserts = count_inserts(&writes);
+        let changed = writes.len() as u64;
         let returned = if key.is_some() { Some(self.digest(rows.iter().cloned().map(Ok))?.into()) } else { None };
         let op = Op::Amend { matched: count as u64, writes, search: None, returned };
         let outcome = self.writer.submit(op, key);
         let is_replayed = outcome.as_ref().is_ok_and(|outcome| outcome.replayed);
+        if is_replayed && self.writer.key.is_some() {
+            self.writer.merged = None;
+        } else if let Ok(Outcome { rev, result: Ok(_), .. }) = &outcome {
+            self.record(&Effect::new(found, changed, Some(*rev)));
+        }
 
         match outcome.and_then(written) {
             // The failure is that of a concurrent attempt's batch.
@@ -153,6 +162,12 @@ impl Attempt<'_> {
             Err(error) if size.shrink_at_limit(count, &error) => Ok(BatchOutcome::Retry),
             Err(error) if self.is_race(&error, rows, inserts)? => Ok(BatchOutcome::Conflict),
             result => result,
+        }
+    }
+
+    fn record(&mut self, batch: &Effect) {
+        if let Some(merged) = &mut self.writer.merged {
+            merged.include(batch);
         }
     }
 
@@ -178,7 +193,7 @@ impl Attempt<'_> {
 
         // If another client has inserted one of the keys first, that result now has a match.
         let (state, pin) = self.writer.snapshot()?;
-        let (_, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
+        let Computed { writes, .. } = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
         Ok(count_inserts(&writes) != inserts)
     }
 

@@ -24,7 +24,16 @@ use crate::service::frame::Documents;
 use crate::service::shared::internal;
 use crate::state::{Action, CollectionView, Condition, Index, Pin, Write, upsert_conflict};
 
-/// Computes the writes for the first of `rows` on a snapshot. Returns the number of rows that they cover, too.
+/// The writes for the first results of a pipeline.
+pub(super) struct Computed {
+    /// The number of results that are covered.
+    pub count: usize,
+    /// The number of those that have matched a document, even if they leave it unchanged.
+    pub found: u64,
+    pub writes: Vec<Write>,
+}
+
+/// Computes the writes for the first of `rows` on a snapshot.
 pub(super) fn compute(
     writer: &Writer,
     merge: &Merge,
@@ -32,13 +41,13 @@ pub(super) fn compute(
     pin: Pin,
     rows: &[Bytes],
     budget: &Budget,
-) -> Result<(usize, Vec<Write>)> {
+) -> Result<Computed> {
     let (db, col) = &writer.namespace;
     let stored = state.collection_at(db, col.as_str(), &pin);
     let index = unique_index(stored.indexes(), &merge.on)?;
     let executor = Arc::new(state.database(db.clone(), pin, writer.model)).executor(budget.clone());
 
-    Batch { writer, merge, stored, index, executor, writes: Vec::new(), by_key: HashMap::new() }.compute(rows)
+    Batch { writer, merge, stored, index, executor, found: 0, writes: Vec::new(), by_key: HashMap::new() }.compute(rows)
 }
 
 /// The name of the index that makes the paths a key; `None` for `_id`.
@@ -66,14 +75,15 @@ struct Batch<'a> {
     stored: CollectionView,
     index: Option<String>,
     executor: Executor,
+    found: u64,
     writes: Vec<Write>,
     /// The position in `writes` of the document that has a key.
     by_key: HashMap<Vec<Vec<u8>>, usize>,
 }
 
 impl Batch<'_> {
-    /// The number of results that are covered, and their writes. The results before a failing one are written first.
-    fn compute(mut self, rows: &[Bytes]) -> Result<(usize, Vec<Write>)> {
+    /// The results before a failing one are written first.
+    fn compute(mut self, rows: &[Bytes]) -> Result<Computed> {
         let (mut count, mut bytes) = (0, 0);
         for row in rows {
             self.executor.budget.step()?;
@@ -86,7 +96,7 @@ impl Batch<'_> {
                 break;
             }
         }
-        Ok((count, self.writes))
+        Ok(Computed { count, found: self.found, writes: self.writes })
     }
 
     /// Adds the write for a result, and returns the bytes that it touches. `None` leaves the result to the next batch.
@@ -103,6 +113,7 @@ impl Batch<'_> {
                 return Ok(None);
             };
             self.writes[n].action = self.matched(&old, result)?;
+            self.found += 1;
             return Ok(Some(old.len() + row.len()));
         }
         let (action, condition, old) = match (self.find(&new, &values)?, self.merge.when_not_matched) {
@@ -114,6 +125,7 @@ impl Batch<'_> {
                 return Err(CollectionFault::MergeUnmatched.error(message));
             }
         };
+        self.found += u64::from(condition != Condition::Absent);
         let bytes = old.len() + action.document().map_or(0, Bytes::len);
         if action.document() != Some(&old) {
             let (db, col) = self.writer.namespace.clone();

@@ -12,6 +12,8 @@ mod writer;
 
 use std::sync::Arc;
 
+use jettra_client::wire::Effect;
+
 use self::writer::Writer;
 use super::access;
 use super::activity::subject::Subject;
@@ -24,14 +26,15 @@ use crate::error::{CollectionFault, Result};
 use crate::query::exec;
 use crate::query::logical::{Input, Pipeline, Plan, Scan, Target};
 
-/// Runs a pipeline and writes its result to `target`. Returns the log index that reflects the writes.
+/// Runs a pipeline and writes its result to `target`. Returns the log index that reflects the writes, and their effect,
+/// which is not stored for the retry of a `$merge`.
 pub(super) async fn run(
     service: &Service,
     context: &Context,
     (db, model): (DatabaseName, ValueModel),
     (scan, pipeline): (Scan, Pipeline),
     target: Arc<Target>,
-) -> Result<u64> {
+) -> Result<(u64, Option<Effect>)> {
     if context.transaction.is_some() {
         return Err(CollectionFault::NotInTransaction.error("$out and $merge cannot run in a transaction"));
     }
@@ -48,9 +51,13 @@ pub(super) async fn run(
     context.read_options.clone()?;
     let reader = context.for_copying();
     let written = view::compute(service, &reader, scope, subject, move |_, executor| {
+        let result = |writer: &Writer| match target.merge {
+            Some(_) => (writer.index, writer.merged.clone()),
+            None => (writer.index, Some(writer.applied().effect)),
+        };
         let (state, _) = writer.snapshot()?;
         if writer.is_complete(&state)? {
-            return Ok(writer.index);
+            return Ok(result(&writer));
         }
         writer.check_target(&state)?;
 
@@ -65,14 +72,14 @@ pub(super) async fn run(
             }
             None => replace::run(&mut writer, rows, &executor.budget),
         }?;
-        Ok(writer.index)
+        Ok(result(&writer))
     });
-    let index = match written.await {
+    let (index, effect) = match written.await {
         Err(error) if error.is_duplicate_key() => return Err(error.with("target", target_name)),
         written => written?.value,
     };
 
     // The time in a reply is that of this node.
     service.cluster.wait_for_write(index, context.renewed(service).call.left()).await;
-    Ok(index)
+    Ok((index, effect))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jettra_client::wire::Effect;
 use tokio::runtime::Handle;
 
 use crate::cluster::{AssumedModels, Call, Claims, Cluster, Consistency, Lease};
@@ -13,6 +14,7 @@ use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::query::source::Items;
+use crate::service::catalog::Applied;
 use crate::service::context::{Context, Namespace};
 use crate::service::frame::{Documents, Extent, Writing};
 use crate::service::job::{JobWriter, StepSize, step_call};
@@ -34,6 +36,10 @@ pub(super) struct Writer {
     pub key: Option<RequestKey>,
     /// The log index that reflects everything so far.
     pub index: u64,
+    /// The revision of the last command that was not a preparation or a cleanup.
+    rev: u64,
+    /// The effect of the batches of a `$merge`. It is unknown if another attempt has written some of them.
+    pub merged: Option<Effect>,
     /// The collection in which a replacement of the target is built.
     pub staging_name: String,
     limit: DocumentLimit,
@@ -62,6 +68,8 @@ impl Writer {
             model,
             key: context.key()?,
             index: 0,
+            rev: 0,
+            merged: Some(Effect::default()),
             staging_name: new_staging_name(service)?,
             limit: service.document_limit(context, model)?,
             request_models: context.call.models.clone(),
@@ -84,12 +92,19 @@ impl Writer {
 
     /// Whether another attempt of the request has completed it. Fails with the stored error of that attempt, and if another
     /// request has used the key.
-    pub fn is_complete(&self, state: &State) -> Result<bool> {
+    pub fn is_complete(&mut self, state: &State) -> Result<bool> {
         let Some(key) = &self.key else { return Ok(false) };
-        match state.decided_outcome(key, self.cluster.time_ms()).map_err(internal)? {
-            Some(earlier) => earlier.result.map(|_| true),
-            None => Ok(false),
-        }
+        let Some(earlier) = state.decided_outcome(key, self.cluster.time_ms()).map_err(internal)? else {
+            return Ok(false);
+        };
+        self.rev = earlier.rev;
+        self.merged = None;
+        earlier.result.map(|_| true)
+    }
+
+    /// The result of a request that has replaced or created the target with one command.
+    pub fn applied(&self) -> Applied {
+        Applied { index: self.index, effect: Effect::whole(self.rev) }
     }
 
     pub fn check_target(&self, state: &State) -> Result<()> {
@@ -129,6 +144,9 @@ impl Writer {
             lease.mark_used();
         }
         self.index = committed.index;
+        if !call.is_step {
+            self.rev = committed.outcome.rev;
+        }
         Ok(committed.outcome)
     }
 

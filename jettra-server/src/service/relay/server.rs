@@ -71,7 +71,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         }
         Operation::Aggregate { db, col, pipeline, collation } => {
             let namespace = namespace(&db, &col)?;
-            let rows =
+            let (rows, _) =
                 queries::aggregate(service, context, namespace, pipeline.as_bytes(), collation, false, None).await?;
             encode(&collect(service, rows, collector).await?)
         }
@@ -80,7 +80,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
             encode(&collect(service, plan, collector).await?)
         }
         Operation::ExplainAggregate { db, col, pipeline, collation } => {
-            let plan =
+            let (plan, _) =
                 queries::aggregate(service, context, namespace(&db, &col)?, pipeline.as_bytes(), collation, true, None)
                     .await?;
             encode(&collect(service, plan, collector).await?)

@@ -84,13 +84,13 @@ pub(super) fn restore(
         target.give_up();
         return Err(error);
     }
-    let Finished { report, skipped_rules, ttl_left_out } = target.finish()?;
+    let Finished { rev, report, skipped_rules, ttl_left_out } = target.finish()?;
     skipped_rules.iter().for_each(|rules| skipped.fail(&files[rules.number as usize], &rules.why));
     report.errors.iter().for_each(|refused| skipped.fail(&files[refused.line as usize], &refused.message));
 
     let mut restored = skipped.restored;
     restored.failed += report.failed - report.errors.len() as u64;
-    Ok(Restored { documents: report.count, ttl_left_out, ..restored })
+    Ok(Restored { rev, documents: report.count, ttl_left_out, ..restored })
 }
 
 fn read(old: &mut OldBackup, file: &OldFile) -> Result<Vec<u8>> {

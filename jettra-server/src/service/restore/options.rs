@@ -14,6 +14,8 @@ use crate::sys::age_key::Identities;
 /// What was restored.
 #[derive(Debug, Default)]
 pub struct Restored {
+    /// The revision at which the restored data has appeared.
+    pub rev: u64,
     pub documents: u64,
     /// Skipped files of a JettraDBVM backup, and skipped documents of `_rules`.
     pub failed: u64,

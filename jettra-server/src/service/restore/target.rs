@@ -48,6 +48,8 @@ pub(super) struct SkippedRules {
 /// The result of a restore.
 #[derive(Default)]
 pub(super) struct Finished {
+    /// The revision of the last command.
+    pub rev: u64,
     pub report: Report,
     pub skipped_rules: Vec<SkippedRules>,
     /// The TTL indexes that were left out on request, as `collection.index`.
@@ -56,8 +58,12 @@ pub(super) struct Finished {
 
 impl From<Finished> for Restored {
     fn from(finished: Finished) -> Self {
-        let mut restored =
-            Restored { documents: finished.report.count, ttl_left_out: finished.ttl_left_out, ..Restored::default() };
+        let mut restored = Restored {
+            rev: finished.rev,
+            documents: finished.report.count,
+            ttl_left_out: finished.ttl_left_out,
+            ..Restored::default()
+        };
         for rules in finished.skipped_rules {
             restored.skip(&format!("{RULES}/{}", rules.id), &rules.why);
         }
@@ -377,7 +383,7 @@ impl Target {
         if !outcome.as_ref().is_ok_and(|outcome| !outcome.replayed) || self.restores_only_rules() {
             self.give_up();
         }
-        outcome.map(|_| finished)
+        outcome.map(|outcome| Finished { rev: outcome.rev, ..finished })
     }
 
     fn complete(&mut self) -> Result<Outcome> {

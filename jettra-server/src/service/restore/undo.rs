@@ -18,18 +18,18 @@ use crate::service::shared::Service;
 use crate::state::{AsOf, Saved, State, When, staging_name};
 use crate::sys::supervise::Waiting;
 
+/// The result of an undo.
+pub enum Undone {
+    Now(Restored),
+    /// An earlier attempt of the same request has completed at this revision.
+    Earlier(u64),
+}
+
 /// Runs an undo that omits the documents of the collections in `skip`.
-///
-/// Returns `None` if an earlier attempt of the same request has completed.
 ///
 /// # Errors
 /// `bad_request` if the point is not retained, `not_found` if the source did not exist then, `conflict` if the name is taken.
-pub async fn undo(
-    service: &Arc<Service>,
-    context: &Context,
-    request: Undo,
-    skip: Vec<String>,
-) -> Result<Option<Restored>> {
+pub async fn undo(service: &Arc<Service>, context: &Context, request: Undo, skip: Vec<String>) -> Result<Undone> {
     let principal = context.principal.clone();
     let source = DatabaseName::parse(&request.db)?;
     principal.check(CHANGE_SCHEMA, source.as_str())?;
@@ -43,8 +43,8 @@ pub async fn undo(
 
     let writing = service.write(context, Need::Database(INSERT, &options.db))?;
     let state = writing.documents(service, context, Extent::Unknown, Barrier::Linearizable).await?;
-    if service.was_applied(context).await? {
-        return Ok(None);
+    if let Some(rev) = service.earlier_rev(context).await? {
+        return Ok(Undone::Earlier(rev));
     }
 
     let permit = service.imports.clone().try_acquire_owned();
@@ -65,7 +65,8 @@ pub async fn undo(
             let catalog = past.catalog()?;
             let from = resolve_source(&past, &catalog, &principal, &source)?;
             service.cluster.status.audit.job(&call, ("undo", options.to_string()), |steps| {
-                super::from_window(&service, writing, steps, (&past, catalog), &from, &options, is_cancelled).map(Some)
+                super::from_window(&service, writing, steps, (&past, catalog), &from, &options, is_cancelled)
+                    .map(Undone::Now)
             })
         })
         .await

@@ -7,7 +7,7 @@ mod schedule;
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
-use jettra_client::wire::{BackupPolicy, BackupScheduleChange, Undo};
+use jettra_client::wire::{BackupPolicy, BackupScheduleChange, Effect, Undo};
 use serde_json::{Value, json};
 
 use self::peers::Location;
@@ -23,6 +23,7 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::http::upload::Upload;
 use crate::service::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, LIST_BACKUPS, RESTORE};
+use crate::service::restore::undo::Undone;
 use crate::service::restore::{ArchiveChoice, RestoreOptions, Restored};
 use crate::service::{self, backups};
 use crate::sys::age_key::Identities;
@@ -118,8 +119,8 @@ async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
     let options = RestoreOptions::parse(DatabaseName::parse(&db)?, from, collection, at.as_deref(), ttl)?;
     let mut options = options.skipping(skip.unwrap_or_default())?.limited_to(&request.context.principal)?;
     options.identities = private_keys(request, identities.as_deref())?;
-    if backups::was_restored(&app.service, &request.context).await? {
-        return Response::status_only("restored");
+    if let Some(rev) = backups::restored_at(&app.service, &request.context).await? {
+        return restored_earlier(rev);
     }
 
     let file = match (file, archive_choice(archive, cluster, timeline)?) {
@@ -168,8 +169,8 @@ async fn undo(app: &Arc<App>, request: &Request) -> Result<Response> {
     undo.ttl = ttl;
 
     match service::restore::undo::undo(&app.service, &request.context, undo, skip.unwrap_or_default()).await? {
-        Some(result) => restored(None, result),
-        None => Response::status_only("restored"),
+        Undone::Now(result) => restored(None, result),
+        Undone::Earlier(rev) => restored_earlier(rev),
     }
 }
 
@@ -208,7 +209,12 @@ fn restored(file: Option<String>, restored: Restored) -> Result<Response> {
         body["failed"] = restored.failed.into();
         body["errors"] = restored.errors.into();
     }
-    Response::json(&body)
+    Ok(Response::json(&body)?.effect(&Effect::whole(restored.rev)))
+}
+
+/// The response to a retry, for which only the revision is stored.
+fn restored_earlier(rev: u64) -> Result<Response> {
+    Ok(Response::status_only("restored")?.effect(&Effect::whole(rev)))
 }
 
 async fn restoring(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -52,11 +52,11 @@ async fn current(app: &Arc<App>, request: &Request, bucket_warnings: &[String]) 
 }
 
 pub(super) async fn set(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let bucket_warnings = schedule::replace(&app.service, &request.context, request.json()?).await?;
-    Response::json(&current(app, request, &bucket_warnings).await?)
+    let changed = schedule::replace(&app.service, &request.context, request.json()?).await?;
+    Ok(Response::json(&current(app, request, &changed.bucket_warnings).await?)?.effect(&changed.effect))
 }
 
 pub(super) async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let bucket_warnings = schedule::alter(&app.service, &request.context, request.json()?).await?;
-    Response::json(&current(app, request, &bucket_warnings).await?)
+    let changed = schedule::alter(&app.service, &request.context, request.json()?).await?;
+    Ok(Response::json(&current(app, request, &changed.bucket_warnings).await?)?.effect(&changed.effect))
 }

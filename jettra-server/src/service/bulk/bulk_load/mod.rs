@@ -65,6 +65,8 @@ pub(in crate::service) struct Report {
     /// The errors of the first documents that failed.
     pub errors: Vec<RowError>,
     pub index: Option<u64>,
+    /// The revision of the last document that was written.
+    pub rev: Option<u64>,
     pub trial: Option<DryRun>,
     /// Count, size and digest of the documents as they were saved, if [`Loader::with_digest`] asked for them.
     pub written: Option<Stats>,

@@ -121,6 +121,7 @@ impl Loader {
         if let Some(written) = &mut self.report.written {
             documents.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
         }
+        self.report.rev = Some(rev);
         self.report.count += documents.len() as u64;
         self.report.replaced += match answer {
             CommandResult::Loaded { replaced } => *replaced,
