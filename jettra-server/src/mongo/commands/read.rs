@@ -181,12 +181,7 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
         .map(fields::integer)
         .collect::<Option<Vec<_>>>()
         .ok_or_else(|| fail(Cause::TYPE_MISMATCH, "cursors must contain only integers"))?;
-    let close = |id: &i64| {
-        cursors::close(request.service, &request.context, *id)
-            || request.server.streams.remove(&request.context.principal, *id)
-            || request.server.tails.remove(&request.context.principal, *id)
-            || request.server.listings.remove(&request.context.principal, *id)
-    };
+    let close = |id: &i64| request.server.close_cursor(&request.context, *id);
     let (killed, unknown): (Vec<_>, Vec<_>) = ids.into_iter().partition(close);
     let mut reply = Reply::empty();
     for (name, ids) in
