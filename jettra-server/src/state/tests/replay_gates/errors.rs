@@ -18,8 +18,8 @@ fn a_duplicate_key_error_reported_the_first_element() {
 #[test]
 fn a_duplicate_key_error_had_no_key_in_a_json_database() {
     let keys = around(crate::feature::DUPLICATE_KEYS.into(), |replica| {
-        replica.try_save("a", &json!({ "tag": "TAKEN" })).unwrap();
         create_index(replica, r#"{"field":"tag","unique":true}"#).unwrap();
+        replica.try_save("a", &json!({ "tag": "TAKEN" })).unwrap();
 
         let error = replica.try_save("b", &json!({ "tag": "TAKEN" })).unwrap_err();
         error.detail("key").cloned()
