@@ -1,6 +1,12 @@
 {{- if and .Values.tls.clientAuth (not .Values.tls.existingSecret) }}
 {{- fail "tls.clientAuth requires tls.existingSecret" }}
 {{- end }}
+{{- range $name := list "http" "mongodb" "probes" }}
+{{- $port := int (get $.Values.ports $name) }}
+{{- if or (lt $port 1) (gt $port 65535) }}
+{{- fail (printf "ports.%s must be a number from 1 to 65535" $name) }}
+{{- end }}
+{{- end }}
 {{- $replicas := int .Values.replicas }}
 {{- $pod := include "jettradb.pod" . }}
 {{- $checksum := fromYaml $pod | toJson | sha256sum }}
