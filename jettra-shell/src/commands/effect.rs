@@ -8,6 +8,7 @@ use crate::failure::Failure;
 use crate::shell::Shell;
 
 pub const NO_MATCH: &str = "no document matches, so nothing was changed";
+const ALREADY_EQUAL: &str = "the matching documents already had these values, so nothing was changed";
 
 impl Shell {
     /// Prints the node's note after the result, if the write had nothing to do.
@@ -47,6 +48,8 @@ impl Shell {
                 *note = format!("{note}; {suggestion}");
             }
             self.found_nothing(effect.note.as_deref().unwrap_or(NO_MATCH))?;
+        } else if effect.changed == 0 {
+            effect.note.get_or_insert_with(|| ALREADY_EQUAL.to_owned());
         }
         self.note_effect(Some(effect));
         Ok(())

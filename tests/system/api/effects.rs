@@ -74,6 +74,19 @@ async fn a_statement_reports_its_effect_whatever_it_returns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_bulk_write_reports_the_revision_of_its_last_change() {
+    let node = Node::standalone(json!({})).await;
+    let run =
+        async |statement: &str| effect(&node, "POST", "/api/command?db=d", json!({"command": statement}), None).await;
+    let inserted = run("db.c.insertOne({_id: 'a'})").await;
+
+    let hit = "{updateOne: {filter: {_id: 'a'}, update: {$inc: {n: 1}}}}";
+    let reported = run(&format!("db.c.bulkWrite([{hit}, {{deleteOne: {{filter: {{_id: 'b'}}}}}}])")).await;
+    assert_eq!(counts(&reported), json!([1, 1]));
+    assert!(reported["rev"].as_u64() > inserted["rev"].as_u64(), "{reported}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn jobs_commits_and_administration_report_their_effect_and_revision() {
     let node = Node::standalone(json!({})).await;
     let saved = effect(&node, "PUT", DOCUMENT, json!({}), None).await;

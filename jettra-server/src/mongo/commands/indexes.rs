@@ -356,7 +356,7 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
         None => {}
     }
     let mut reply = Reply::of(&json!({ "nIndexesWas": all.len() + 1 }))?;
-    let note = format!("{}.{} has no such index, so nothing was deleted", namespace.0, namespace.1);
+    let note = format!("{}.{} has no index to drop, so nothing was deleted", namespace.0, namespace.1);
     let mut effect = Effect::unchanged(0, note);
     for name in names {
         let applied =

@@ -124,7 +124,7 @@ pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
         let grants = user.roles.list();
         user.name != caller.name && !grants.is_empty() && grants.iter().all(|grant| grant.db == db.as_str())
     });
-    let mut effect = Effect::default();
+    let mut effect = Effect::unchanged(0, format!("no user belongs only to {db}, so nothing was deleted"));
     for user in &all {
         effect.include(&users::delete(request.service, &request.context, &user.name).await?);
     }

@@ -67,6 +67,9 @@ pub struct BulkSummary {
     /// The revision of the last successful operation, if it wrote. For a retry, it is that of the first attempt.
     #[serde(skip)]
     pub rev: Option<u64>,
+    /// The revision of the last operation that wrote.
+    #[serde(skip)]
+    pub last_change: Option<u64>,
 }
 
 /// The effect of a bulk write, and the operations that failed, by position.
@@ -103,6 +106,7 @@ impl BulkSummary {
     /// Counts one command of the update or delete at position `n`.
     fn add(&mut self, n: usize, is_delete: bool, done: UpdateResult) {
         (self.index, self.rev) = (done.index, done.rev);
+        self.last_change = self.last_change.max(done.rev);
         match done.upserted {
             Some(id) => self.upserted.push((n, id)),
             None if is_delete => self.deleted += done.matched,
@@ -158,6 +162,7 @@ impl BulkResult {
             match result {
                 Ok(saved) => {
                     self.summary.rev = Some(saved.rev);
+                    self.summary.last_change = self.summary.last_change.max(Some(saved.rev));
                     self.summary.inserted.push((insert.position, saved.id));
                 }
                 Err(error) => self.fail(insert.position, error)?,

@@ -126,5 +126,5 @@ fn effect_of_update(result: &UpdateResult) -> Effect {
 
 fn effect_of_bulk(summary: &BulkSummary) -> Effect {
     let created = (summary.inserted.len() + summary.upserted.len()) as u64;
-    Effect::new(summary.matched + summary.deleted, created + summary.modified + summary.deleted, summary.rev)
+    Effect::new(summary.matched + summary.deleted, created + summary.modified + summary.deleted, summary.last_change)
 }
