@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::shell::Shell;
 
 pub const NO_MATCH: &str = "no document matches, so nothing was changed";
-const ALREADY_EQUAL: &str = "the matching documents already had these values, so nothing was changed";
+const ALREADY_EQUAL: &str = "everything was already as requested, so nothing was changed";
 
 impl Shell {
     /// Prints the node's note after the result, if the write had nothing to do.
