@@ -142,7 +142,13 @@ async fn deleting_documents_restores_writes() {
         let ids: Vec<String> =
             (0..BATCH_DOCUMENTS).filter(|n| n % 8 != 7).map(|n| format!("{number:04}-{n:03}")).collect();
         let command = format!("db.large.deleteMany({})", json!({"_id": {"$in": ids}}));
-        node.post("/api/command?db=shop", json!({"command": command})).await.ok();
+        // A delete needs some space too, so it may have to wait until a checkpoint has freed that of the earlier ones.
+        eventually(4 * LIMIT, "a batch is deleted", async || {
+            let answer = node.post("/api/command?db=shop", json!({"command": command})).await;
+            assert!([200, 507].contains(&answer.status), "{}", answer.summary());
+            answer.success()
+        })
+        .await;
     }
     space_returns(&node, &disks, batches).await;
     assert_eq!(node.get("/api/count?db=shop&col=large").await.ok()["count"], batches * (BATCH_DOCUMENTS / 8));
