@@ -253,11 +253,11 @@ pub use wire::{
     AuditPage, AutopilotChange, AutopilotStatus, BackupFile, BackupMade, BackupPolicy, BackupReport,
     BackupScheduleChange, BackupVerification, BatchWritten, BulkSaved, BulkWriteResult, ChangePlan, CleanupStatus,
     ClusterEvent, ClusterHealth, ClusterView, CollectionDescription, CollectionInfo, CollectionPath, CommandAnswer,
-    ContentionList, DatabaseDetails, DatabaseInfo, DropReport, Erased, Explanation, FederatedNode, FederatedView,
-    HealthReport, HistoryReport, IndexDetails, IndexReport, IndexUsageList, JobList, LoginAnswer, MachineMetrics,
-    NodeReport, OperationList, PlacementChange, PlanReport, Purged, RecoveryWindow, RegisterAnswer, RestoreReport,
-    ResumePoint, RetainedPassword, Retention, RoleGrant, RulesChecked, Saved, SlowQueryList, StatusAnswer, StopCheck,
-    TailBatch, TransferAnswer, Undo, UpgradeAnswer, UpgradePlan, WhoAmI,
+    ContentionList, DatabaseDetails, DatabaseInfo, DropReport, Effect, Erased, Explanation, FederatedNode,
+    FederatedView, HealthReport, HistoryReport, IndexDetails, IndexReport, IndexUsageList, JobList, LoginAnswer,
+    MachineMetrics, NodeReport, OperationList, PlacementChange, PlanReport, Purged, RecoveryWindow, RegisterAnswer,
+    RestoreReport, ResumePoint, RetainedPassword, Retention, RoleGrant, RulesChecked, Saved, SlowQueryList,
+    StatusAnswer, StopCheck, TailBatch, TransferAnswer, Undo, UpgradeAnswer, UpgradePlan, WhoAmI,
 };
 
 // Applications often have types with these names, which `use jettra_client::*` would make ambiguous.
