@@ -214,10 +214,13 @@ impl SplitBrainGuard {
     }
 
     /// Records a claim on this node while it belongs to no cluster.
+    ///
+    /// This is no alarm: a registration is committed before the node hears of it, so a member can call first. A node that a
+    /// claim keeps from creating a cluster says so itself.
     pub fn note_claim_on_empty_node(&self, claim: Claim) {
         if self.on_empty_node.send_replace(Some(claim.clone())).is_none() {
             let Claim { cluster, raft_id, url } = claim;
-            tracing::warn!(cluster, raft_id, url, "another cluster counts this node as its member");
+            tracing::info!(cluster, raft_id, url, "a cluster counts this empty node as its member");
         }
     }
 
