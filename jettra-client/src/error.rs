@@ -199,11 +199,21 @@ impl Error {
         matches!(self, Error::Server { details, .. } if details.contains_key(LOST_LOCK))
     }
 
-    /// The warnings for which a [strict](crate::ReadOptions::strict) statement was rejected. Empty for other errors.
+    /// The findings for which the checks of SQL rejected a statement. Empty for other errors.
     pub fn warnings(&self) -> Vec<&str> {
+        self.texts_of_detail("warnings")
+    }
+
+    /// The comments that accept the [findings](Error::warnings), such as `/* confirm active with number */`. If the
+    /// statement is right as it is, append them on a new line. Empty if a comment cannot help, and for other errors.
+    pub fn confirmations(&self) -> Vec<&str> {
+        self.texts_of_detail("confirm")
+    }
+
+    fn texts_of_detail(&self, name: &str) -> Vec<&str> {
         let Error::Server { details, .. } = self else { return Vec::new() };
-        let warnings = details.get("warnings").and_then(Value::as_array);
-        warnings.into_iter().flatten().filter_map(Value::as_str).collect()
+        let texts = details.get(name).and_then(Value::as_array);
+        texts.into_iter().flatten().filter_map(Value::as_str).collect()
     }
 
     /// Corrects [`outcome_unknown`](Error::outcome_unknown), if the caller knows more than the request has revealed.

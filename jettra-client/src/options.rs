@@ -93,8 +93,7 @@ pub struct ReadOptions {
     pub(crate) min_index: Option<u64>,
     pub(crate) max_lag: Option<u64>,
     pub(crate) timeout: Option<Duration>,
-    pub(crate) strict: bool,
-    pub(crate) strict_all: bool,
+    pub(crate) no_strict: bool,
 }
 
 impl ReadOptions {
@@ -113,12 +112,23 @@ impl ReadOptions {
         max_lag = Some(u64);
         /// Sets the time limit of the call, including all retries. The default is the client's deadline.
         timeout = Some(Duration);
-        /// Makes the basic warnings about an SQL statement errors, before anything is written. It applies to commands,
-        /// also to those that write; see [`Error::warnings`](crate::Error::warnings).
-        strict = true;
-        /// Like [`strict`](Self::strict), for every warning that the statement does not confirm, such as one about a
-        /// comparison of different types. Any release may add checks.
-        strict_all = true;
+        /// Turns off the checks that reject an SQL query or write if the stored data contradicts it. This is for tools
+        /// that generate SQL. Other programs correct the statement, or add one of the
+        /// [`Error::confirmations`](crate::Error::confirmations).
+        no_strict = true;
+    }
+
+    /// Turns the checks of SQL on, which is the default. It reverses [`no_strict`](Self::no_strict).
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.no_strict = false;
+        self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn strict_all(self) -> Self {
+        self.strict()
     }
 }
 

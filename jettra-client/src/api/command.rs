@@ -174,11 +174,7 @@ pub(super) fn command_request<P: Serialize>(
         Request { deadline: options.timeout, ..Request::write(Method::POST, COMMAND) }
     };
 
-    let request = match options {
-        ReadOptions { strict_all: true, .. } => request.param("strict", "all"),
-        ReadOptions { strict: true, .. } => request.param("strict", "true"),
-        _ => request,
-    };
+    let request = if options.no_strict { request.param("strict", "false") } else { request };
 
     let body = DocumentBody::of(&Body { command, params })?.into_bytes();
     Ok(request.param("db", database).bytes(body).without_attempt_timeout())

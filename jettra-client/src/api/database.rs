@@ -122,11 +122,13 @@ impl Database {
     /// rows with [`CommandOutput::parse`], and the summary of a write with [`CommandOutput::answer`].
     ///
     /// SQL and JQL statements are limited to 64 KiB. A write ignores all [read options](Self::reading) except the
-    /// timeout and strict mode.
+    /// timeout and [`ReadOptions::no_strict`].
     ///
     /// # Errors
     /// Code `bad_request` if the statement has a syntax error or is unsupported; the details `line` and `column` locate
-    /// the problem. A valid statement fails with the same codes as the equivalent method of a [`Collection`].
+    /// the problem. The same code, before anything is written, if the stored data contradicts an SQL statement; see
+    /// [`Error::warnings`](crate::Error::warnings). A valid statement fails with the same codes as the equivalent method
+    /// of a [`Collection`].
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

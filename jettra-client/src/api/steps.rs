@@ -20,7 +20,8 @@ use crate::wire::CommandAnswer;
 /// applied. No document is changed twice. After an error, or after a future was dropped, call [`run`](Self::run) again
 /// on the same value. To continue in another process, pass its [`token`](Self::token) to [`resume`](Self::resume).
 ///
-/// Each step has the client's deadline, or the timeout of the handle's [`ReadOptions`]. Their strict mode applies too.
+/// Each step has the client's deadline, or the timeout of the handle's [`ReadOptions`]. [`ReadOptions::no_strict`]
+/// applies too.
 ///
 /// ```no_run
 /// # async fn example(client: jettra_client::JettraClient) -> jettra_client::Result<()> {
@@ -103,7 +104,7 @@ impl Steps {
     /// statement, so a program can store the [`token`](Self::token) before every write.
     ///
     /// # Errors
-    /// Code `bad_request`, before anything is written, if the statement cannot be split.
+    /// Code `bad_request`, before anything is written, if the statement cannot be split or fails the checks of SQL.
     /// Code `conflict` with the detail `resumable: false` if the token has expired or the collection was replaced.
     /// Otherwise the errors of the statement. [`Error::outcome_unknown`] describes only this step, so a new run would
     /// change the documents of the earlier steps again.

@@ -9,6 +9,7 @@ mod queries;
 mod row_streams;
 mod search;
 mod shapes;
+mod sql_checks;
 mod typed;
 mod vector_search;
 mod writes;
