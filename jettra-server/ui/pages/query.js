@@ -32,7 +32,6 @@ const EXAMPLES = [
 ];
 // Never one press of a key away.
 const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop\w*|deleteMany|deleteOne|findOneAndDelete|remove)\s*\(|\{\s*["']?delete(?:One|Many)["']?\s*:|Command\s*\(\s*\{?\s*["']?(?:drop|delete)/i;
-const SQL_WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE)\b|^\s*WITH\b[^]*\b(?:INTO|UPDATE|DELETE)\b/i;
 const isCommand = ({ kind }) => kind !== "filter" && kind !== "pipeline";
 const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne|findOneAndUpdate|findOneAndReplace|findAndModify)\s*\(|\{\s*["']?(?:updateMany|updateOne|replaceOne)["']?\s*:/i;
 const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save|findOneAnd|findAndModify|bulkWrite|runCommand|adminCommand|ensureIndex|convertToCapped|changeUser|grant|revoke)\w*\s*\(/i;
@@ -43,6 +42,8 @@ session.addEventListener("change", () => { if (session.mode === "signed-out" && 
 
 export function queryPage(main, { route }) {
   let [running, known] = [null, []];
+  // The latest "Run anyway": its button, and the text that was rejected.
+  let anyway = null;
   const names = namesOf(() => offer());
   const select = (label, id, onchange) => {
     const field = h("select", { id, onchange });
@@ -118,6 +119,8 @@ export function queryPage(main, { route }) {
     options.hidden = now !== "filter";
     const code = codeOf(kept.text);
     stepsOption.hidden = !isCommand({ kind: now }) || !(UPDATES.test(code) || DESTROYS.test(code));
+    // The button rewrites the editor, so it must not discard a correction.
+    if (anyway) anyway.button.disabled = kept.text !== anyway.text;
   }
 
   // --- what is run between begin and commit is seen by nobody else until then
@@ -154,7 +157,7 @@ export function queryPage(main, { route }) {
     const warning = DESTROYS.test(code) ? "This statement deletes data." : UPDATES.test(code) ? "This statement modifies the documents that it matches." : null;
     if (!isExplained && isCommand(asked) && warning
       && !await confirm({ title: "Run this statement?", text: warning + stepsWarning(asked), content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run", danger: true })) return;
-    await send({ ...asked, isStrict: asked.kind === "sql" && SQL_WRITES.test(code) }, isExplained);
+    await send(asked, isExplained);
   }
 
   function stepsWarning(asked) {
@@ -193,14 +196,13 @@ export function queryPage(main, { route }) {
       const answer = await (isExplained ? explain : asked.inSteps ? runInSteps : run)(asked, { signal: mine.signal, onProgress });
       clearTimeout(showing);
       show(asked, answer, performance.now() - began);
-      const warnings = (answer.warning?.split(" | ") ?? []).map((text) => h("p", { class: "callout warn" }, readableWarning(text)));
-      if (warnings.length) result.prepend(h("div", { id: "query-warning", role: "status" }, warnings));
+      if (answer.warning) result.prepend(h("p", { id: "query-warning", class: "callout warn", role: "status" }, readableWarning(answer.warning)));
       if (answer.effect?.note) result.prepend(h("p", { id: "query-effect", class: "callout", role: "status" }, `Note: ${answer.effect.note}.`));
-      noteMissing(asked, warnings);
+      noteMissing(asked);
     } catch (error) {
       clearTimeout(showing);
       if (mine.signal.aborted) fill(result, h("p", { class: "callout" }, "Stopped."));
-      else if (asked.isStrict && error.details?.warnings) offerToRun(asked, error.details.warnings);
+      else if (error.details?.warnings) showFindings(asked, isExplained, error.details);
       else refused(asked, error, () => start(isExplained, LOCAL));
       if (error.details?.steps) offerSteps(asked);
       if (!asked.inSteps && (mine.signal.aborted || error.isUnreachable) && isCommand(asked) && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
@@ -216,10 +218,17 @@ export function queryPage(main, { route }) {
     }
   }
 
-  // The button runs the rejected text, even if the editor has changed since.
-  function offerToRun(asked, warnings) {
-    fill(result, h("div", { id: "query-strict", role: "alert" }, warnings.map((text) => h("p", { class: "callout warn" }, text)),
-      h("p", { class: "row" }, "The statement was not run.", button("Run anyway", () => send({ ...asked, isStrict: false }, false), "danger"))));
+  function showFindings(asked, isExplained, { warnings, confirm: comments = [] }) {
+    const sendConfirmed = () => {
+      if (running) return;
+      const text = `${asked.text.trimEnd()}\n${comments.join(" ")}`;
+      editor.put(text);
+      send({ ...asked, text }, isExplained);
+    };
+    anyway = comments.length ? { text: asked.text, button: button(isExplained ? "Explain anyway" : "Run anyway", sendConfirmed, "danger") } : null;
+    fill(result, h("div", { id: "query-findings", role: "alert" }, warnings.map((text) => h("p", { class: "callout bad" }, text)),
+      h("p", { class: "row" }, "The statement was not run.", anyway?.button ?? null)));
+    turned();
   }
 
   function busy(is) {
@@ -231,16 +240,11 @@ export function queryPage(main, { route }) {
 
   const calledBy = (asked) => (asked.kind === "filter" || asked.kind === "pipeline" ? [asked.col] : [...new Set(collectionsOf(asked.text).values())]);
 
-  async function noteMissing(asked, warnings) {
+  async function noteMissing(asked) {
     if (/^\s*INSERT\b|\.\s*(?:drop|insert\w*)\s*\(/i.test(codeOf(asked.text))) return;
     const shown = result.firstChild;
     // A collection that a transaction creates is not listed before the commit.
     const notices = await missingNotices(asked.db, calledBy(asked), !asked.here.tx);
-    // A notice replaces the node's warning about the same collection.
-    for (const warning of warnings) {
-      const name = /^collection "(.+?)" /.exec(warning.textContent)?.[1];
-      if (name && notices.some((notice) => notice.startsWith(`Collection ${name} does`))) warning.remove();
-    }
     if (result.firstChild === shown) result.prepend(...notices.map((notice) => h("p", { class: "callout warn", role: "status" }, notice)));
   }
 

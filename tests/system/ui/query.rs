@@ -127,8 +127,11 @@ async fn each_language_is_completed_answered_and_remembered() {
     ask(&browser, "db.nothing.find()").await;
     browser.shows("#result", "Collection nothing does not exist").await;
 
-    ask(&browser, "/* FROM old */ SELECT COUNT(*) FROM ordrs").await;
+    ask(&browser, "db.ordrs.find()").await;
     browser.shows("#result", "Collection ordrs does not exist in shop. Did you mean orders?").await;
+    ask(&browser, "/* FROM old */ SELECT COUNT(*) FROM invoices").await;
+    let shown = browser.shows("#result", "Collection invoices does not exist").await;
+    assert!(!shown.contains("Collection old"), "{shown}");
 
     // A comment neither hides a deletion nor makes Explain run it.
     ask(&browser, "db.exact.deleteMany /* all */ ({}) // .find().explain()").await;

@@ -1,83 +1,86 @@
-//! The web UI shows the warnings about SQL names.
+//! The web UI shows why SQL was rejected, and confirms the findings on request.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::browser::Browser;
 use crate::common::Node;
 
-async fn run_misread_query(node: &Node) -> Browser {
-    node.post("/api/doc?db=shop&col=staff", json!({ "Email": "a@example.org", "zip": 10115 })).await.ok();
+const MISTYPED_QUERY: &str = "SELECT COUNT(*) AS matches FROM staff WHERE active = 1";
+const MISTYPED_WRITE: &str = "DELETE FROM staff WHERE active <> 1; -- the inactive ones";
+
+async fn open_staff(node: &Node) -> Browser {
+    node.post("/api/doc?db=shop&col=staff", json!({ "Email": "a@example.org", "active": true })).await.ok();
     let browser = Browser::open(&node.url()).await;
     browser.goto(&format!("{}/#/query/shop/staff", node.url())).await;
     browser.shows("#query-col", "staff").await;
-
-    let query = "SELECT s.email, s.zip FROM staff s LEFT JOIN Staff t ON t.zip = s.zip \
-        WHERE s.zip NOT LIKE '10%' AND s.zip NOT IN (SELECT zip FROM towns)";
-    browser.fill("#query", query).await;
-    browser.press("main", "Run").await;
-    browser.shows("#result", "Collection Staff does not exist").await;
     browser
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Chromium and chromedriver"]
-async fn rows_and_plans_show_each_warning_once() {
-    let node = Node::standalone(json!({})).await;
-    let browser = run_misread_query(&node).await;
-    let warnings = browser.shows("#query-warning", "did you mean \"Email\"?").await;
-    assert!(warnings.contains("LIKE matches only text") && warnings.contains("\"towns\""), "{warnings}");
-    assert!(!warnings.contains("\"Staff\""), "{warnings}");
-
-    browser.fill("#query", "SELECT ZIP FROM staff").await;
-    browser.press("main", "Explain").await;
-    browser.shows("#query-warning", "did you mean \"zip\"?").await;
+async fn submit(browser: &Browser, statement: &str, label: &str) {
+    browser.fill("#query", statement).await;
+    browser.press("form", label).await;
 }
 
-async fn run_misread_write(browser: &Browser) {
-    browser.fill("#query", "INSERT INTO Staff (_id) VALUES ('b')").await;
-    browser.press("main", "Run").await;
-    browser.shows("#query-strict", "did you mean \"staff\"?").await;
+async fn submit_mistyped_write(browser: &Browser) {
+    submit(browser, MISTYPED_WRITE, "Run").await;
+    browser.press("dialog", "Run").await;
+    browser.shows("#query-findings", "Run anyway").await;
+}
+
+async fn editor_text(browser: &Browser) -> Value {
+    browser.run("return document.querySelector('#query').value").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and chromedriver"]
-async fn a_write_with_a_warning_runs_only_on_request() {
+async fn a_rejected_statement_runs_only_with_its_confirmation() {
     let node = Node::standalone(json!({})).await;
-    let browser = run_misread_query(&node).await;
-    let stored = async || node.get("/api/doc?db=shop&col=Staff&id=b").await.status;
-    run_misread_write(&browser).await;
-    assert_eq!(stored().await, 404);
+    let browser = open_staff(&node).await;
+    let count = async || node.get("/api/count?db=shop&col=staff").await.ok()["count"].clone();
 
-    browser.press("#query-strict", "Run anyway").await;
-    browser.shows("#query-warning", "did not exist").await;
-    assert_eq!(stored().await, 200);
-}
+    // A query.
+    submit(&browser, MISTYPED_QUERY, "Run").await;
+    browser.shows("#query-findings", "active").await;
+    browser.press("#query-findings", "Run anyway").await;
+    browser.shows("#result th", "matches").await;
+    assert_eq!(editor_text(&browser).await, format!("{MISTYPED_QUERY}\n/* confirm active with number */"));
 
-async fn run_mistyped_write(browser: &Browser) {
-    browser.fill("#query", "INSERT INTO copy SELECT Email FROM staff WHERE zip <> TRUE").await;
-    browser.press("main", "Run").await;
-}
+    // Explain keeps the confirmation.
+    browser.press("form", "Explain").await;
+    browser.shows("#plan", "Scan the collection").await;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Chromium and chromedriver"]
-async fn a_write_with_a_wrong_type_is_not_run() {
-    let node = Node::standalone(json!({})).await;
-    let browser = run_misread_query(&node).await;
-    run_mistyped_write(&browser).await;
+    // The button does not overwrite a correction.
+    submit(&browser, "SELECT email FROM staff", "Run").await;
+    browser.shows("#query-findings", "Email").await;
+    browser.fill("#query", "SELECT Email FROM staff").await;
+    assert_eq!(browser.run("return document.querySelector('#query-findings button').disabled").await, true);
 
-    browser.shows("#query-strict", "add /* confirm zip with boolean */").await;
-    assert_eq!(node.get("/api/count?db=shop&col=copy").await.ok()["count"], 0);
+    // The page explains FIND as a SELECT, which is not checked.
+    submit(&browser, "FIND IN staff WHERE active = 1", "Explain").await;
+    browser.shows("#plan", "Scan the collection").await;
+
+    // A write, with a comment at its end that must not swallow the confirmation.
+    submit_mistyped_write(&browser).await;
+    assert_eq!(count().await, 1);
+    browser.press("#query-findings", "Run anyway").await;
+    browser.shows("#result", "1 document deleted").await;
+    assert_eq!(editor_text(&browser).await, format!("{MISTYPED_WRITE}\n/* confirm active with number */"));
+    assert_eq!(count().await, 0);
+
+    // Without a comment that helps, there is no button.
+    let reject = r#"window.fetch = async () => Response.json(
+        { error: { code: "bad_request", message: "rejected", warnings: ["<b>a finding</b>"] } }, { status: 400 })"#;
+    browser.run(reject).await;
+    submit(&browser, "SELECT 1", "Run").await;
+    let findings = browser.shows("#query-findings", "<b>a finding</b>").await;
+    assert!(!findings.contains("anyway"), "{findings}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "writes screenshots to target/screenshots"]
-async fn manual_pictures_of_sql_warnings() {
+async fn manual_pictures_of_sql_findings() {
     let node = Node::standalone(json!({})).await;
-    let browser = run_misread_query(&node).await;
-    browser.save_screenshots("sql-warnings", true).await;
-    run_misread_write(&browser).await;
-    browser.save_screenshots("sql-strict", true).await;
-    run_mistyped_write(&browser).await;
-    browser.shows("#query-strict", "confirm zip").await;
-    browser.save_screenshots("sql-types", true).await;
+    let browser = open_staff(&node).await;
+    submit_mistyped_write(&browser).await;
+    browser.save_screenshots("sql-findings", true).await;
 }

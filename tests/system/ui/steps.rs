@@ -34,9 +34,9 @@ async fn a_large_update_runs_in_steps_and_continues_after_a_reload() {
     // A rollback could not undo the steps.
     browser.press("main", "Begin a transaction").await;
     browser.shows("#result", "Transaction started").await;
-    browser.fill("#query", "SELECT größe FROM missing_ü").await;
+    browser.fill("#query", "SELECT 41 + 1 AS answer").await;
     browser.press("main", "Run").await;
-    browser.shows("#query-warning", "missing_ü").await;
+    browser.shows("#result th", "answer").await;
     browser.press("#query-unfinished", "Continue").await;
     browser.shows("#result", "transaction").await;
     browser.press("main", "Roll back").await;

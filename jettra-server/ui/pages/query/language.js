@@ -71,13 +71,17 @@ export function rangeOf(text, at) {
 }
 
 export function explained(text, kind) {
-  // Without comments: one at the end would swallow .explain(), and the command would run.
   const code = codeOf(text).replace(/[\s;]+$/, "");
+  // SQL keeps its comments, which may be confirmations.
+  if (kind === "sql") {
+    if (/^\s*EXPLAIN\b/i.test(code)) return `\n${text}`;
+    return /^[\s(]*(?:SELECT|WITH|VALUES|UPDATE|DELETE|INSERT\b[^]*\bSELECT)\b/i.test(code) ? `EXPLAIN\n${text}` : null;
+  }
+  // Without comments: one at the end would swallow .explain(), and the command would run.
   const start = code.length - code.trimStart().length;
   const plain = code.slice(0, start) + text.slice(start, code.length);
-  if (/^\s*EXPLAIN\b/i.test(plain) || /\.\s*explain\s*\(\s*\)$/.test(code)) return `\n${plain}`;
+  if (/\.\s*explain\s*\(\s*\)$/.test(code)) return `\n${plain}`;
   if (kind === "shell") return /\.\s*(?:find|count|distinct|aggregate|update|replace|delete)\w*\s*\(/.test(code) ? `\n${plain}.explain()` : null;
   // FIND has the expressions of SELECT.
-  if (kind === "jql") return /^\s*FIND\s+IN\b/i.test(plain) ? `EXPLAIN SELECT * FROM\n${plain.replace(/^\s*FIND\s+IN/i, (words) => words.replace(/\S/g, " "))}` : null;
-  return /^[\s(]*(?:SELECT|WITH|VALUES|UPDATE|DELETE|INSERT\b[^]*\bSELECT)\b/i.test(code) ? `EXPLAIN\n${plain}` : null;
+  return /^\s*FIND\s+IN\b/i.test(plain) ? `EXPLAIN SELECT * FROM\n${plain.replace(/^\s*FIND\s+IN/i, (words) => words.replace(/\S/g, " "))}` : null;
 }

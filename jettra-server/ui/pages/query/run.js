@@ -2,7 +2,7 @@
 //
 //   run(asked, { signal, after, limit })   { rows: [text], next, isWhole } | { message, count } | { plan }, as text
 //   explain(asked, { signal })             { plan }
-//       asked: { text, kind, db, col, sort, fields, here, isStrict }; the text goes as it is written, so that its numbers stay;
+//       asked: { text, kind, db, col, sort, fields, here }; the text goes as it is written, so that its numbers stay;
 //       here: LOCAL to read what this node has, old as it may be; or { tx }: the transaction that it is within
 
 import { api, ApiError } from "../../api.js";
@@ -34,8 +34,7 @@ export async function run(asked, { signal, after, limit = PAGE }) {
     if (kind === "filter") return readRows("POST", "/api/query", { query: here, body: filterBody({ ...asked, text: json }, { limit, after }), signal }, MOST);
     return readRows("POST", "/api/aggregate", { query: { db, col, ...here }, body: json, signal }, MOST);
   }
-  const strict = asked.isStrict ? { strict: "all" } : {};
-  const answer = await readRows("POST", "/api/command", { query: { db, ...here, ...strict }, body: { command: text }, signal }, MOST);
+  const answer = await readRows("POST", "/api/command", { query: { db, ...here }, body: { command: text }, signal }, MOST);
   if (answer.rows) return answer;
   // One document, or none: everything else that is no array tells something.
   if (/\.\s*(?:findOne(?:And\w+)?|findAndModify)\s*\(/.test(codeOf(text))) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null, warning: answer.warning };
@@ -54,8 +53,10 @@ export async function explain(asked, { signal }) {
   }
   const command = explained(text, kind);
   if (!command) throw new ApiError("bad_request", "This statement cannot be explained. Use a filter, a pipeline, FIND, or a query, update or delete in SQL or mongosh syntax.");
+  // FIND is explained as a SELECT that the user did not write, and so could not correct or confirm.
+  const strict = kind === "jql" ? false : undefined;
   try {
-    const answer = await api.request("POST", "/api/command", { query: { db, ...here }, body: { command }, signal });
+    const answer = await api.request("POST", "/api/command", { query: { db, strict, ...here }, body: { command }, signal });
     return { plan: answer.text, warning: answer.warning };
   } catch (error) {
     // What explains it stands on a line of its own.

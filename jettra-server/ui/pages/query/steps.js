@@ -12,7 +12,7 @@ import { counted } from "../../format.js";
 
 /**
  * @typedef {{ text: string, db: string, token: string, count: number }} Run
- * @typedef {{ text: string, db: string, token?: string, count?: number, isStrict?: boolean, here?: { tx?: string } }} Asked
+ * @typedef {{ text: string, db: string, token?: string, count?: number, here?: { tx?: string } }} Asked
  * @typedef {Error & { code: string, details?: { resumable?: boolean } }} Failure
  */
 
@@ -49,13 +49,13 @@ session.addEventListener("change", () => {
 /**
  * A token's step is applied once, however often it is sent.
  * @param {Asked} asked
- * @param {{ steps: string, strict?: string | null }} options
+ * @param {string} steps "start", or the token of the step
  * @param {AbortSignal} signal
  */
-async function send({ text, db, here }, options, signal) {
+async function send({ text, db, here }, steps, signal) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await api.request("POST", "/api/command", { query: { db, tx: here?.tx, timeout: "60s", ...options }, body: { command: text }, signal });
+      return await api.request("POST", "/api/command", { query: { db, tx: here?.tx, timeout: "60s", steps }, body: { command: text }, signal });
     } catch (thrown) {
       const error = /** @type {Failure} */ (thrown);
       if (signal.aborted || attempt === MAX_ATTEMPTS || !TRANSIENT.includes(error.code)) throw error;
@@ -73,14 +73,14 @@ export async function runInSteps(asked, { signal, onProgress }) {
   /** @type {{ next?: string, count: number, message?: string }} */
   let totals = { next: asked.token, count: asked.count ?? 0 };
   let warning = null;
-  if (!asked.token) ({ data: totals, warning } = await send(asked, { steps: "start", strict: asked.isStrict ? "all" : null }, signal));
+  if (!asked.token) ({ data: totals, warning } = await send(asked, "start", signal));
 
   while (totals.next) {
     const run = { text: asked.text, db: asked.db, token: totals.next, count: totals.count };
     store(user, run);
     onProgress(run);
     try {
-      totals = (await send(asked, { steps: run.token }, signal)).data;
+      totals = (await send(asked, run.token, signal)).data;
     } catch (thrown) {
       const error = /** @type {Failure} */ (thrown);
       if (error.details?.resumable === false) {
