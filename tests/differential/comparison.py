@@ -8,7 +8,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from servers import Rejected
+from servers import NO_CHECKS, Node, Rejected
+
+REJECTED = "rejected by the checks"
 
 
 def parse_options(description: str | None, unit: str, count: int, uses_mongod: bool = False) -> argparse.Namespace:
@@ -25,10 +27,33 @@ def parse_options(description: str | None, unit: str, count: int, uses_mongod: b
     return options
 
 
+def run_checked(node: Node, statement: str, counts: collections.Counter[str], options: str = "") -> Any:
+    """Runs well-typed SQL. If the checks reject it, this is counted and printed, and it runs again without them.
+
+    A few random rows can contradict such a statement, as when all values of a time are invalid. So one rejection is not
+    a failure, but many are.
+    """
+    try:
+        return node.command(statement, options)
+    except Rejected as error:
+        if not error.findings:
+            raise
+        counts[REJECTED] += 1
+        print(f"{REJECTED}: {statement}\n  {error}\n", flush=True)
+    return node.command(statement, options + NO_CHECKS)
+
+
+def rejects_too_many(counts: collections.Counter[str]) -> bool:
+    is_too_many = 100 * counts[REJECTED] > counts.total() - counts[REJECTED]
+    if is_too_many:
+        print("the checks rejected more than 1 % of the statements")
+    return is_too_many
+
+
 def exit_status(counts: collections.Counter[str]) -> int:
     """Prints the counts of a run that allows no difference. Half of its statements must give a result to compare."""
     print(dict(counts))
-    return int(counts["different"] > 0 or 2 * counts["same result"] < counts.total())
+    return int(rejects_too_many(counts) or counts["different"] > 0 or 2 * counts["same result"] < counts.total())
 
 
 @dataclass(frozen=True)
@@ -103,4 +128,4 @@ class Tally:
             print(f"{count:6} {name}")
         if 2 * self.counts["same result"] < sum(self.counts.values()):
             self.fail("fewer than half of the statements gave a result to compare")
-        return 1 if self.failures else 0
+        return 1 if rejects_too_many(self.counts) or self.failures else 0

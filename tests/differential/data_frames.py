@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import re
-import warnings
 from pathlib import Path
 from typing import Any
 
@@ -66,19 +65,15 @@ def check_early_dates(node: servers.Node, names: dict[str, Any]) -> None:
 
 
 def check_problems(names: dict[str, Any]) -> None:
-    """A warning and the text of an error reach the caller."""
+    """The text of an error reaches the caller, with the remedy for a misspelt name."""
     for read in (names["read_frame"], names["read_table"]):
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            read("SELECT Zip FROM t")
-        assert any('did you mean "zip"' in str(warning.message) for warning in caught)
-
-        try:
-            read("SELECT NOPE(zip) FROM t")
-        except RuntimeError as error:
-            assert "NOPE" in str(error)
-        else:
-            raise AssertionError("the query did not fail")
+        for query, expected in (("SELECT Zip FROM t", "zip"), ("SELECT NOPE(zip) FROM t", "NOPE")):
+            try:
+                read(query)
+            except RuntimeError as error:
+                assert expected in str(error), error
+            else:
+                raise AssertionError(f"{query} did not fail")
 
 
 def main() -> None:

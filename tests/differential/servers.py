@@ -13,10 +13,16 @@ import launcher
 SMALL_CACHE = ["--wiredTigerCacheSizeGB", "0.25"]
 # A node closes a connection that is idle for 30 seconds.
 MAX_IDLE_SECONDS = 5
+NO_CHECKS = "&strict=false"
 
 
 class Rejected(Exception):
     """A server rejected a statement as invalid."""
+
+    def __init__(self, message: str, findings: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        # Empty unless the checks of SQL rejected the statement.
+        self.findings = findings
 
 
 class Node:
@@ -47,13 +53,18 @@ class Node:
     def post(self, path: str, body: Any = None) -> Any:
         status, result = self.request("POST", path, body)
         if status in (400, 409):
-            raise Rejected(result["error"]["message"])
+            raise Rejected(result["error"]["message"], result["error"].get("warnings", ()))
         if status != 200:
             raise RuntimeError(f"{path}: {status} {result}")
         return result
 
     def command(self, text: str, options: str = "") -> Any:
         return self.post(f"/api/command?db=t&timeout=600{options}", {"command": text})
+
+    def recreate(self, collection: str) -> None:
+        """Leaves an empty collection without indexes. A write must not have a missing one in its subquery."""
+        self.command(f"db.{collection}.drop()")
+        self.post("/api/cols", {"database": "t", "collection": collection})
 
     def replace(self, collection: str, documents: Sequence[Any]) -> None:
         """Replaces the documents of a collection and keeps its indexes."""

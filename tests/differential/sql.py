@@ -3,7 +3,8 @@
 
 SQLite has typed tables and no indexes. JettraDB has the same rows as documents, in which NULL is either null or a
 missing field, and random indexes. The generator avoids the listed differences except in a few statements, which it
-labels. Such a statement must agree with its translation for SQLite.
+labels. Such a statement must agree with its translation for SQLite. Several of them mix types, so they run without
+the checks of SQL.
 """
 from __future__ import annotations
 
@@ -15,14 +16,15 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import servers
-from comparison import Failure, Tally, Unordered, exit_status, outcome, parse_options, same
+from comparison import Failure, Tally, Unordered, exit_status, outcome, parse_options, run_checked, same
 
 STATEMENTS_PER_DATA_SET = 50
 COLUMNS = {"_id": "TEXT", "a": "INTEGER", "b": "INTEGER", "x": "REAL", "s": "TEXT", "g": "TEXT", "d": "TEXT"}
 INTEGERS = [0, 1, 1, 2, 2, 3, 5, -1, -4, 10]
 # Exact in binary and in decimal.
 REALS = [0.5, 1.5, 2.5, -0.25, 2.0, -1.5, 10.75]
-STRINGS = ["", "a", "ab", "Ab", "b", "a b", " a ", "a%", "it's", "10"]
+# None is the name of a column, which the checks of SQL take for a mistake in quoting.
+STRINGS = ["", "c", "ab", "Ab", "e", "a b", " a ", "a%", "it's", "10"]
 TIMES = ["2024-01-31", "2024-02-29 23:59:59", "2023-12-31T22:30:00.250Z", "2024-05-01T01:00:00+02:00", "13:45", "soon"]
 MODIFIERS = ["+1 day", "-36 hours", "1.5 minutes", "+1 month", "-13 months", "+1 year", "weekday 1", "+30 seconds"]
 MODIFIERS += ["start of day", "start of month", "start of year"]
@@ -81,7 +83,7 @@ class Generator(random.Random):
         return option() if callable(option) else option
 
     def row(self, name: str) -> dict[str, Any]:
-        pools: dict[str, list[Any]] = {"a": INTEGERS, "b": INTEGERS, "x": REALS, "s": STRINGS, "g": list("ab01")}
+        pools: dict[str, list[Any]] = {"a": INTEGERS, "b": INTEGERS, "x": REALS, "s": STRINGS, "g": list("ce01")}
         pools["d"] = TIMES
         values = {column: self.choice(pool) if self.random() < 0.85 else None for column, pool in pools.items()}
         present = {key: value for key, value in values.items() if value is not None or self.random() < 0.5}
@@ -173,7 +175,7 @@ class Generator(random.Random):
             lambda: f"{make(inner)} {negation}BETWEEN {make(0)} AND {make(0)}",
             lambda: f"{make(inner)} {negation}IN ({', '.join(make(0) for _ in range(self.randint(1, 3)))})",
             lambda: f"LOWER({self.text(inner)}) {negation}LIKE {literal(self.one('a%', '%b', '_', '%', 'a_b'))}",
-            lambda: f"{self.column('g')} LIKE {literal(self.one('a%', '_', '1', '!%'))} ESCAPE '!'",
+            lambda: f"{self.column('g')} LIKE {literal(self.one('c%', '_', '1', '!%'))} ESCAPE '!'",
         ]
         if depth:
             options += [
@@ -288,17 +290,26 @@ class Pair:
         self.node.replace(table, rows)
         self.sqlite.load(table, rows)
 
-    def run(self, statement: str) -> tuple[Any, Any]:
-        """The outcomes on JettraDB and SQLite. That of a write is its count or its rows, and then the table."""
+    def run(self, statement: str, counts: Counter[str] | None = None) -> tuple[Any, Any]:
+        """The outcomes on JettraDB and SQLite. That of a write is its count or its rows, and then the table.
+
+        With `counts`, the statement should pass the checks of SQL, and a rejection is counted there.
+        """
         writes = not statement.startswith("SELECT")
         query = f"SELECT {', '.join(COLUMNS)} FROM t" if writes else statement
         collect: Any = list if "ORDER BY" in query.replace(SUBQUERY_ORDER, "") else Unordered
 
+        def send() -> Any:
+            if counts is None:
+                return self.node.command(statement, servers.NO_CHECKS)
+            return run_checked(self.node, statement, counts)
+
         def on_jettra() -> Any:
-            result = self.node.command(statement) if writes else []
+            result = send() if writes else []
             count = [result["count"]] if isinstance(result, dict) else [list(row.values()) for row in result]
+            selected = self.node.command(query) if writes else send()
             # SQLite has no booleans.
-            rows = [[int(v) if isinstance(v, bool) else v for v in row.values()] for row in self.node.command(query)]
+            rows = [[int(v) if isinstance(v, bool) else v for v in row.values()] for row in selected]
             return collect(count + rows)
 
         def on_sqlite() -> Any:
@@ -353,7 +364,7 @@ def main() -> int:
                     data[table] = [generator.row(str(n)) for n in range(size)]
                     pair.load(table, data[table])
             statement = generator.statement()
-            ours, theirs = pair.run(statement)
+            ours, theirs = pair.run(statement, None if generator.label else tally.counts)
             if same(ours, theirs):
                 tally.agreed(ours)
             else:

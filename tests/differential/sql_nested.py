@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import sql
-from comparison import Failure, Unordered, outcome, same
+from comparison import Failure, Unordered, outcome, run_checked, same
 
 ARRAYS = [[], [1], [2, None, 2], [0, 1, 3], None]
 TIMES = ["2024-01-31", "2024-02-01 00:00:00", "2024-01-31T22:30:00.250Z", "2024-02-01T01:00:00+02:00", "2023-12-31"]
@@ -288,7 +288,7 @@ def load(pair: sql.Pair, generator: Generator) -> dict[str, list[dict[str, Any]]
 
     data = {}
     for table, size in (("t", 8), ("u", generator.one(0, 1, 5, 5, 5, 5, 12))):
-        pair.node.command(f"db.{table}.drop()")
+        pair.node.recreate(table)
         for columns in generator.sample(sql.INDEXES, generator.one(0, 3)):
             pair.node.command(f"CREATE INDEX ON {table} ({columns})")
         data[table] = [generator.row(str(n)) for n in range(size)]
@@ -301,9 +301,9 @@ def load(pair: sql.Pair, generator: Generator) -> dict[str, list[dict[str, Any]]
     return data
 
 
-def run(pair: sql.Pair, statement: str) -> tuple[Any, Any]:
+def run(pair: sql.Pair, statement: str, counts: Counter[str]) -> tuple[Any, Any]:
     def on_jettra() -> Unordered:
-        rows = pair.node.command(resolved(statement, 1))
+        rows = run_checked(pair.node, resolved(statement, 1), counts)
         # SQLite has no booleans.
         return Unordered([[int(v) if isinstance(v, bool) else v for v in row.values()] for row in rows])
 
@@ -318,7 +318,7 @@ def compare(pair: sql.Pair, generator: Generator, counts: Counter[str]) -> None:
     data = load(pair, generator)
     for _ in range(sql.STATEMENTS_PER_DATA_SET):
         statement = generator.statement()
-        ours, theirs = run(pair, statement)
+        ours, theirs = run(pair, statement, counts)
         if same(ours, theirs) and not isinstance(ours, Failure):
             counts["same result" if ours.items else "both empty"] += 1
         else:

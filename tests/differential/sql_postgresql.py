@@ -19,7 +19,7 @@ from typing import Any
 import launcher
 import psycopg
 import servers
-from comparison import Failure, Unordered, exit_status, outcome, parse_options, same
+from comparison import Failure, Unordered, exit_status, outcome, parse_options, run_checked, same
 
 STATEMENTS_PER_DATA_SET = 50
 COLUMNS = {"_id": "TEXT", "n": "INTEGER", "g": "TEXT", "at": "TIMESTAMP", "due": "TIMESTAMP", "rare": "INTEGER"}
@@ -171,7 +171,7 @@ def load(node: servers.Node, model: str, database: Connection, generator: Genera
     data = {}
     for table, size in (("t", 10), ("u", generator.choice([0, 3, 8, 8, 8]))):
         data[table] = [generator.row(number) for number in range(size)]
-        node.command(f"db.{table}.drop()")
+        node.recreate(table)
         for column in generator.sample(INDEXES, generator.choice([0, 3])):
             node.command(f"CREATE INDEX ON {table} ({column})")
         node.replace(table, [{name: stored(value) for name, value in row.items()} for row in data[table]])
@@ -185,15 +185,17 @@ def load(node: servers.Node, model: str, database: Connection, generator: Genera
     return data
 
 
-def run(node: servers.Node, database: Connection, write: str | None, query: str) -> tuple[Any, Any]:
+def run(
+    node: servers.Node, database: Connection, write: str | None, query: str, counts: Counter[str]
+) -> tuple[Any, Any]:
     """The rows of the query in each database, after the write if there is one. The write is rolled back."""
 
     def on_jettra() -> Unordered:
         transaction = node.post("/api/tx/begin")["txID"]
         try:
             if write:
-                node.command(write, f"&tx={transaction}")
-            return Unordered([list(row.values()) for row in node.command(query, f"&tx={transaction}")])
+                run_checked(node, write, counts, f"&tx={transaction}")
+            return Unordered([list(row.values()) for row in run_checked(node, query, counts, f"&tx={transaction}")])
         finally:
             node.post(f"/api/tx/rollback?txID={transaction}")
 
@@ -218,7 +220,7 @@ def compare(node: servers.Node, model: str, database: Connection, generator: Gen
     for _ in range(STATEMENTS_PER_DATA_SET):
         write = generator.write() if generator.random() < 0.3 else None
         query = contents if write else generator.query()
-        ours, theirs = run(node, database, write, query)
+        ours, theirs = run(node, database, write, query, counts)
         if same(ours, theirs) and not isinstance(ours, Failure):
             counts["same result" if ours.items else "both empty"] += 1
         else:

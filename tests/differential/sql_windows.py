@@ -131,7 +131,7 @@ def compare(pair: sql.Pair, generator: Generator, counts: Counter[str]) -> None:
 
     for _ in range(sql.STATEMENTS_PER_DATA_SET):
         statement = generator.statement()
-        ours, theirs = pair.run(statement)
+        ours, theirs = pair.run(statement, counts)
         if same(ours, theirs) and not isinstance(ours, Failure):
             counts["same result" if ours else "both empty"] += 1
         else:
