@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use jettra_client::{JettraClient, Lock};
+use jettra_client::{JettraClient, Lock, ValueModel};
 use serde_json::{Value, json};
 
 use crate::drivers::{Driver as _, Etcd};
@@ -28,9 +28,9 @@ pub struct Contention {
     /// Let the contenders share one Rust client, as the tasks of one process do
     #[arg(long)]
     shared: bool,
-    /// Wait in the lock's queue, as etcd's contenders always do
+    /// Ignore the lock's queue, which etcd's contenders cannot do
     #[arg(long)]
-    fair: bool,
+    no_fair: bool,
     /// The time for which a contender holds the lock
     #[arg(long, default_value_t = 0)]
     hold_ms: u64,
@@ -80,8 +80,8 @@ pub async fn run(contention: Contention) -> Result<Value> {
     // Discovery would lead the far contender around its relay.
     let lock_at = |address: SocketAddr| -> Result<Lock> {
         let client = JettraClient::builder().url(format!("http://{address}")).configured_urls_only(true).build()?;
-        let lock = client.database("bench").lock(LOCK);
-        Ok(if contention.fair { lock.fair() } else { lock })
+        let lock = client.database("bench").lock(LOCK).model(ValueModel::Json);
+        Ok(if contention.no_fair { lock.no_fair() } else { lock })
     };
     let shared_lock = lock_at(contention.address)?;
 

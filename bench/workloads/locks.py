@@ -49,8 +49,8 @@ def main() -> None:
     generator = harness.build_generator()
     shared = Subject("JettraDB, one shared client", Jettra("JettraDB", server), ["--shared", "http"])
     subjects = [
-        Subject("JettraDB, fair", Jettra("JettraDB", server), ["--fair", "http"]),
-        Subject("JettraDB, without the queue", Jettra("JettraDB", server), ["http"]),
+        Subject("JettraDB, fair", Jettra("JettraDB", server), ["http"]),
+        Subject("JettraDB, without the queue", Jettra("JettraDB", server), ["--no-fair", "http"]),
     ]
     if shutil.which("etcd"):
         etcd = Etcd("etcd")

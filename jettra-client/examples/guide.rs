@@ -3,8 +3,8 @@
 
 use futures_util::TryStreamExt;
 use jettra_client::{
-    BatchOperation, ColumnType, CsvOptions, ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, ValueModel,
-    WatchOptions, WriteOptions,
+    BatchOperation, ColumnType, CsvOptions, ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, WatchOptions,
+    WriteOptions,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -62,7 +62,7 @@ async fn main() -> jettra_client::Result<()> {
         .await?;
     println!("sold: {sold}");
 
-    let lock = client.database("shop").lock("inventory").fair().model(ValueModel::Json);
+    let lock = client.database("shop").lock("inventory");
     let guard = lock.acquire().await?;
     let write = BatchOperation::patch(&stock, "pen", json!({"counted": true}));
     client.write_batch([guard.check(), write]).await?;

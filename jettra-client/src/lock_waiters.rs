@@ -1,6 +1,6 @@
 //! The table of the tasks of one client that wait for locks. `lock::waiters` does the waiting.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, mpsc};
@@ -10,8 +10,6 @@ use crate::lock_state::{LOCK_PREFIX, Observation, TICKET_PREFIX};
 
 /// Beyond this number of observed locks, the least recently read one is forgotten.
 const MAX_OBSERVED_LOCKS: usize = 4_096;
-/// Beyond this number of databases with locks, all are forgotten.
-const MAX_KNOWN_DATABASES: usize = 4_096;
 /// A waiter that falls further behind reads the queue again.
 const MAX_PENDING_DEPARTURES: usize = 1_024;
 
@@ -20,7 +18,7 @@ const MAX_PENDING_DEPARTURES: usize = 1_024;
 pub(crate) enum Feed {
     /// Those of lock documents.
     Releases,
-    /// Those of tickets in the queues of fair locks.
+    /// Those of tickets in the queues of locks.
     Departures,
 }
 
@@ -30,8 +28,6 @@ pub(crate) struct Waiters {
     by_database: Mutex<HashMap<String, DatabaseWaiters>>,
     /// By database and name. An entry outlasts its waiters, so waits that are each shorter than a period still add up.
     observed: Mutex<HashMap<(String, String), Observed>>,
-    /// The databases in which the collection of locks has been seen.
-    with_locks: Mutex<HashSet<String>>,
 }
 
 struct Observed {
@@ -122,18 +118,6 @@ impl Waiters {
 
     pub(crate) fn end_watch(&self, database: &str, feed: Feed) {
         self.update(database, |waiters| waiters.watches.remove(&feed));
-    }
-
-    pub(crate) fn has_locks(&self, database: &str) -> bool {
-        self.with_locks.lock().unwrap_or_else(PoisonError::into_inner).contains(database)
-    }
-
-    pub(crate) fn record_locks(&self, database: &str) {
-        let mut with_locks = self.with_locks.lock().unwrap_or_else(PoisonError::into_inner);
-        if with_locks.len() >= MAX_KNOWN_DATABASES {
-            with_locks.clear();
-        }
-        with_locks.insert(database.to_owned());
     }
 
     /// Records a state that has just been read, and returns when this client first read it.

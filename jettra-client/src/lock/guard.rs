@@ -29,7 +29,7 @@ pub struct LockGuard {
     renewals: AbortHandle,
     /// For a drop on a thread without a runtime.
     runtime: tokio::runtime::Handle,
-    /// The holder's place in the queue of a fair lock.
+    /// The holder's place in the queue, if it had to wait.
     ticket: Option<Ticket>,
     is_released: bool,
 }

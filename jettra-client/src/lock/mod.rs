@@ -2,7 +2,7 @@
 //!
 //! - `documents`: the two documents of a lock, and the conditional batches that change them
 //! - `guard`: a held lock, and its renewal
-//! - `queue`: the order of the waiters for a fair lock
+//! - `queue`: the order of the waiters for a lock
 //! - `storage`: the database of a lock, and its value model
 //! - `waiters`: the tasks of one client that wait for a release
 //!
@@ -21,10 +21,9 @@ use std::time::Duration;
 use documents::LockDocuments;
 pub use documents::{LockHolder, LockStatus};
 use futures_util::FutureExt as _;
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, select, try_join};
 pub use guard::LockGuard;
 use queue::{Ticket, Turn};
-use storage::Missing;
 use tokio::time::Instant;
 use waiters::Waiter;
 
@@ -75,11 +74,12 @@ pub struct Lock {
 }
 
 impl Database {
-    /// Returns a handle to a lock without sending a request. Locks are stored in the collection `jettra_locks`.
+    /// Returns a handle to a lock without sending a request. Locks are stored in the collection `jettra_locks`, and their
+    /// waiters in `jettra_lock_queue`. The database must exist, unless the lock has a [model](Lock::model).
     pub fn lock(&self, name: impl Into<String>) -> Lock {
         let documents = LockDocuments::new(&self.client().outside(), self.name(), name.into());
         let holder_name = format!("process {}", std::process::id());
-        Lock { documents, holder_name, period: DEFAULT_PERIOD, is_fair: false, model: None }
+        Lock { documents, holder_name, period: DEFAULT_PERIOD, is_fair: true, model: None }
     }
 
     /// Lists the locks that have not been released, by name.
@@ -99,6 +99,10 @@ enum Patience {
 }
 
 impl Lock {
+    /// The database in which `jettra-shell lock` stores its locks by default. It is the only one that a lock creates
+    /// without a [model](Lock::model).
+    pub const DEFAULT_DATABASE: &'static str = "jettra";
+
     /// Sets the time without a renewal after which a contender may take the lock from this holder, from 100 ms to one day.
     /// The default is 15 s. An outage of more than three fifths of the period can cost the holder the lock.
     #[must_use]
@@ -115,22 +119,27 @@ impl Lock {
         self
     }
 
-    /// Makes [`acquire`](Lock::acquire) wait in a queue, so that clients get the lock in the order of their arrival. Without
-    /// it, every release starts a race, and a client with a slower connection can starve.
-    ///
-    /// The queue is stored in the collection `jettra_lock_queue`. Contenders without this option, and
-    /// [`try_acquire`](Lock::try_acquire), can pass it. A waiter that cannot use the queue contends without it.
+    /// Makes [`acquire`](Lock::acquire) wait in a queue, so that clients get the lock in the order of their arrival. This
+    /// is the default. A waiter that cannot use the queue contends without it.
     #[must_use]
     pub fn fair(mut self) -> Self {
         self.is_fair = true;
         self
     }
 
+    /// Makes [`acquire`](Lock::acquire) ignore the queue, which saves a waiter the writes of its ticket. Every release then
+    /// starts a race, in which a client with a slower connection can starve.
+    #[must_use]
+    pub fn no_fair(mut self) -> Self {
+        self.is_fair = false;
+        self
+    }
+
     /// Sets the value model with which an acquisition creates the database. If the database has another model, the
     /// acquisition fails with code `conflict`.
     ///
-    /// Without this option, an acquisition creates a missing database with the model `json`, and traces a warning. The
-    /// model of a database cannot be changed.
+    /// Without this option, an acquisition fails with code `not_found` if the database does not exist, because its model
+    /// could not be changed later.
     #[must_use]
     pub fn model(mut self, model: ValueModel) -> Self {
         self.model = Some(model);
@@ -141,19 +150,19 @@ impl Lock {
     /// future is dropped, a lock that it has just taken is released. Successive waits of one client add up to the
     /// period that a takeover needs.
     ///
-    /// The tasks of one client get the lock in order. Between clients, only a [fair](Lock::fair) lock has an order.
-    /// The lock is not reentrant.
+    /// Waiters get the lock in the order of their arrival. The lock is not reentrant.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] for an invalid period; otherwise those of any read or write. If the outcome is unknown,
-    /// the lock may stay taken for one period.
+    /// [`Error::InvalidInput`] for an invalid period, and code `not_found` for a missing database without a
+    /// [model](Lock::model); otherwise those of any read or write. If the outcome is unknown, the lock may stay taken for
+    /// one period.
     pub async fn acquire(&self) -> Result<LockGuard> {
         self.wait(&mut None, &mut SentClaim::new()).await
     }
 
     /// Like [`acquire`](Lock::acquire), but returns `None` if `stop` completes first. Before it returns, it releases a
-    /// lock that it has just taken, and leaves the queue of a [fair](Lock::fair) lock. A program that then exits
-    /// therefore delays no other waiter, unless the cluster is unavailable.
+    /// lock that it has just taken, and leaves the queue. A program that then exits therefore delays no other waiter,
+    /// unless the cluster is unavailable.
     ///
     /// # Errors
     /// As [`acquire`](Lock::acquire).
@@ -235,18 +244,19 @@ impl Lock {
         ticket: &mut Option<Ticket>,
         sent: &mut SentClaim,
     ) -> Result<LockGuard> {
-        // Each round follows the removal of the previous ticket.
         loop {
-            // No client waits for a lock that has never been taken. The queue must also not take the last collection
-            // that the cluster allows.
-            let missing = self.prepare_storage().await?;
-            if missing != Missing::Nothing
-                && let Some(guard) = self.send_claim(None, missing, sent).await?
-            {
+            // Each further round follows the removal of the previous ticket.
+            *ticket = None;
+
+            // An acquisition that passes no waiter needs no ticket. The first one therefore also creates the collection
+            // of locks before the queue can take the last collection that the cluster allows.
+            let place = Ticket::new(&self.documents.database(), self.documents.name(), self.period);
+            let ((), is_first) = try_join(self.prepare_database(), place.finds_queue_empty()).await?;
+            if is_first && let Some(guard) = self.send_claim(None, sent).await? {
                 return Ok(guard);
             }
 
-            let place = ticket.insert(Ticket::new(&self.documents.database(), self.documents.name(), self.period));
+            let place = ticket.insert(place);
             match place.wait_for_turn(waiter).await? {
                 Turn::First => {
                     let claiming = self.claim_as_first(waiter, sent);
@@ -270,7 +280,7 @@ impl Lock {
 
     async fn claim_as_first(&self, waiter: &Waiter, sent: &mut SentClaim) -> Result<LockGuard> {
         // The last ticket was probably deleted by a release, so a read would only delay the handover.
-        match self.send_claim(None, Missing::Nothing, sent).await? {
+        match self.send_claim(None, sent).await? {
             Some(guard) => Ok(guard),
             None => self.race(waiter, sent).await,
         }
@@ -325,30 +335,17 @@ impl Lock {
 
     /// Takes the lock if it is free, or still as it was `abandoned`.
     async fn claim(&self, abandoned: Option<Observation>, sent: &mut SentClaim) -> Result<Option<LockGuard>> {
-        let missing = self.prepare_storage().await?;
-        self.send_claim(abandoned, missing, sent).await
+        self.prepare_database().await?;
+        self.send_claim(abandoned, sent).await
     }
 
-    async fn send_claim(
-        &self,
-        abandoned: Option<Observation>,
-        missing: Missing,
-        sent: &mut SentClaim,
-    ) -> Result<Option<LockGuard>> {
+    async fn send_claim(&self, abandoned: Option<Observation>, sent: &mut SentClaim) -> Result<Option<LockGuard>> {
         let lock = self.clone();
         sent.run(async move {
             let sent_at = Instant::now();
             let Some(token) = lock.documents.claim(&lock.holder_name, lock.period, abandoned).await? else {
                 return Ok(None);
             };
-
-            if missing == Missing::Database {
-                tracing::warn!(
-                    db.namespace = lock.documents.database().name(),
-                    lock = lock.documents.name(),
-                    "a lock has created its database with the value model json; choose the model with Lock::model"
-                );
-            }
             LockGuard::start(lock, token, sent_at).await
         })
         .await

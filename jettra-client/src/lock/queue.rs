@@ -1,15 +1,16 @@
-//! The queue of a fair lock, which has one ticket for each waiter.
+//! The queue of a lock, which has one ticket for each waiter.
 //!
 //! The queue only decides when a waiter starts to contend, so a fault here can cost a turn, but never safety.
 //!
-//! A holder keeps its ticket, and deletes it in the batch that releases the lock. The next waiter sees that deletion in
-//! its watch and claims the lock. A handover therefore waits for two commits, and no other waiter sends a request.
+//! A holder that had to wait keeps its ticket, and deletes it in the batch that releases the lock. The next waiter sees
+//! that deletion in its watch and claims the lock. A handover therefore waits for two commits, and no other waiter sends
+//! a request.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -36,6 +37,9 @@ const MAX_INTERVAL: Duration = Duration::from_secs(2);
 const INTERVALS_PER_TICKET_PERIOD: u32 = 3;
 /// Limits the delay that a ticket of another implementation can cause.
 const MAX_TICKET_PERIOD: Duration = Duration::from_secs(60);
+/// A new waiter removes a ticket without observing it if its last renewal is this many of its periods old. Otherwise a dead
+/// waiter would block all programs whose waits are shorter than a ticket's period.
+const PERIODS_UNTIL_EXPIRY: u32 = 2;
 /// A waiter waits for at most this many others.
 const MAX_PREDECESSORS: u64 = 1_000;
 
@@ -46,6 +50,33 @@ struct TicketRecord {
     id: String,
     count: u64,
     period_ms: u64,
+    #[serde(default)]
+    joined: Value,
+    /// The time from the join to the last renewal. Without it, a ticket does not expire.
+    waited_ms: Option<u64>,
+}
+
+impl TicketRecord {
+    fn period(&self) -> Duration {
+        Duration::from_millis(self.period_ms).min(MAX_TICKET_PERIOD)
+    }
+
+    /// The cluster's time of the join, since 1970. A timestamp has milliseconds in `json`, and seconds in `bson`.
+    fn joined(&self) -> Option<Duration> {
+        match self.joined.as_u64() {
+            Some(ms) => Some(Duration::from_millis(ms)),
+            None => self.joined["$timestamp"]["t"].as_u64().map(Duration::from_secs),
+        }
+    }
+
+    /// Whether the renewals had long since ended when the `later` ticket joined.
+    fn has_expired_before(&self, later: &TicketRecord) -> bool {
+        let (Some(joined), Some(waited_ms), Some(now)) = (self.joined(), self.waited_ms, later.joined()) else {
+            return false;
+        };
+        let renewed = joined.saturating_add(Duration::from_millis(waited_ms));
+        now.saturating_sub(renewed) > self.period() * PERIODS_UNTIL_EXPIRY
+    }
 }
 
 /// A ticket that is ahead in the queue.
@@ -54,6 +85,7 @@ struct Predecessor {
     period: Duration,
     /// The time for which `count` has not changed.
     unchanged_for: Duration,
+    has_expired: bool,
 }
 
 /// The end of a wait in the queue.
@@ -96,6 +128,15 @@ impl Ticket {
         }
     }
 
+    /// Whether no ticket would be ahead of this one. A queue that cannot be read counts as empty.
+    pub(super) async fn finds_queue_empty(&self) -> Result<bool> {
+        match self.tickets.find(self.queue_filter()).limit(1).all().await {
+            Ok(records) => Ok(records.is_empty()),
+            Err(error) if is_rejection(&error) => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Joins the queue, and waits until the earlier tickets are gone.
     pub(super) async fn wait_for_turn(&mut self, waiter: &Waiter) -> Result<Turn> {
         let waiting = async {
@@ -105,7 +146,7 @@ impl Ticket {
 
         match waiting.await {
             Err(error) if is_rejection(&error) => {
-                tracing::warn!(lock = self.lock, code = ?error.code(), "cannot use the queue of a fair lock");
+                tracing::warn!(lock = self.lock, code = ?error.code(), "cannot use the queue of a lock");
                 Ok(Turn::NoQueue)
             }
             turn => turn,
@@ -157,17 +198,18 @@ impl Ticket {
 
         // The cluster's time orders the tickets, so a client gains nothing from a wrong clock.
         let update = json!({
-            "$set": {"lock": self.lock, "periodMs": period_ms, "count": 0},
+            "$set": {"lock": self.lock, "periodMs": period_ms, "count": 0, "waitedMs": 0},
             "$currentDate": {"joined": {"$type": "timestamp"}},
         });
         self.may_be_stored = true;
+        let sent = Instant::now();
         let joined = self.tickets.upsert_one(json!({"_id": self.id}), update).await;
         if let Err(error @ Error::Server { .. }) = &joined {
             self.may_be_stored = error.outcome_unknown();
         }
         joined?;
 
-        let renewals = renew(self.client.clone(), self.tickets.clone(), self.id.clone(), self.interval);
+        let renewals = renew(self.client.clone(), self.tickets.clone(), self.id.clone(), self.interval, sent);
         self.renewals = Some(tokio::spawn(renewals));
         Ok(())
     }
@@ -178,11 +220,11 @@ impl Ticket {
         loop {
             // Listening before the read misses no deletion.
             let mut departures = waiter.listen_for_departures();
-            let Some(records) = self.read_predecessors().await? else {
+            let Some(current) = self.read_predecessors(&ahead, waited).await? else {
                 // If even the first read lacks the ticket, joining again would only repeat that.
                 return Ok(if ahead.is_empty() { Turn::NoQueue } else { Turn::Removed });
             };
-            ahead = compare_reads(&ahead, records, waited);
+            ahead = current;
             self.remove_dead(&mut ahead).await?;
 
             // While the queue advances, no read is needed.
@@ -205,21 +247,38 @@ impl Ticket {
         }
     }
 
-    /// Returns `None` if this ticket is not in the queue.
-    async fn read_predecessors(&self) -> Result<Option<Vec<TicketRecord>>> {
+    fn queue_filter(&self) -> Value {
         // The range spares a scan of the tickets of other locks. `;` follows `:`.
         let prefix = format!("{TICKET_PREFIX}{}", self.lock);
-        let filter = json!({"_id": {"$gt": format!("{prefix}:"), "$lt": format!("{prefix};")}, "lock": self.lock});
-        let query =
-            self.tickets.find(filter).sort(r#"{"joined":1,"_id":1}"#).limit(MAX_PREDECESSORS).page(MAX_PREDECESSORS);
-        let mut records = query.all().await?;
+        json!({"_id": {"$gt": format!("{prefix}:"), "$lt": format!("{prefix};")}, "lock": self.lock})
+    }
 
-        match records.iter().position(|record| record.id == self.id) {
-            Some(position) => records.truncate(position),
-            None if records.len() as u64 == MAX_PREDECESSORS => {}
-            None => return Ok(None),
+    /// Reads the tickets ahead, `waited` after the `previous` read. Returns `None` if this ticket is not in the queue.
+    async fn read_predecessors(
+        &self,
+        previous: &HashMap<String, Predecessor>,
+        waited: Duration,
+    ) -> Result<Option<HashMap<String, Predecessor>>> {
+        let query = self.tickets.find(self.queue_filter()).sort(r#"{"joined":1,"_id":1}"#);
+        let records = query.limit(MAX_PREDECESSORS).page(MAX_PREDECESSORS).all().await?;
+
+        let own = records.iter().find(|record| record.id == self.id);
+        if own.is_none() && (records.len() as u64) < MAX_PREDECESSORS {
+            return Ok(None);
         }
-        Ok(Some(records))
+
+        let mut ahead = HashMap::new();
+        for record in records.iter().take_while(|record| record.id != self.id) {
+            let unchanged = previous.get(&record.id).filter(|known| known.count == record.count);
+            let predecessor = Predecessor {
+                count: record.count,
+                period: record.period(),
+                unchanged_for: unchanged.map_or(Duration::ZERO, |known| known.unchanged_for + waited),
+                has_expired: own.is_some_and(|own| record.has_expired_before(own)),
+            };
+            ahead.insert(record.id.clone(), predecessor);
+        }
+        Ok(Some(ahead))
     }
 
     async fn remove_dead(&self, ahead: &mut HashMap<String, Predecessor>) -> Result<()> {
@@ -245,31 +304,23 @@ impl Drop for Ticket {
 
 impl Predecessor {
     fn is_dead(&self) -> bool {
-        self.unchanged_for >= self.period
+        self.has_expired || self.unchanged_for >= self.period
     }
 }
 
-/// The predecessors after a read that has followed the `previous` one by `waited`.
-fn compare_reads(
-    previous: &HashMap<String, Predecessor>,
-    records: Vec<TicketRecord>,
-    waited: Duration,
-) -> HashMap<String, Predecessor> {
-    let compare = |record: TicketRecord| {
-        let unchanged = previous.get(&record.id).filter(|known| known.count == record.count);
-        let unchanged_for = unchanged.map_or(Duration::ZERO, |known| known.unchanged_for + waited);
-        let period = Duration::from_millis(record.period_ms).min(MAX_TICKET_PERIOD);
-        (record.id, Predecessor { count: record.count, period, unchanged_for })
-    };
-    records.into_iter().map(compare).collect()
-}
-
-async fn renew(client: JettraClient, tickets: Collection<TicketRecord>, id: String, interval: Duration) {
+async fn renew(
+    client: JettraClient,
+    tickets: Collection<TicketRecord>,
+    id: String,
+    interval: Duration,
+    joined: Instant,
+) {
     for count in 1_u64.. {
         tokio::time::sleep(interval).await;
+        let waited_ms = u64::try_from(joined.elapsed().as_millis()).unwrap_or(u64::MAX);
 
         // Unlike a replacement, a late patch cannot bring back a ticket that was deleted.
-        let patch = BatchOperation::patch(&tickets, &id, json!({"count": count}));
+        let patch = BatchOperation::patch(&tickets, &id, json!({"count": count, "waitedMs": waited_ms}));
         let Ok(request) = batch_request(vec![patch]) else { return };
         let request = Request { safety: Safety::Idempotent, deadline: Some(interval), ..request };
         match client.call(request.lane(Lane::Renewal).operation("renewLockTicket")).await {

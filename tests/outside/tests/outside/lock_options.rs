@@ -1,9 +1,10 @@
-//! The queue of a fair lock, and the value model of a lock's database.
+//! The queue of a lock, and the value model of a lock's database.
 
 use std::future::{pending, poll_fn};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use futures_util::future::join_all;
 use jettra_client::{Database, ErrorCode, JettraClient, Lock, NewUser, UserRole, ValueModel};
@@ -14,13 +15,15 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::common::{LIMIT, Node, SECOND, eventually};
+use crate::locks::create_shop;
 use crate::support::{Trace, client_of, client_starting_at, cluster, databases, install_ring, node};
 
 const QUEUE: &str = "jettra_lock_queue";
+const DEAD_TICKET: &str = "ticket:job:1:dead";
 
 /// No takeover ends a wait for this lock. The colon is also the separator in the id of a ticket.
 fn fair(database: &Database) -> Lock {
-    database.lock("job:1").period(3600 * SECOND).fair()
+    database.lock("job:1").period(3600 * SECOND)
 }
 
 async fn tickets(database: &Database) -> Vec<Value> {
@@ -50,9 +53,10 @@ async fn wait_for_renewals(database: &Database) {
     .await;
 }
 
-/// Takes a lock once, so that its collection exists and the next fair acquisition gets a ticket.
-async fn warm_up(database: &Database) {
-    fair(database).acquire().await.unwrap().release().await.unwrap();
+/// Stores a ticket that the next waiter removes at once. That waiter needs a ticket of its own, although the lock is free.
+async fn add_dead_ticket(database: &Database) {
+    let dead = json!({"_id": DEAD_TICKET, "lock": "job:1", "periodMs": 0, "count": 0});
+    database.collection(QUEUE).save(&dead).await.unwrap();
 }
 
 #[tokio::test]
@@ -65,11 +69,12 @@ async fn waiters_are_served_in_order_without_a_race() {
     cluster.nodes[follower].kill();
 
     for database in databases(&client_starting_at(&cluster, 0)).await {
-        warm_up(&database).await;
+        // The first holder has a ticket, and the second has none.
+        add_dead_ticket(&database).await;
+        for ticket_count in [1, 0] {
+            let holder = fair(&database).acquire().await.unwrap();
+            assert_eq!(tickets(&database).await.len(), ticket_count);
 
-        // The second holder has no ticket, like a client of 0.6.0.
-        for first in [fair(&database), database.lock("job:1").period(3600 * SECOND)] {
-            let holder = first.acquire().await.unwrap();
             let order = Arc::new(Mutex::new(Vec::new()));
             let mut waiters = Vec::new();
             for number in 0..WAITERS {
@@ -106,7 +111,7 @@ async fn waiters_are_served_in_order_without_a_race() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paused_waiter_is_passed_and_then_joins_again() {
     let node = node().await;
-    let database = client_of(&node).database("shop");
+    let database = create_shop(&client_of(&node)).await;
     let holder = fair(&database).acquire().await.unwrap();
 
     // Blocking the only thread of a runtime is like stopping its process.
@@ -138,7 +143,7 @@ async fn a_paused_waiter_is_passed_and_then_joins_again() {
 async fn dead_waiters_and_a_dead_holder_are_replaced() {
     let node = node().await;
     for database in databases(&client_of(&node)).await {
-        warm_up(&database).await;
+        add_dead_ticket(&database).await;
         let lock = fair(&client_of(&node).database(database.name())).period(2 * SECOND);
         let dying = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -157,10 +162,38 @@ async fn dead_waiters_and_a_dead_holder_are_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_old_ticket_is_removed_without_a_wait_unless_it_has_been_renewed() {
+    let node = node().await;
+    let hour_ago = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() - 3600;
+    let joined = [json!(hour_ago * 1000), json!({"$timestamp": {"t": hour_ago, "i": 1}})];
+
+    for (database, joined) in databases(&client_of(&node)).await.into_iter().zip(joined) {
+        let ticket = |name: &str, waited_ms: u64| {
+            let id = format!("ticket:job:1:{name}");
+            json!({"_id": id, "lock": "job:1", "periodMs": 60_000, "count": 5, "joined": joined, "waitedMs": waited_ms})
+        };
+        let queue = database.collection::<Value>(QUEUE);
+        queue.save_many(&[ticket("dead", 5_000), ticket("live", 3_600_000)]).await.unwrap();
+
+        // To see that a ticket is not renewed, the waiter would need a minute.
+        let lock = fair(&database);
+        let waiter = tokio::spawn(async move { lock.acquire().await?.release().await });
+        eventually(LIMIT, "the dead ticket is gone", async || match queue.get("ticket:job:1:dead").await.unwrap() {
+            Some(ticket) => Err(ticket.to_string()),
+            None => Ok(()),
+        })
+        .await;
+        assert!(queue.get("ticket:job:1:live").await.unwrap().is_some() && !waiter.is_finished());
+
+        queue.delete("ticket:job:1:live").await.unwrap();
+        timeout(LIMIT, waiter).await.unwrap().unwrap().unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn others_pass_the_queue_and_a_waiter_can_leave_it() {
     let node = node().await;
-    let database = client_of(&node).database("shop");
-    warm_up(&database).await;
+    let database = create_shop(&client_of(&node)).await;
     let ahead = json!({"_id": "ticket:job:1:a", "lock": "job:1", "periodMs": 60_000, "count": 0});
     database.collection(QUEUE).save(&ahead).await.unwrap();
 
@@ -170,8 +203,8 @@ async fn others_pass_the_queue_and_a_waiter_can_leave_it() {
     let waiter = enqueue(&database, || tokio::spawn(waiting)).await;
 
     fair(&database).try_acquire().await.unwrap().unwrap().release().await.unwrap();
-    database.lock("job:1").acquire().await.unwrap().release().await.unwrap();
-    database.lock("job").fair().acquire_until(pending()).await.unwrap().unwrap().release().await.unwrap();
+    database.lock("job:1").no_fair().acquire().await.unwrap().release().await.unwrap();
+    database.lock("job").no_fair().fair().acquire_until(pending()).await.unwrap().unwrap().release().await.unwrap();
 
     stop.send(()).unwrap();
     assert!(waiter.await.unwrap().unwrap().is_none());
@@ -181,13 +214,15 @@ async fn others_pass_the_queue_and_a_waiter_can_leave_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_that_stops_at_any_await_and_exits_leaves_the_lock_free() {
     let node = node().await;
-    let database = client_of(&node).database("shop");
-    warm_up(&database).await;
+    let database = create_shop(&client_of(&node)).await;
 
-    for is_fair in [false, true] {
+    for (is_fair, is_queued) in [(false, false), (true, false), (true, true)] {
         for mut polls in 0.. {
+            if is_queued {
+                add_dead_ticket(&database).await;
+            }
             let lock = client_of(&node).database("shop").lock("job:1").period(3600 * SECOND);
-            let lock = if is_fair { lock.fair() } else { lock };
+            let lock = if is_fair { lock } else { lock.no_fair() };
             let stop = poll_fn(move |_| {
                 polls -= 1;
                 if polls < 0 { Poll::Ready(()) } else { Poll::Pending }
@@ -203,6 +238,7 @@ async fn a_program_that_stops_at_any_await_and_exits_leaves_the_lock_free() {
             let acquired = tokio::task::spawn_blocking(run).await.unwrap();
 
             assert!(database.locks().await.unwrap().is_empty(), "fair: {is_fair}, after {polls} polls");
+            database.collection::<Value>(QUEUE).delete(DEAD_TICKET).await.unwrap();
             assert_eq!(tickets(&database).await, [] as [Value; 0]);
             if acquired.is_some() {
                 break;
@@ -214,12 +250,13 @@ async fn a_program_that_stops_at_any_await_and_exits_leaves_the_lock_free() {
 #[tokio::test(flavor = "multi_thread")]
 async fn contenders_with_and_without_the_queue_exclude_each_other_across_a_failover() {
     let mut cluster = cluster().await;
+    create_shop(&client_starting_at(&cluster, 0)).await;
     let is_held = Arc::new(AtomicBool::new(false));
     let (turns, mut counted) = tokio::sync::watch::channel(0);
 
     let contenders = (0..6).map(|number| {
         let lock = client_starting_at(&cluster, number % 3).database("shop").lock("job").period(3600 * SECOND);
-        let lock = if number < 4 { lock.fair() } else { lock };
+        let lock = if number < 4 { lock } else { lock.no_fair() };
         let is_held = is_held.clone();
         let turns = turns.clone();
         tokio::spawn(async move {
@@ -272,34 +309,49 @@ async fn a_waiter_that_cannot_create_the_queue_contends_without_it() {
     timeout(LIMIT, waiter).await.unwrap().unwrap().unwrap().release().await.unwrap();
 }
 
-#[tokio::test]
-async fn a_lock_creates_its_database_with_the_chosen_model_or_warns() {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_never_decides_the_value_model_of_a_database() {
     let node = node().await;
     let client = client_of(&node);
-    let trace = Trace::start();
 
-    for model in [ValueModel::Json, ValueModel::Bson] {
+    let app = client.database("app");
+    let lock = fair(&app);
+    for error in [
+        lock.acquire().await.unwrap_err(),
+        lock.try_acquire().await.unwrap_err(),
+        lock.clone().no_fair().acquire().await.unwrap_err(),
+    ] {
+        assert!(error.code() == Some(ErrorCode::NotFound) && error.to_string().contains("Lock::model"), "{error}");
+    }
+    assert_eq!(app.model().await.unwrap(), None);
+
+    // Neither a holder nor a waiter brings back a database that was dropped.
+    app.create_with_model(ValueModel::Bson).await.unwrap();
+    let holder = lock.acquire().await.unwrap();
+    let waiting = lock.clone();
+    let waiter = enqueue(&app, || tokio::spawn(async move { waiting.acquire().await })).await;
+    wait_for_renewals(&app).await;
+    app.drop().await.unwrap();
+
+    let error = timeout(LIMIT, waiter).await.unwrap().unwrap().unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::NotFound), "{error}");
+    holder.release().await.unwrap();
+    assert_eq!(lock.acquire().await.unwrap_err().code(), Some(ErrorCode::NotFound));
+    assert_eq!(app.model().await.unwrap(), None);
+
+    for (model, other) in [(ValueModel::Json, ValueModel::Bson), (ValueModel::Bson, ValueModel::Json)] {
         let database = client.database(model.as_str());
-        database.lock("job").model(model).try_acquire().await.unwrap().unwrap().release().await.unwrap();
+        fair(&database).model(model).acquire().await.unwrap().release().await.unwrap();
         assert_eq!(database.model().await.unwrap(), Some(model));
 
-        // Only the option creates the queue.
-        database.lock("job").acquire().await.unwrap().release().await.unwrap();
+        // Only a waiter creates the queue.
         assert!(!database.collection_names().await.unwrap().iter().any(|name| name == QUEUE));
-    }
-    client.database("empty").create().await.unwrap();
-    client.database("empty").lock("job").acquire().await.unwrap().release().await.unwrap();
-    assert!(!trace.text().contains("has created its database"));
 
-    for lock in [client.database("plain").lock("job"), fair(&client.database("fair"))] {
-        for _ in 0..2 {
-            lock.acquire().await.unwrap().release().await.unwrap();
-        }
-        let error = lock.clone().model(ValueModel::Bson).acquire().await.unwrap_err();
-        assert!(error.code() == Some(ErrorCode::Conflict) && error.to_string().contains("model json"), "{error}");
-        assert_eq!(lock.holder().await.unwrap(), None);
+        let error = fair(&database).model(other).acquire().await.unwrap_err();
+        assert!(error.code() == Some(ErrorCode::Conflict) && error.to_string().contains("value model"), "{error}");
     }
-    assert_eq!(trace.text().matches("has created its database").count(), 2);
+
+    fair(&client.database(Lock::DEFAULT_DATABASE)).acquire().await.unwrap().release().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -337,7 +389,7 @@ async fn the_options_need_no_permission_beyond_writing() {
     admin.add_user(&NewUser::new("eva", PASSWORD).role(UserRole::WriteReader).databases(["shop"])).await.unwrap();
 
     let database = client("eva").unwrap().database("shop");
-    warm_up(&database).await;
+    add_dead_ticket(&database).await;
     let guard = fair(&database).model(ValueModel::Bson).acquire().await.unwrap();
     assert_eq!(tickets(&database).await.len(), 1);
     guard.release().await.unwrap();

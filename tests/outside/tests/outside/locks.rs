@@ -5,18 +5,25 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use jettra_client::{BatchOperation, Database, Error, LockGuard, WatchOptions};
+use jettra_client::{BatchOperation, Database, Error, JettraClient, LockGuard, WatchOptions};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::common::{LIMIT, SECOND};
 use crate::support::{client_of, client_starting_at, cluster, databases, node, wait_for_metric};
 
+/// A new database, since a lock creates none.
+pub async fn create_shop(client: &JettraClient) -> Database {
+    let database = client.database("shop");
+    database.create().await.unwrap();
+    database
+}
+
 /// Acquires a lock on a runtime that is then not polled, like that of a paused process.
 fn paused_holder(url: String, database: String) -> (LockGuard, tokio::runtime::Runtime) {
     let acquiring = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let client = jettra_client::JettraClient::builder().url(url).build().unwrap();
+        let client = JettraClient::builder().url(url).build().unwrap();
         let guard = runtime.block_on(client.database(database).lock("job").period(2 * SECOND).acquire());
         (guard.unwrap(), runtime)
     });
@@ -118,10 +125,10 @@ async fn a_transaction_is_fenced_at_its_commit_and_not_retried() {
 #[tokio::test(flavor = "multi_thread")]
 async fn waits_that_are_shorter_than_the_period_add_up_to_a_takeover() {
     let node = node().await;
+    let lock = create_shop(&client_of(&node)).await.lock("job");
     let (dead, runtime) = paused_holder(node.url(), "shop".to_owned());
     runtime.shutdown_background();
 
-    let lock = client_of(&node).database("shop").lock("job");
     let impatiently = async {
         loop {
             if let Ok(guard) = timeout(SECOND, lock.acquire()).await {
@@ -136,7 +143,7 @@ async fn waits_that_are_shorter_than_the_period_add_up_to_a_takeover() {
 async fn a_holder_keeps_its_lock_through_a_failover_and_renewals_disturb_no_transaction() {
     let mut cluster = cluster().await;
     let leader = cluster.leader().await;
-    let database = client_starting_at(&cluster, leader).database("shop");
+    let database = create_shop(&client_starting_at(&cluster, leader)).await;
     let guard = database.lock("job").acquire().await.unwrap();
     let rival = client_starting_at(&cluster, leader).database("shop").lock("job");
     let waiting = tokio::spawn(async move { rival.acquire().await });
@@ -162,7 +169,7 @@ async fn a_holder_keeps_its_lock_through_a_failover_and_renewals_disturb_no_tran
 #[tokio::test(flavor = "multi_thread")]
 async fn try_acquire_yields_to_a_live_holder_and_replaces_a_dead_one() {
     let node = node().await;
-    let lock = client_of(&node).database("shop").lock("job");
+    let lock = create_shop(&client_of(&node)).await.lock("job");
     let guard = lock.try_acquire().await.unwrap().unwrap();
     assert!(lock.try_acquire().await.unwrap().is_none());
     guard.release().await.unwrap();
@@ -180,7 +187,7 @@ async fn try_acquire_yields_to_a_live_holder_and_replaces_a_dead_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_waiters_of_a_client_share_one_watch_and_a_holder_notices_an_outage() {
     let node = node().await;
-    let database = client_of(&node).database("shop");
+    let database = create_shop(&client_of(&node)).await;
     let locks: Vec<_> = (0..5).map(|n| database.lock(n.to_string())).collect();
     let guards = join_all(locks.iter().map(|lock| lock.acquire())).await;
 
