@@ -46,6 +46,11 @@ def check(exe: str, url: str, folder: Path) -> None:
         shell(url, "--db", "shop", "-c", "export users users.ndjson; import users.ndjson copy")
         assert shell(url, "--db", "shop", "--format", "value", "-c", "SELECT _id FROM copy").strip() == "ada"
 
+        # Nothing would end the program with the shell.
+        program = ["job", "--", "cmd", "/c", "exit", "9"]
+        shell("lock", "--url", url, *program, status=1)
+        shell("lock", "--url", url, "--no-supervise", *program, status=9)
+
         [settings] = (folder / "wine" / "drive_c" / "users").glob("*/AppData/Roaming")
         (settings / "jettra").mkdir()
         (settings / "jettra" / "config.toml").write_text(f'[connections.local]\nurl = "{url}"\n')

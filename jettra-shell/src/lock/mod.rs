@@ -16,7 +16,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use jettra_client::{Database, Error, Lock, LockGuard, ValueModel};
+use jettra_client::{Error, ErrorCode, Lock, LockGuard, ValueModel};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -52,7 +52,7 @@ as those of jettra-shell --fenced are.
 
 Exit codes:
   the program's code, or 128 plus the signal that ended it
-  1-4  as for jettra-shell, if the lock could not be requested
+  1-4  the lock could not be requested: 2 invalid arguments, 3 no node reachable, 4 access denied, 1 otherwise
   75   another process holds the lock, and the wait is over
   76   the lock was lost, and the program was ended
   126  the program could not be started
@@ -61,6 +61,7 @@ Exit codes:
 /// The arguments of `jettra-shell lock`.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct LockOptions {
     /// Name of the lock
     name: String,
@@ -68,21 +69,29 @@ pub struct LockOptions {
     #[command(flatten)]
     pub connection: ConnectionOptions,
 
-    /// Database that stores the lock
-    #[arg(long, default_value = "jettra")]
+    /// Database that stores the lock; any but the default must exist, or needs --model
+    #[arg(long, default_value = Lock::DEFAULT_DATABASE)]
     db: String,
 
     /// Create the database with this value model, json or bson, and fail if it has another
     #[arg(long, value_parser = value_model)]
     model: Option<ValueModel>,
 
-    /// Wait in a queue, so that processes get the lock in the order of their arrival
-    #[arg(long)]
+    /// Wait in a queue, so that processes get the lock in the order of their arrival (the default)
+    #[arg(long, overrides_with = "no_fair")]
     fair: bool,
 
-    /// Hold the lock until the program and its descendants have ended, and kill them if this process is killed
-    #[arg(long)]
+    /// Ignore the queue, and race for the lock after each release
+    #[arg(long, overrides_with = "fair")]
+    no_fair: bool,
+
+    /// Hold the lock until the program's descendants have ended too, and kill all if this process is killed (the default)
+    #[arg(long, overrides_with = "no_supervise")]
     supervise: bool,
+
+    /// Let the program and its descendants outlive the lock; required on Windows
+    #[arg(long, overrides_with = "supervise")]
+    no_supervise: bool,
 
     /// Give up after this many seconds; 0 gives up at once if the holder is alive [default: no limit]
     #[arg(short, long, value_name = "SECONDS", value_parser = |text: &str| seconds(text, 0.0))]
@@ -99,6 +108,20 @@ pub struct LockOptions {
     /// The program and its arguments
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
+}
+
+impl LockOptions {
+    fn is_fair(&self) -> bool {
+        self.fair || !self.no_fair
+    }
+
+    fn extent(&self) -> Extent {
+        if self.supervise || !self.no_supervise {
+            Extent::Group
+        } else {
+            Extent::FirstProcess { group_limit: self.period }
+        }
+    }
 }
 
 /// A signal for this process.
@@ -149,18 +172,23 @@ pub fn inherited_fence() -> Result<Fence, Failure> {
 /// Returns the exit code. [`block_job_control`] must have been called.
 ///
 /// # Errors
-/// If the cluster cannot be asked for the lock.
+/// If the options cannot be used, or the program cannot be waited for.
 pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Failure> {
+    if cfg!(windows) && options.extent() == Extent::Group {
+        let message = "on Windows, the program keeps running without the lock if jettra-shell is killed, and so do its \
+                       descendants when it ends; pass --no-supervise to accept that";
+        return Err(Failure::Message(message.into()));
+    }
+
     settings.url = shell::full_urls(&settings.url);
     let client = shell::client(&settings, settings.timeout)?;
     let holder = options
         .holder
         .clone()
         .unwrap_or_else(|| format!("{} pid {}", program::host_name().display(), std::process::id()));
-    let database = client.database(&options.db);
-    let mut lock = database.lock(&options.name).period(options.period).holder_name(holder);
-    if options.fair {
-        lock = lock.fair();
+    let mut lock = client.database(&options.db).lock(&options.name).period(options.period).holder_name(holder);
+    if !options.is_fair() {
+        lock = lock.no_fair();
     }
     if let Some(model) = options.model {
         lock = lock.model(model);
@@ -168,28 +196,25 @@ pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Fa
 
     let mut relay = Relay::new()?;
     let stop = CancellationToken::new();
-    let mut acquiring = pin!(acquire_with_note(&database, &lock, options, &stop));
-    let guard = loop {
+    let mut acquiring = pin!(acquire(&lock, options.wait, &stop));
+    let acquired = loop {
         tokio::select! {
-            guard = &mut acquiring => break guard?,
+            acquired = &mut acquiring => break acquired,
             event = relay.next() => match event {
                 Event::Stop(signal) => relay.stop(signal),
                 Event::End(signal) => {
                     // A ticket that stayed in the queue would delay the next waiter.
-                    if options.fair {
-                        stop.cancel();
-                        tokio::time::timeout(MAX_LEAVING_TIME, abandon(acquiring)).await.ok();
-                    }
+                    stop.cancel();
+                    tokio::time::timeout(MAX_LEAVING_TIME, abandon(acquiring)).await.ok();
                     return Ok(program::signal_code(signal));
                 }
             },
         }
     };
-    let Some(guard) = guard else {
-        // The wait may have ended during an outage, which a script must not take for a running job.
-        let holder = lock.holder().await?.map_or_else(|| "another process".into(), |holder| holder.name);
-        print_error(format!("the lock {:?} is held by {holder}, so the program was not run", options.name));
-        return Ok(NOT_ACQUIRED);
+    let guard = match acquired {
+        Ok(Some(guard)) => guard,
+        Ok(None) => return Ok(report_holder(&lock, options).await),
+        Err(error) => return Ok(report_failure(error, options)),
     };
 
     let code = supervise(options, &guard, &mut relay).await;
@@ -200,80 +225,37 @@ pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Fa
 }
 
 /// Waits for an acquisition that has been told to stop. After a failure, a contender takes over.
-async fn abandon(acquiring: impl Future<Output = Result<Option<LockGuard>, Failure>>) {
+async fn abandon(acquiring: impl Future<Output = jettra_client::Result<Option<LockGuard>>>) {
     if let Ok(Some(guard)) = acquiring.await {
         guard.release().await.ok();
     }
 }
 
-/// Like [`acquire`], and reports a value model that the lock has chosen.
-async fn acquire_with_note(
-    database: &Database,
-    lock: &Lock,
-    options: &LockOptions,
-    stop: &CancellationToken,
-) -> Result<Option<LockGuard>, Failure> {
-    let deadline = options.wait.map(|wait| Instant::now() + wait);
-
-    // The acquisition reports or outlasts any other failure of this read.
-    let model = database.model().await;
-    let outage = model.clone().err().filter(|error| matches!(error, Error::Connect { .. } | Error::Timeout { .. }));
-
-    let guard = match outage {
-        _ if options.fair => acquire_in_order(lock, outage.map_or(Ok(None), Err), deadline, stop).await?,
-        Some(error) => acquire(lock, Err(error), deadline, stop).await?,
-        None => acquire(lock, lock.try_acquire().await, deadline, stop).await?,
-    };
-
-    // Another client may have created the database meanwhile.
-    let may_have_created = guard.is_some() && options.model.is_none() && matches!(model, Ok(None));
-    if may_have_created && matches!(database.model().await, Ok(Some(ValueModel::Json))) {
-        output::note(&format!(
-            "the lock has created the database {:?} with the value model json, which cannot be changed; choose the \
-             model with --model",
-            options.db
-        ));
-    }
-    Ok(guard)
-}
-
-/// An attempt that does not wait would pass the queue, so it comes last. It ensures that even the shortest wait gets a free
-/// or abandoned lock.
-async fn acquire_in_order(
-    lock: &Lock,
-    attempt: jettra_client::Result<Option<LockGuard>>,
-    deadline: Option<Instant>,
-    stop: &CancellationToken,
-) -> Result<Option<LockGuard>, Failure> {
-    match acquire(lock, attempt, deadline, stop).await? {
-        None if !stop.is_cancelled() => Ok(lock.try_acquire().await?),
-        guard => Ok(guard),
-    }
-}
-
-/// Continues after a first `attempt`. Returns `None` if the lock is still taken at the `deadline`, or after a `stop`.
+/// Returns `None` if the lock is still taken at the end of the `wait`, or after a `stop`.
 async fn acquire(
     lock: &Lock,
-    mut attempt: jettra_client::Result<Option<LockGuard>>,
-    deadline: Option<Instant>,
+    wait: Option<Duration>,
     stop: &CancellationToken,
-) -> Result<Option<LockGuard>, Failure> {
-    // The limit is for a holder that is alive. It never cuts the first request short.
+) -> jettra_client::Result<Option<LockGuard>> {
+    let deadline = wait.map(|wait| Instant::now() + wait);
+
+    // A cluster that has never responded is not waited for, because its URL may be wrong.
+    let mut attempt = lock.holder().await.map(|_| None);
     if matches!(attempt, Err(Error::Connect { .. })) {
-        return Ok(attempt?);
+        return attempt;
     }
 
     let mut outage = None;
     loop {
         let is_over = stop.is_cancelled() || deadline.is_some_and(|deadline| deadline <= Instant::now());
-        match attempt.map_err(Failure::from) {
-            Ok(guard) if guard.is_some() || is_over => return Ok(guard),
+        match attempt {
+            Ok(guard) if guard.is_some() || stop.is_cancelled() => return Ok(guard),
+            // Even the shortest wait gets a free or abandoned lock. This attempt passes the queue, so it comes last.
+            Ok(_) if is_over => return lock.try_acquire().await,
             Ok(_) => {}
-            Err(failure) => {
-                let class = failure.class(ExitCodes::Detailed);
-                let is_transient = matches!(class, Class::Unreachable | Class::NotApplied | Class::UnknownOutcome);
-                if is_over || !is_transient || outage.get_or_insert_with(Instant::now).elapsed() > MAX_OUTAGE {
-                    return Err(failure);
+            Err(error) => {
+                if is_over || !is_transient(&error) || outage.get_or_insert_with(Instant::now).elapsed() > MAX_OUTAGE {
+                    return Err(error);
                 }
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
@@ -288,14 +270,56 @@ async fn acquire(
     }
 }
 
+fn is_transient(error: &Error) -> bool {
+    let class = Failure::Client(error.clone()).class(ExitCodes::Detailed);
+    matches!(class, Class::Unreachable | Class::NotApplied | Class::UnknownOutcome)
+}
+
+/// Reports a wait that has ended without the lock, and returns the exit code.
+async fn report_holder(lock: &Lock, options: &LockOptions) -> u8 {
+    let holder = match lock.holder().await {
+        Ok(holder) => holder.map_or_else(|| "another process".into(), |holder| holder.name),
+        // A script must not take an outage for a running job.
+        Err(error) => return report_failure(error, options),
+    };
+    print_error(format!("the lock {:?} is held by {holder}, so the program was not run", options.name));
+    NOT_ACQUIRED
+}
+
+/// Reports why the lock could not be requested, and returns the exit code. There are few such codes, because the program's
+/// own code must be told apart from them.
+fn report_failure(error: Error, options: &LockOptions) -> u8 {
+    let class = match &error {
+        Error::Connect { .. } => Class::Unreachable,
+        Error::Server { code: ErrorCode::Unauthorized | ErrorCode::Forbidden, .. } => Class::Denied,
+        _ => Class::Other,
+    };
+
+    let database = &options.db;
+    let message = match &error {
+        Error::Server { details, .. } if details.contains_key("missingDatabase") => format!(
+            "the database {database:?} does not exist, and a lock does not choose a value model; create the database \
+             first, or pass --model json or --model bson"
+        ),
+        // The second code means that the user may not create the database.
+        Error::Server { code: ErrorCode::Forbidden | ErrorCode::NotFound, .. } => format!(
+            "cannot store the lock in the database {database:?}: {}; pass --db with an existing database that you may \
+             read and write",
+            Failure::Client(error)
+        ),
+        _ => Failure::Client(error).to_string(),
+    };
+    print_error(message);
+    class.exit_code()
+}
+
 async fn supervise(options: &LockOptions, guard: &LockGuard, relay: &mut Relay) -> Result<u8, Failure> {
     let token = guard.token().to_string();
     let mut environment =
         vec![(DATABASE_VARIABLE, &*options.db), (NAME_VARIABLE, &*options.name), (TOKEN_VARIABLE, &*token)];
     environment.extend(options.connection.url.as_deref().map(|url| ("JETTRA_URL", url)));
 
-    let extent = if options.supervise { Extent::Group } else { Extent::FirstProcess { group_limit: options.period } };
-    let mut program = match Program::start(&options.command, &environment, extent) {
+    let mut program = match Program::start(&options.command, &environment, options.extent()) {
         Ok(program) => program,
         Err(error) => {
             print_error(format!("cannot run {:?}: {error}", options.command[0]));

@@ -193,7 +193,7 @@ impl Program {
         // A daemon may remain on purpose.
         let is_late = exit.at.elapsed() >= group_limit;
         if is_late {
-            output::note("the lock is released while processes of the program remain; --supervise waits for them");
+            output::note("the lock is released while processes of the program remain, because of --no-supervise");
         }
         is_late
     }

@@ -32,7 +32,9 @@ impl Watchdog {
         command.args(["-c", SCRIPT, "jettra-lock-watchdog"]).env_clear().process_group(0);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
 
-        let child = command.spawn().map_err(|error| io::Error::other(format!("--supervise needs /bin/sh: {error}")))?;
+        let child = command.spawn().map_err(|error| {
+            io::Error::other(format!("its supervision needs /bin/sh: {error}; install a shell, or pass --no-supervise"))
+        })?;
         let pid = Pid::from_raw(i32::try_from(child.id()).map_err(io::Error::other)?);
         let input = child.stdin.ok_or(io::ErrorKind::BrokenPipe)?;
         Ok(Watchdog { pid, input, guarded: BTreeSet::new() })

@@ -39,9 +39,7 @@ pub struct Program(Child);
 
 impl Program {
     pub fn start(command_line: &[OsString], environment: &[(&str, &str)], extent: Extent) -> io::Result<Program> {
-        if extent == Extent::Group {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "--supervise is not supported on Windows"));
-        }
+        debug_assert_ne!(extent, Extent::Group, "the options have been rejected");
 
         let (program, arguments) = command_line.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         Command::new(program).args(arguments).envs(environment.iter().copied()).spawn().map(Program)

@@ -34,7 +34,7 @@ fn pids(line: &str) -> Vec<u32> {
 }
 
 async fn is_held(user: &User) -> bool {
-    !user.run(&["--script", "-c", "show locks"]).await.ok().is_empty()
+    !user.run(&["-c", "show locks"]).await.ok().is_empty()
 }
 
 /// An interactive bash, which has job control.
@@ -140,32 +140,42 @@ async fn after_a_signal_the_lock_is_held_until_the_group_has_ended() {
     let (_node, user) = node_with_both_models().await;
     user.write("worker", "trap '' TERM; echo $PPID; read line; echo finished");
 
-    let mut holder = user.shell(&["lock", "--period", "3600", "job", "--", "sh", "-c", "sh worker; echo done"]);
-    let first_process = pids(&holder.line().await);
-    holder.signal(SIGTERM);
-    wait_for_state(&first_process, ENDED).await;
-    user.run(&["lock", "--wait", "0.5", "job", "--", "true"]).await.fails(75, "held by");
+    for option in ["--supervise", "--no-supervise"] {
+        let arguments = ["lock", option, "--period", "3600", "job", "--", "sh", "-c", "sh worker; echo done"];
+        let mut holder = user.shell(&arguments);
+        let first_process = pids(&holder.line().await);
+        holder.signal(SIGTERM);
+        wait_for_state(&first_process, ENDED).await;
+        user.run(&["lock", "--wait", "0.5", "job", "--", "true"]).await.fails(75, "held by");
 
-    assert_eq!(holder.end().await.fails(143, "").out, "finished\n");
-    assert!(!is_held(&user).await);
+        assert_eq!(holder.end().await.fails(143, "").out, "finished\n");
+        assert!(!is_held(&user).await);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_supervise_waits_for_a_daemon() {
+async fn the_lock_is_held_for_a_descendant_unless_it_is_a_daemon_or_unsupervised() {
     let (_node, user) = node_with_both_models().await;
     let daemon = "trap '' TERM; sleep 600 >/dev/null 2>&1 & trap - TERM; echo $$ $!";
 
-    let left = pids(&user.run(&["lock", "--period", "3600", "job", "--", "sh", "-c", daemon]).await.ok());
+    let detached = "setsid sleep 600 >/dev/null 2>&1 & echo $!";
+    let left = pids(&user.run(&["lock", "job", "--", "sh", "-c", detached]).await.ok());
+    wait_for_state(&left, SLEEPING).await;
+    common::signal(left[0], SIGKILL);
+
+    let left =
+        pids(&user.run(&["lock", "--no-supervise", "--period", "3600", "job", "--", "sh", "-c", daemon]).await.ok());
     wait_for_state(&left[1..], SLEEPING).await;
     common::signal(left[1], SIGKILL);
 
-    let mut holder = user.shell(&["lock", "--period", "5", "job", "--", "sh", "-c", &format!("{daemon}; wait")]);
+    let mut holder =
+        user.shell(&["lock", "--no-supervise", "--period", "5", "job", "--", "sh", "-c", &format!("{daemon}; wait")]);
     let left = pids(&holder.line().await);
     holder.end_by(SIGTERM).await.fails(143, "processes of the program remain");
     wait_for_state(&left[1..], SLEEPING).await;
     common::signal(left[1], SIGKILL);
 
-    let mut holder = user.shell(&["lock", "--supervise", "job", "--", "sh", "-c", &format!("{daemon}; exit 7")]);
+    let mut holder = user.shell(&["lock", "job", "--", "sh", "-c", &format!("{daemon}; exit 7")]);
     let left = pids(&holder.line().await);
     wait_for_state(&left[..1], ENDED).await;
     user.run(&["lock", "--wait", "0.5", "job", "--", "true"]).await.fails(75, "held by");
@@ -181,7 +191,7 @@ async fn a_supervised_program_ends_with_a_killed_wrapper() {
     let mut terminal = Terminal::open(&user);
 
     // This kills the wrapper's whole process group, as job runners do.
-    terminal.enter("jettra-shell lock --timeout 30 --supervise job -- sh job &");
+    terminal.enter("jettra-shell lock --timeout 30 job -- sh job &");
     let processes = terminal.pids();
     terminal.enter("kill -KILL %1");
     wait_for_state(&processes, ENDED).await;
@@ -194,7 +204,7 @@ async fn supervision_covers_a_descendant_in_another_process_group() {
     let command = "timeout 600 sh job; echo done";
 
     for (signal, code) in [(SIGTERM, 143), (SIGUSR1, 138)] {
-        let mut holder = user.shell(&["lock", "--supervise", "job", "--", "sh", "-c", command]);
+        let mut holder = user.shell(&["lock", "job", "--", "sh", "-c", command]);
         let job = pids(&holder.line().await);
         holder.end_by(signal).await.fails(code, "");
         assert_eq!(state(job[0]), ENDED);
@@ -202,7 +212,7 @@ async fn supervision_covers_a_descendant_in_another_process_group() {
 
     user.write("job", "echo \"<$$>\"; exec sleep 600");
     let mut terminal = Terminal::open(&user);
-    terminal.enter(&format!("jettra-shell lock --timeout 30 --period 3600 --supervise job -- sh -c '{command}'"));
+    terminal.enter(&format!("jettra-shell lock --timeout 30 --period 3600 job -- sh -c '{command}'"));
     let job = terminal.pids();
     terminal.suspend();
     wait_for_state(&job, STOPPED).await;

@@ -1,8 +1,9 @@
+use jettra_client::{JettraClient, NewUser, UserRole};
 use nix::sys::signal::Signal::{SIGCONT, SIGSTOP, SIGTERM};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{MODELS, User, node_with_both_models};
-use crate::common::{Cluster, LIMIT, eventually};
+use crate::common::{Cluster, LIMIT, Node, eventually};
 use crate::person::Person;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -15,7 +16,7 @@ async fn a_program_runs_under_the_lock_and_others_wait_or_give_up() {
         let mut holder = lock(&["--holder", "first"], "echo $JETTRA_LOCK_TOKEN; read code; exit $code");
         let token: u64 = holder.line().await.parse().unwrap();
 
-        let listed: Value = serde_json::from_str(&user.run(&["--script", "-c", "show locks"]).await.ok()).unwrap();
+        let listed: Value = serde_json::from_str(&user.run(&["-c", "show locks"]).await.ok()).unwrap();
         assert_eq!([&listed["database"], &listed["name"], &listed["holder"]], [model, "job", "first"]);
         assert_eq!(listed["token"], token);
         for wait in ["0", "0.2"] {
@@ -33,7 +34,7 @@ async fn a_program_runs_under_the_lock_and_others_wait_or_give_up() {
     holder.line().await;
     holder.end_by(SIGTERM).await.fails(143, "");
     user.run(&["lock", "job", "--", "./missing"]).await.fails(127, "cannot run");
-    assert_eq!(user.run(&["--script", "-c", "show locks"]).await.ok(), "");
+    assert_eq!(user.run(&["-c", "show locks"]).await.ok(), "");
 
     user.run(&["--fenced", "-c", "show dbs"]).await.fails(1, "under jettra-shell lock");
     user.run(&["--db", "d", "lock", "job", "--", "true"]).await.fails(2, "lock must be the first argument");
@@ -49,7 +50,7 @@ async fn a_holder_that_lost_the_lock_cannot_write_and_is_ended() {
     let (node, _) = node_with_both_models().await;
     let user = User::at(node.url());
     let script = "trap '' TERM
-        write() { jettra-shell --script --fenced --db bson -c 'insert c {}'; echo $?; }
+        write() { jettra-shell --fenced --db bson -c 'insert c {}'; echo $?; }
         write; read line; write; sleep 600";
     let mut holder = user.shell(&["lock", "--period", "5", "job", "--", "sh", "-c", script]);
     assert_eq!(holder.line().await, "0");
@@ -90,12 +91,12 @@ async fn an_outage_is_not_reported_as_a_held_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fair_waiters_run_in_order_and_leave_the_queue_when_they_give_up() {
+async fn waiters_run_in_order_and_leave_the_queue_when_they_give_up() {
     let (_node, user) = node_with_both_models().await;
     for model in MODELS {
         let lock = |options: &[&str], script: &str| {
-            let fair = ["lock", "--fair", "--period", "3600", "--db", model];
-            user.shell(&[&fair, options, &["job", "--", "sh", "-c", script]].concat())
+            let common = ["lock", "--period", "3600", "--db", model];
+            user.shell(&[&common, options, &["job", "--", "sh", "-c", script]].concat())
         };
         let tickets = async || user.value(model, "count jettra_lock_queue").await;
 
@@ -105,7 +106,8 @@ async fn fair_waiters_run_in_order_and_leave_the_queue_when_they_give_up() {
 
         let mut waiters = Vec::new();
         for number in 1..=4 {
-            waiters.push(lock(&[], &format!("printf {number} >>{model}")));
+            let options: &[&str] = if number == 3 { &["--no-fair", "--fair"] } else { &[] };
+            waiters.push(lock(options, &format!("printf {number} >>{model}")));
             let has_joined = async || if tickets().await == number.to_string() { Ok(()) } else { Err(String::new()) };
             eventually(LIMIT, "the waiter has a ticket", has_joined).await;
         }
@@ -119,22 +121,41 @@ async fn fair_waiters_run_in_order_and_leave_the_queue_when_they_give_up() {
         }
         assert_eq!(std::fs::read_to_string(user.directory.path().join(model)).unwrap(), "134");
         assert_eq!(tickets().await, "0");
+
+        // A waiter that is alive for a minute would hold up a fair lock.
+        let ticket = "{_id: 'ticket:job:a', lock: 'job', periodMs: 60000, count: 0}";
+        user.value(model, &format!("insert jettra_lock_queue {ticket}")).await;
+        lock(&["--no-fair"], "true").end().await.ok();
+        assert_eq!(tickets().await, "1");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_creates_its_database_with_the_chosen_model_or_says_so() {
+async fn a_lock_creates_only_its_default_database_or_one_with_a_chosen_model() {
     let (_node, user) = node_with_both_models().await;
     let lock = async |options: &[&str]| user.run(&[&["lock"], options, &["job", "--", "echo", "ran"]].concat()).await;
 
-    for options in [&["--db", "new", "--model", "bson"][..], &["--db", "new"], &["--db", "json"]] {
+    assert_eq!(lock(&["--db", "new"]).await.fails(1, "--model").out, "");
+    for options in [&["--db", "new", "--model", "bson"][..], &["--db", "new"], &["--db", "json"], &[]] {
         let ended = lock(options).await;
         assert_eq!((ended.code, &*ended.out, &*ended.err), (0, "ran\n", ""));
     }
     assert_eq!(lock(&["--db", "new", "--model", "json"]).await.fails(1, "has the value model bson").out, "");
     lock(&["--model", "xml"]).await.fails(2, "expected json or bson");
+}
 
-    let ended = lock(&["--db", "implicit"]).await;
-    assert!(ended.err.contains("has created the database \"implicit\" with the value model json"), "{ended:?}");
-    assert_eq!(ended.ok(), "ran\n");
+#[tokio::test(flavor = "multi_thread")]
+async fn a_user_without_access_to_the_default_database_is_told_the_option() {
+    const PASSWORD: &str = "correct horse";
+    let node = Node::standalone(json!({"AdminPassword": PASSWORD})).await;
+    let admin = JettraClient::builder().url(node.url()).credentials("admin", PASSWORD).deadline(LIMIT).build().unwrap();
+    admin.database("shop").create().await.unwrap();
+    admin.add_user(&NewUser::new("eva", PASSWORD).role(UserRole::WriteReader).databases(["shop"])).await.unwrap();
+
+    let user = User::at(node.url());
+    let lock = async |options: &[&str]| {
+        user.run(&[&["lock", "-u", "eva", "-p", PASSWORD], options, &["job", "--", "echo", "ran"]].concat()).await
+    };
+    assert_eq!(lock(&[]).await.fails(4, "pass --db").out, "");
+    assert_eq!(lock(&["--db", "shop"]).await.ok(), "ran\n");
 }

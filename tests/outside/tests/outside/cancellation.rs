@@ -89,7 +89,7 @@ async fn a_future_that_is_dropped_at_any_await_leaves_nothing_behind() {
 
     // A leaked lock would block the last line for an hour.
     let lock = database.lock("job").period(3600 * SECOND);
-    for lock in [lock.clone(), lock.fair()] {
+    for lock in [lock.clone(), lock.no_fair()] {
         for polls in 0..12 {
             let cycle = async { lock.acquire().await?.release().await };
             cancel_after(polls, cycle).await.transpose().unwrap();

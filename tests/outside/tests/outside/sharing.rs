@@ -130,6 +130,7 @@ async fn watches_commits_and_renewals_pass_a_full_pool() {
     let database = client.database("shop");
     let items = database.collection::<Value>("items");
 
+    database.create().await.unwrap();
     let transaction = client.begin().await.unwrap();
     let guard = database.lock("job").period(10 * SECOND).acquire().await.unwrap();
     let direct = crate::support::client_of(&node).database("shop");

@@ -102,6 +102,7 @@ async fn dropping_the_last_handle_rolls_back() {
 async fn handles_may_outlive_their_runtime() {
     let node = node().await;
     let client = client_of(&node);
+    client_of(&node).database("shop").create().await.unwrap();
     let dropping = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let transaction = runtime.block_on(client.begin()).unwrap();
