@@ -305,27 +305,14 @@ fn a_person_is_asked_before_something_is_lost() {
 }
 
 #[test]
-fn an_update_asks_first_and_an_incomplete_query_continues() {
+fn an_incomplete_query_continues_and_a_failed_begin_stops_writes() {
     let node = FakeNode::start().unwrap();
-    let sent =
-        || node.received().into_iter().filter(|request| request.path == "/api/command").map(|request| request.body);
     let mut person = Person::sits_down(&[&node.url()]);
     person.sees("jettra> ");
     person.types("use shop\r");
     person.sees("jettra node1:shop> ");
-    for query in ["UPDATE c SET n = 0 WHERE n > 0", "db.c.updateMany({}, {$set: {n: 0}})", "DELETE FROM c WHERE\rn > 0"]
-    {
-        person.types(&format!("{query}\r"));
-        person.sees("[y/N] ");
-        person.types("AND n < 2;\r");
-        person.sees("nothing was changed");
-        person.sees("jettra node1:shop> ");
-    }
-    assert_eq!(sent().count(), 0);
-    person.types("UPDATE c SET n = 0,\rm = 1 WHERE TRUE --yes\r");
-    // An in-memory node does not know UPDATE.
-    person.sees("error: ");
-    assert_eq!(sent().collect::<Vec<_>>(), [r#"{"command":"UPDATE c SET n = 0,\nm = 1 WHERE TRUE"}"#]);
+    person.types("SELECT * FROM\rc\r");
+    person.sees("(0 rows)");
     person.sees("jettra node1:shop> ");
 
     person.types("BEGIN IMMEDIATE\r");

@@ -6,6 +6,12 @@ use jettra_client::syntax::{self, Kind, Language, Token};
 
 use super::{name_of, sql, tokens};
 
+/// The prefix with which [`counting`] explains an SQL statement.
+pub const EXPLAIN: &str = "EXPLAIN ";
+/// The methods that change the documents that one filter matches.
+const FILTERED_WRITES: &str = "deleteOne deleteMany remove update updateOne updateMany replaceOne findAndModify \
+    findOneAndDelete findOneAndUpdate findOneAndReplace";
+
 /// The first word of a query, in lower case.
 pub fn first_word(query: &str) -> String {
     let rest = &query[syntax::blank_len(query)..];
@@ -18,11 +24,11 @@ pub fn is_select(query: &str) -> bool {
     first.is_some_and(|first| first.is("select") || first.is("with") || first.is("values"))
 }
 
-/// Whether a statement is an SQL write of documents, which may also begin with `WITH`.
+/// Whether a statement is an SQL write of documents or definitions, which may also begin with `WITH`.
 pub fn is_sql_write(query: &str) -> bool {
     let has = |word: &str| syntax::tokens(query, Language::Sql).any(|token| token.is(word));
     match first_word(query).as_str() {
-        "insert" | "replace" | "update" | "delete" => true,
+        "insert" | "replace" | "update" | "delete" | "merge" | "truncate" | "create" | "drop" | "alter" => true,
         "with" => ["into", "update", "delete"].into_iter().any(has),
         _ => false,
     }
@@ -83,13 +89,45 @@ pub fn warning(query: &str) -> Option<&'static str> {
         "delete" | "drop" | "dropIndex" | "dropIndexes" | "dropSearchIndex" | "convertToCapped" | "deleteMany"
         | "deleteOne" | "findOneAndDelete" | "remove" => Some("This statement deletes data."),
         "update" | "findAndModify" | "updateMany" | "updateOne" | "replaceOne" | "findOneAndUpdate"
-        | "findOneAndReplace" => Some("This statement modifies the documents that it matches."),
+        | "findOneAndReplace" => Some("This statement modifies data."),
         "dropDatabase" => Some("This statement deletes the database and all its collections."),
         "dropUser" | "dropAllUsers" | "dropAllUsersFromDatabase" => Some("This statement deletes users."),
         "stepDown" | "replSetStepDown" => Some("This statement changes the leader."),
         "replace" => Some("This statement overwrites the documents that have the same ids."),
         _ => None,
     })
+}
+
+/// A statement that writes nothing, and whose plan reports the number of documents that `query` would change or delete.
+pub fn counting(query: &str) -> Option<String> {
+    let verb = first_word(query);
+    if verb != "db" {
+        return matches!(verb.as_str(), "update" | "delete").then(|| format!("{EXPLAIN}{query}"));
+    }
+
+    let tokens = tokens(query, Language::JavaScript);
+    let is_selector = |name: &str| matches!(name, "getSiblingDB" | "getCollection");
+    let call = tokens.windows(3).find(|call| call[0].is(".") && call[2].is("(") && !is_selector(call[1].text))?;
+    match call[1].text {
+        "drop" if receiver_name(query).is_some_and(|name| !name.is_empty()) => {
+            Some(format!("{}countDocuments({{}}).explain()", &query[..call[1].start]))
+        }
+        // Appended to a comment, `.explain()` would be ignored and the write would run.
+        method if FILTERED_WRITES.split(' ').any(|write| write == method) => {
+            Some(format!("{}.explain()", without_trailing_comments(query)))
+        }
+        _ => None,
+    }
+}
+
+/// The database in which a mongosh call runs, if it names one.
+pub fn other_database(query: &str) -> Option<String> {
+    if methods(query).contains(&"adminCommand") {
+        return Some("admin".to_owned());
+    }
+    let tokens = tokens(query, Language::of(query));
+    let call = tokens.windows(3).rfind(|call| call[0].text == "getSiblingDB" && call[1].is("("))?;
+    Some(name_of(&call[2], Language::JavaScript))
 }
 
 /// The collections that a query, or a pipeline alone, expects to exist.
@@ -198,6 +236,19 @@ mod tests {
             "INSERT INTO updates (a) VALUES (1)",
         ] {
             assert_eq!(warning(query), None, "{query}");
+        }
+    }
+
+    #[test]
+    fn a_write_is_counted_by_its_plan() {
+        for (query, expected) in [
+            ("delete FROM c WHERE a", Some("EXPLAIN delete FROM c WHERE a")),
+            ("db.c.deleteMany({}) // all", Some("db.c.deleteMany({}).explain()")),
+            ("db.getCollection('c').drop()", Some("db.getCollection('c').countDocuments({}).explain()")),
+            ("db.c.bulkWrite([{deleteOne: {filter: {}}}])", None),
+            ("REPLACE INTO c (_id) VALUES (1)", None),
+        ] {
+            assert_eq!(counting(query).as_deref(), expected, "{query}");
         }
     }
 

@@ -30,13 +30,11 @@ pub fn name_of(token: &Token<'_>, language: Language) -> String {
     name
 }
 
-/// The paths that a statement expects stored documents to have.
+/// The paths that a mongosh call or a pipeline expects stored documents to have. The node checks those of SQL.
 pub fn fields(statement: &str) -> Vec<String> {
     match inspect::first_word(statement).as_str() {
         "db" => mongosh::fields(statement, mongosh::Role::Options),
         "aggregate" => mongosh::fields(statement, mongosh::Role::Stage),
-        "find" | "update" | "delete" => sql::fields(statement),
-        _ if inspect::is_select(statement) => sql::fields(statement),
         _ => Vec::new(),
     }
 }
@@ -48,7 +46,6 @@ mod tests {
     #[test]
     fn only_references_to_stored_fields_count() {
         for (statement, expected) in [
-            ("SELECT o.a, SUM(b) AS n, c m FROM orders o WHERE `d e` = 'f' AND day > 1 ORDER BY n, m", "a,b,c,d e,day"),
             ("db.c.find({a: {$gt: 1}, $or: [{'b.c': '$x'}], d: {e: 1}}, {f: 1}).sort({g: 1})", "a,b.c,d,f,g"),
             ("db.c.updateOne({a: {$elemMatch: {b: 1}}}, {$set: {c: 1}}, {upsert: true})", "a,a.b"),
             ("db.c.aggregate([{$group: {_id: '$a', n: {$sum: '$b'}}}, {$sort: {n: 1}}])", "a,b"),

@@ -1,9 +1,9 @@
-//! The collections, aliases and fields of an SQL or JQL statement.
+//! The collections and aliases of an SQL or JQL statement.
 
 use jettra_client::syntax::{Kind, Language, Token};
 
+use super::name_of;
 use super::vocabulary::is_keyword;
-use super::{name_of, tokens};
 
 /// A collection that a statement names.
 pub struct Source {
@@ -125,21 +125,4 @@ pub fn sources(tokens: &[Token<'_>]) -> Vec<Source> {
 pub fn aliases(tokens: &[Token<'_>]) -> Vec<String> {
     let is_alias = |at: &usize| is_name(&tokens[*at]) && (tokens[at - 1].is("as") || ends_with_operand(&tokens[..*at]));
     (1..tokens.len()).filter(is_alias).map(|at| name_of(&tokens[at], Language::Sql)).collect()
-}
-
-/// The names of the fields that a statement mentions. Each part of a path is listed by itself.
-pub fn fields(statement: &str) -> Vec<String> {
-    let tokens = tokens(statement, Language::Sql);
-    let mut declared = aliases(&tokens);
-    declared.extend(common_tables(&tokens));
-    declared.extend(unnested(&tokens).into_iter().map(|(alias, _)| alias));
-    declared.extend(sources(&tokens).into_iter().map(|source| source.collection));
-
-    // A word in double quotes may be text, and a word before a string is a type.
-    let is_field = |at: &usize| {
-        let is_call = tokens.get(at + 1).is_some_and(|next| next.text.starts_with(['(', '\'']));
-        is_name(&tokens[*at]) && !tokens[*at].text.starts_with('"') && !is_call
-    };
-    let names = (0..tokens.len()).filter(is_field).map(|at| name_of(&tokens[at], Language::Sql));
-    names.filter(|name| !declared.contains(name)).collect()
 }

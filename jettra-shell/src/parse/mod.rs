@@ -15,8 +15,12 @@
 //! | `query_start` | whether a statement is a query or a shell command |
 //! | `query_state` | whether a query could end after its tokens so far |
 //! | `query_end` | where a query ends |
+//! | `confirmations` | which `/* confirm … */` comments next to a query belong to it |
+//! | `prompt` | whether Return runs the input |
 
 mod command;
+mod confirmations;
+mod prompt;
 mod query_end;
 mod query_start;
 mod query_state;
@@ -27,6 +31,8 @@ mod steps_prefix;
 #[cfg(test)]
 mod tests;
 
+pub use confirmations::append_comments;
+pub use prompt::{Pending, pending};
 pub use reader::{Inside, Reader, inside, read, tail};
 pub use repeat_prefix::without_repeat;
 pub use statement::{Kind, Statement, Word};

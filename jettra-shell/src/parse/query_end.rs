@@ -4,6 +4,7 @@
 use jettra_client::nearest;
 use jettra_client::syntax::{self, Kind, Language, Lexer, Token};
 
+use super::confirmations;
 use super::query_start::{NeedsMoreInput, Piece, Pieces, query_start};
 use super::query_state::{Alias, QueryState, is_inner_keyword};
 use super::statement::{Stop, opener};
@@ -11,7 +12,7 @@ use super::steps_prefix;
 use crate::commands::{self, TABLE};
 
 /// The flag that answers the shell's question in advance. It looks like a comment, but a `;` after it ends the query.
-const YES: &str = "--yes";
+pub(super) const YES: &str = "--yes";
 /// Commands that are never taken for names, so that they run without waiting for the next line of a pipe.
 const TRANSACTION_WORDS: [&str; 3] = ["begin", "commit", "rollback"];
 /// Commands that are newer than scripts which use these words as aliases. Wherever such an alias is valid, it wins.
@@ -35,10 +36,8 @@ enum Reading {
 pub struct QueryScan {
     /// Where the query starts in its statement.
     pub start: usize,
-    /// Where it ends so far, including comments on its last line, and block comments before its `;`.
+    /// Where it ends so far, including comments on its last line.
     pub end: usize,
-    /// The end of the latest block comment, which may be a confirmation for the server.
-    comment_end: usize,
     /// Where `--yes` stands, if it follows the last token.
     pub yes: Option<(usize, usize)>,
     /// The first line that could both continue the query and be a command.
@@ -54,21 +53,17 @@ impl QueryScan {
     pub fn new(statement: &str, start: usize) -> QueryScan {
         let language = Language::of(&statement[start..]);
         let (lexer, state) = (Lexer::new(language, start), QueryState::new(language));
-        QueryScan {
-            start,
-            end: start,
-            comment_end: start,
-            yes: None,
-            ambiguous_line: None,
-            lexer,
-            state,
-            is_on_new_line: false,
-        }
+        QueryScan { start, end: start, yes: None, ambiguous_line: None, lexer, state, is_on_new_line: false }
     }
 
     /// Whether the query cannot end where it is.
     pub fn is_unfinished(&self) -> bool {
         self.state.is_unfinished()
+    }
+
+    /// Whether the query has shown that nothing follows: by `--yes`, or by the document of JQL's `INSERT`.
+    pub fn has_explicit_end(&self) -> bool {
+        self.yes.is_some() || self.state.has_document()
     }
 
     /// Continues the scan. `text` starts with the statement, and the input ends with it if `is_final`.
@@ -82,13 +77,10 @@ impl QueryScan {
             }
             if token.is_blank() {
                 if let Some(end) = self.take_blank(&token) {
-                    return Stop::Ended(end);
+                    return self.end_at_semicolon(text, end);
                 }
             } else if token.text == ";" && self.state.open().is_none() {
-                if self.yes.is_none() {
-                    self.end = self.end.max(self.comment_end);
-                }
-                return Stop::Ended(token.end());
+                return self.end_at_semicolon(text, token.end());
             } else {
                 let line = &text[token.start..];
                 match self.reading(&text[..token.start], line, is_final) {
@@ -106,15 +98,26 @@ impl QueryScan {
         }
     }
 
+    /// Ends the statement after the `;` that precedes `end`, and after a `--yes` and confirmations on the rest of its line.
+    fn end_at_semicolon(&mut self, text: &str, mut end: usize) -> Stop {
+        let rest = text[end..].trim_start_matches([' ', '\t']);
+        if let Some(after) = rest.strip_prefix(YES) {
+            let next = after[confirmations::trailing_len(after)..].trim_start_matches([' ', '\t']);
+            if next.is_empty() || next.starts_with(syntax::is_line_end) {
+                end = text.len() - after.len();
+                self.yes = Some((end - YES.len(), end));
+            }
+        }
+        Stop::Ended(end + confirmations::trailing_len(&text[end..]))
+    }
+
     /// Returns the end of the statement if the token is `--yes;`.
     fn take_blank(&mut self, token: &Token<'_>) -> Option<usize> {
-        let after_yes = token.text.strip_prefix(YES).map(str::trim_start).filter(|_| self.state.open().is_none());
+        let after_yes = token.text.strip_prefix(YES).filter(|_| self.state.open().is_none());
+        let after_yes = after_yes.map(|rest| rest[confirmations::trailing_len(rest)..].trim_start());
         if let Some(rest) = after_yes.filter(|rest| rest.is_empty() || rest.starts_with(';')) {
             self.yes = Some((token.start, token.start + YES.len()));
             return rest.strip_prefix(';').map(|next| token.end() - next.len());
-        }
-        if token.text.starts_with("/*") {
-            self.comment_end = token.end();
         }
         if token.kind != Kind::Space && !self.is_on_new_line {
             self.end = token.end();

@@ -54,6 +54,8 @@ pub(super) struct QueryState {
     expects_operand: bool,
     /// Whether `FROM`, `VALUES` or `DOC` has been seen.
     has_source: bool,
+    /// Whether that source is JQL's `DOC`.
+    has_document: bool,
     /// In the definition of a trigger or function, the number of open blocks. A `;` inside a block does not end the query.
     blocks: Option<usize>,
     alias: Option<Alias>,
@@ -88,6 +90,10 @@ impl QueryState {
         }
     }
 
+    pub fn has_document(&self) -> bool {
+        self.has_document
+    }
+
     pub fn alias(&self) -> Option<Alias> {
         self.alias
     }
@@ -120,6 +126,7 @@ impl QueryState {
         };
         let follows_introducer = self.expects_operand
             && (is_in(&self.previous, "from join update") || (self.previous == "in" && self.length == 3));
+        self.has_document |= is_keyword && word == "doc" && self.verb == "insert" && !self.has_source;
         self.has_source |= is_keyword && is_in(&word, "from values doc");
         // The body of an `INSERT` needs no `FROM`.
         self.has_source |= word == "select" && is_in(&self.verb, "insert replace");

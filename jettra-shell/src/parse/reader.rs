@@ -1,13 +1,15 @@
 //! Splits an input into statements, as it arrives.
 
-use jettra_client::syntax;
+use jettra_client::syntax::{self, Language};
 
 use super::command::CommandScan;
-use super::query_end::QueryScan;
+use super::confirmations::{self, append_comments};
+use super::query_end::{QueryScan, YES};
 use super::query_start::{NeedsMoreInput, query_start};
 use super::repeat_prefix;
 use super::statement::{Kind, Statement, Stop, Word};
 use super::steps_prefix;
+use crate::language::inspect;
 
 /// An input that has been split into statements.
 #[derive(Debug, Default)]
@@ -93,6 +95,10 @@ pub struct Reader {
     scan: Option<Scan>,
     /// `repeat` or `steps` with its options, if they precede the current statement.
     prefix: Statement,
+    /// The `/* confirm … */` comments that precede the current statement.
+    confirmations: Vec<String>,
+    /// Their length in bytes.
+    confirmation_bytes: usize,
     /// The statements that have ended and were not taken yet.
     whole: Vec<Statement>,
 }
@@ -125,12 +131,25 @@ impl Reader {
 
     /// The length of the statement that has not ended yet, in bytes.
     pub fn pending(&self) -> usize {
-        self.buffer.len() - self.start
+        self.buffer.len() - self.start + self.confirmation_bytes
     }
 
     /// Whether any text of a further statement has been read.
     pub fn has_started_statement(&self) -> bool {
         !self.buffer[self.start..].trim().is_empty()
+    }
+
+    /// Whether the statement that has not ended yet is an SQL write, or may turn out to be one, as `UPDATE c` does.
+    pub(super) fn is_in_sql_write(&self) -> bool {
+        let statement = &self.buffer[self.start..];
+        match &self.scan {
+            None => inspect::is_sql_write(statement),
+            Some(Scan::Command(_)) => false,
+            Some(Scan::Query(query)) => {
+                let is_explained = inspect::first_word(statement) == "explain";
+                !is_explained && !query.has_explicit_end() && inspect::is_sql_write(&statement[query.start..])
+            }
+        }
     }
 
     /// Ends the input.
@@ -204,6 +223,10 @@ impl Reader {
                 return !rest.is_empty();
             }
             let Some(length) = syntax::comment_len(rest) else { return false };
+            if confirmations::is_confirmation(&rest[..length]) {
+                self.confirmations.push(rest[..length].to_owned());
+                self.confirmation_bytes += length;
+            }
             self.start += length;
         }
     }
@@ -211,10 +234,23 @@ impl Reader {
     /// Ends the current statement at the offset `end` in the buffer.
     fn finish(&mut self, scan: Scan, end: usize) {
         let text = &self.buffer[self.start..end];
+        let mut comments = std::mem::take(&mut self.confirmations);
         let words = match scan {
             Scan::Command(command) => command.finish(text),
-            Scan::Query(query) => query_words(query, text),
+            Scan::Query(query) => {
+                let tail = text[query.end..].replace(YES, " ");
+                let following = confirmations::all_in(&tail);
+                // Without a `;`, a comment on a line between two statements may be meant for either.
+                if !syntax::tokens(&tail, Language::JavaScript).any(|token| token.text == ";") {
+                    self.confirmations.clone_from(&following);
+                }
+                comments.extend(confirmations::all_in(&text[..query.start]));
+                comments.extend(following);
+                query_words(query, text, &comments)
+            }
         };
+        self.confirmation_bytes = self.confirmations.iter().map(String::len).sum();
+
         let mut statement = std::mem::take(&mut self.prefix);
         statement.extend(self.placed(words));
         self.whole.push(statement);
@@ -238,13 +274,14 @@ impl Reader {
     }
 }
 
-/// `sql` or `explain`, the query, and possibly `--yes`.
-fn query_words(query: QueryScan, statement: &str) -> Statement {
+/// `sql` or `explain`, the query with the `comments` that stand next to it, and possibly `--yes`.
+fn query_words(query: QueryScan, statement: &str, comments: &[String]) -> Statement {
     let word = |(start, end): (usize, usize), kind| Word::new(statement[start..end].to_owned(), (start, end), kind);
     let command = match query.start {
         0 => Word::new("sql".to_owned(), (0, 0), Kind::Plain),
         _ => word((0, syntax::word_len(statement)), Kind::Plain),
     };
-    let text = Word { ambiguous_line: query.ambiguous_line, ..word((query.start, query.end), Kind::Text) };
+    let mut text = Word { ambiguous_line: query.ambiguous_line, ..word((query.start, query.end), Kind::Text) };
+    append_comments(&mut text.text, comments);
     [command, text].into_iter().chain(query.yes.map(|place| word(place, Kind::Plain))).collect()
 }

@@ -286,7 +286,34 @@ fn an_argument_may_look_like_a_comment() {
 #[test]
 fn yes_after_a_query_is_a_flag() {
     assert_eq!(words("DELETE FROM a --yes; exit"), [vec!["sql", "DELETE FROM a", "--yes"], vec!["exit"]]);
+    assert_eq!(split("DELETE FROM a; --yes\nexit; --yes"), "DELETE FROM a --yes|exit");
     assert_eq!(words("DELETE FROM a -- not --yes"), [["sql", "DELETE FROM a -- not --yes"]]);
+}
+
+#[test]
+fn a_confirmation_next_to_a_query_is_appended_to_it() {
+    for input in [
+        "/* confirm a */ DELETE FROM c WHERE a",
+        "/* confirm a */\n-- why\nDELETE FROM c WHERE a;",
+        "sql /* confirm a */ DELETE FROM c WHERE a",
+        "SELECT 1; /* confirm a */ DELETE FROM c WHERE a",
+        "DELETE FROM c WHERE a; /* confirm a */",
+        "DELETE FROM c WHERE a; /* confirm a */ -- why\n",
+        "DELETE FROM c WHERE a\n/* confirm a */",
+        "DELETE FROM c WHERE a\n/* confirm a */\n;",
+        "DELETE FROM c WHERE a --yes /* confirm a */",
+        "DELETE FROM c WHERE a --yes; /* confirm a */",
+    ] {
+        let statements = words(input);
+        assert_eq!(statements.last().unwrap()[1], "DELETE FROM c WHERE a /* confirm a */", "{input}");
+        assert_eq!(split(input).matches("confirm").count(), 1, "{input}");
+    }
+
+    assert_eq!(split("/* confirm a */ steps DELETE FROM c WHERE a"), "steps DELETE FROM c WHERE a /* confirm a */");
+    assert_eq!(split("/* confirm a */ SELECT a -- why"), "SELECT a -- why\n/* confirm a */");
+    assert_eq!(split("SELECT a; /* confirm a */\nSELECT b"), "SELECT a /* confirm a */|SELECT b");
+    assert_eq!(split("SELECT a\n/* confirm a */\nSELECT b"), "SELECT a /* confirm a */|SELECT b /* confirm a */");
+    assert_eq!(split("/* confirm a */ use shop; SELECT a; -- /* confirm a */"), "use shop|SELECT a");
 }
 
 proptest! {
@@ -294,6 +321,7 @@ proptest! {
     #[test]
     fn splitting_does_not_depend_on_the_pieces(parts in prop::collection::vec(prop::sample::select(&[
         "SELECT", "DELETE", "FROM", "update", "set", "c", "é", "db", "users", "WHERE", "count", "explain", "sql", "with", "--yes",
+        "/* confirm a */",
         " ", " ", " ", "\n", "\n", "\r", ";", ".", ",", "=", "'", "\"", "\\", "/", "*", "-", "#", "(", ")", "{", "}", "/*", "*/",
     ][..]), 0..24)) {
         let input = parts.concat();

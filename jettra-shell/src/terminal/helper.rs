@@ -1,21 +1,22 @@
 //! The line editor's callbacks: completion with the names that the cluster knows, history hints and colours.
 
 use std::borrow::Cow;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use jettra_client::JettraClient;
 use rustyline::completion::{Completer, Pair};
 use rustyline::highlight::{CmdKind, Highlighter};
-use rustyline::hint::{Hinter, HistoryHinter};
+use rustyline::hint::{Hint, Hinter, HistoryHinter};
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{Context, Helper};
 use tokio::runtime::Handle;
 
 use super::{completion, highlight};
 use crate::commands::{self, Argument};
-use crate::{parse, text};
+use crate::parse::{self, Pending};
+use crate::text;
 
 /// How long completion may wait for the cluster.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -23,6 +24,8 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const CACHE_TTL: Duration = Duration::from_secs(5);
 /// How long a failed lookup is cached, so that not every key press waits for the cluster.
 const FAILURE_CACHE_TTL: Duration = Duration::from_secs(1);
+/// Shown below an SQL write that has not ended.
+const END_OF_WRITE: &str = "-- end the statement with ; or an empty line";
 
 /// The callbacks that rustyline invokes while the user types.
 pub struct LineHelper {
@@ -32,6 +35,8 @@ pub struct LineHelper {
     patience: Duration,
     /// Suggests lines from the history, dimmed after the cursor. `None` if colours are disabled.
     hints: Option<HistoryHinter>,
+    /// Whether text follows the cursor on its line.
+    is_within_line: Cell<bool>,
     /// The cached names, by argument kind and, for fields, by collection.
     cache: RefCell<HashMap<(Argument, String), CacheEntry>>,
 }
@@ -43,7 +48,15 @@ impl LineHelper {
     /// Creates a helper that looks up names through `client`. `runtime` must have its own worker threads.
     pub fn new(runtime: Handle, client: JettraClient, has_colors: bool) -> LineHelper {
         let hints = has_colors.then(HistoryHinter::new);
-        LineHelper { runtime, client, database: None, patience: TIMEOUT, hints, cache: RefCell::default() }
+        LineHelper {
+            runtime,
+            client,
+            database: None,
+            patience: TIMEOUT,
+            hints,
+            is_within_line: Cell::new(false),
+            cache: RefCell::default(),
+        }
     }
 
     /// Adopts the shell's client and database. Clears the cache, because the last command may have changed any name.
@@ -104,23 +117,51 @@ impl Completer for LineHelper {
 }
 
 impl Validator for LineHelper {
-    /// Return continues on the next line while a bracket, quote or comment is open, and after an incomplete query until a line is
-    /// left empty.
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
-        let read = parse::read(context.input());
-        let continues = read.open.is_some() || (read.is_incomplete && !context.input().ends_with('\n'));
-        Ok(if continues { ValidationResult::Incomplete } else { ValidationResult::Valid(None) })
+        Ok(match parse::pending(context.input()) {
+            None => ValidationResult::Valid(None),
+            // After a correction, a line break at the cursor could split a name or become part of a string.
+            Some(Pending::Semicolon) if self.is_within_line.get() => {
+                ValidationResult::Invalid(Some(format!("\n{END_OF_WRITE}")))
+            }
+            Some(_) => ValidationResult::Incomplete,
+        })
+    }
+}
+
+/// The dimmed text after the cursor.
+pub enum LineHint {
+    /// The rest of the latest history entry that starts with the input. The right arrow key accepts it.
+    History(String),
+    EndOfWrite,
+}
+
+impl Hint for LineHint {
+    fn display(&self) -> &str {
+        self.completion().unwrap_or(END_OF_WRITE)
+    }
+
+    fn completion(&self) -> Option<&str> {
+        match self {
+            LineHint::History(rest) => Some(rest),
+            LineHint::EndOfWrite => None,
+        }
     }
 }
 
 impl Hinter for LineHelper {
-    type Hint = String;
+    type Hint = LineHint;
 
-    /// The rest of the latest history entry that starts with `line`. The right arrow key accepts it.
-    fn hint(&self, line: &str, at: usize, context: &Context<'_>) -> Option<String> {
-        let hint = self.hints.as_ref()?.hint(line, at, context)?;
+    fn hint(&self, line: &str, at: usize, context: &Context<'_>) -> Option<LineHint> {
+        let history = self.hints.as_ref()?;
+        if line.strip_suffix('\n').and_then(parse::pending) == Some(Pending::Semicolon) {
+            return Some(LineHint::EndOfWrite);
+        }
+
         // Show only the first line of a multi-line entry.
-        hint.lines().next().filter(|hint| !hint.is_empty() && text::plain(hint) == *hint).map(str::to_owned)
+        let rest = history.hint(line, at, context)?;
+        let first = rest.lines().next().filter(|first| !first.is_empty() && text::plain(first) == *first)?;
+        Some(LineHint::History(first.to_owned()))
     }
 }
 
@@ -130,7 +171,8 @@ impl Highlighter for LineHelper {
     }
 
     /// Whether to highlight the line again. Any edit can change the colours of earlier text.
-    fn highlight_char(&self, _: &str, _: usize, kind: CmdKind) -> bool {
+    fn highlight_char(&self, input: &str, at: usize, kind: CmdKind) -> bool {
+        self.is_within_line.set(input[at..].lines().next().is_some_and(|rest| !rest.trim().is_empty()));
         self.hints.is_some() && kind != CmdKind::MoveCursor
     }
 

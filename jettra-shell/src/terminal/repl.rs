@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
-use rustyline::{CompletionType, Config, Editor};
+use rustyline::{ColorMode, CompletionType, Config, Editor};
 use tokio::runtime::Runtime;
 
 use super::helper::LineHelper;
@@ -37,6 +37,8 @@ pub fn at_terminal() -> bool {
 /// If the terminal cannot be read or written.
 pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Failure> {
     let config = Config::builder().completion_type(CompletionType::List).max_history_size(HISTORY).map_err(broken)?;
+    // The helper decides about colours itself. It learns the cursor's position only as a highlighter.
+    let config = config.color_mode(ColorMode::Forced);
     let mut editor: Editor<LineHelper, DefaultHistory> = Editor::with_config(config.build()).map_err(broken)?;
     editor.set_helper(Some(LineHelper::new(runtime.handle().clone(), shell.client.clone(), shell.settings.has_colors)));
     let history = history::file();
