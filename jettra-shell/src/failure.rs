@@ -194,6 +194,7 @@ impl std::fmt::Display for Failure {
             Failure::Client(Error::AnswerTooLarge { limit, written: false }) => format!(
                 "the node sent more than {limit} bytes in one response; add a limit, use export, or upgrade the node"
             ),
+            Failure::Client(error @ Error::Server { .. }) => crate::remedies::for_shell(&error.to_string()),
             Failure::Client(error) => error.to_string(),
             Failure::Usage(usage) => format!("usage: {usage}"),
             Failure::NotFound(said) | Failure::Message(said) => said.clone(),

@@ -44,6 +44,7 @@ mod parameters;
 mod parse;
 mod platform;
 mod read_ahead;
+mod remedies;
 mod repeat;
 mod results;
 mod script;

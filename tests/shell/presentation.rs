@@ -72,7 +72,6 @@ async fn everyday_screens_fit_80_and_120_columns() {
 async fn misspelt_names_get_suggestions_and_printed_ids_work() {
     let (_node, mut person) = shop().await;
     for input in [
-        "SELECT stauts FROM orders",
         "db.orders.find().sort({stauts: 1}).limit(1)",
         "find orders --fields stauts",
         "count orders {stauts: 'open'}",

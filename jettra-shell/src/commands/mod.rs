@@ -202,7 +202,13 @@ pub fn unknown(words: &[&str]) -> String {
     let two = nearest(&joined, names());
     let first = || nearest(said.first().copied().unwrap_or_default(), names());
     // `cluster` alone is not similar to any full name, but is the first word of several.
-    let begun = || names().find(|name| name.split(' ').next() == said.first().copied());
+    let begun = || {
+        TABLE
+            .iter()
+            .map(|command| command.name)
+            .chain(names())
+            .find(|name| name.split(' ').next() == said.first().copied())
+    };
     let said = text::plain(&joined);
     // A single word that exactly starts a command's name is more likely incomplete than misspelt.
     let begins = if most == 2 && words.len() == 1 { begun() } else { None };
@@ -232,6 +238,8 @@ mod tests {
         assert_eq!(found(&["show", "version", "users", "a", "1_2"]), Some(("show version", 3)));
         assert_eq!(found(&["SHOW", "dbs"]), Some(("show dbs", 0)));
         assert_eq!(found(&["cluster", "add", "http://b"]), Some(("cluster register", 1)));
+        assert_eq!(found(&["cluster", "nodes"]), Some(("federated nodes", 0)));
+        assert_eq!(found(&[r"\c", "shop"]), Some(("use", 1)));
         assert_eq!(found(&["quit"]), Some(("exit", 0)));
         assert_eq!(found(&["connect", "http://a"]), Some(("connect", 1)));
         assert_eq!(found(&["connect", "node", "http://a"]), Some(("connect", 1)));

@@ -72,6 +72,7 @@ fn error_object(failure: &Failure, codes: ExitCodes) -> Map<String, Value> {
 
 /// Prints a note to standard error, with control characters escaped and URL credentials removed.
 pub fn note(said: &str) {
+    let said = &crate::remedies::for_shell(said);
     writeln!(io::stderr(), "note: {}", text::plain(&text::without_credentials(said))).unwrap_or_default();
 }
 

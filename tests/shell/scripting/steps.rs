@@ -209,7 +209,7 @@ async fn the_prompt_shows_progress_and_survives_ctrl_c() {
     person.resizes(80);
     person.waits_for_prompt();
 
-    person.types(&format!("use json; steps {INCREMENT}\r"));
+    person.types(&format!("use json; steps {INCREMENT};\r"));
     person.sees("is not atomic. Continue?");
     person.types("y\r");
     gate.wait_for_request(2).await;

@@ -41,7 +41,7 @@ fn drawn(finding: &Finding) -> String {
         row("Since (UTC)", &utc(finding.since)),
         row("Still works", &finding.works),
         row("At risk", &finding.at_risk),
-        row("Next step", &finding.next),
+        row("Next step", &crate::remedies::for_shell(&finding.next)),
     ];
     table(&["Problem", &crate::text::plain(&finding.what)], &rows)
 }

@@ -10,7 +10,7 @@ use crate::shell::Shell;
 /// Shows the leader.
 pub const COMMAND: Command = Command {
     name: "federated leader",
-    aliases: &["federated node-leader"],
+    aliases: &["federated node-leader", "cluster leader"],
     usage: "federated leader",
     help: "show the current leader",
     arguments: &[],

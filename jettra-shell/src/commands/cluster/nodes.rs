@@ -11,7 +11,7 @@ use crate::shell::Shell;
 /// Lists the members.
 pub const COMMAND: Command = Command {
     name: "federated nodes",
-    aliases: &["federated show"],
+    aliases: &["federated show", "cluster nodes"],
     usage: "federated nodes",
     help: "list the members of the cluster (* marks the leader)",
     arguments: &[],

@@ -53,7 +53,7 @@ fn describe(plan: &ChangePlan) -> String {
         said = format!("{said}\nreason: {}", text::plain(reason));
     }
     if let Some(next) = &plan.next {
-        said = format!("{said}\nnext:   {}", text::plain(next));
+        said = format!("{said}\nnext:   {}", text::plain(&crate::remedies::for_shell(next)));
     }
     said
 }

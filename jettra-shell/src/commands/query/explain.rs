@@ -5,6 +5,7 @@ use jettra_client::{CommandOutput, StatementOutput};
 use serde_json::{Value, json};
 
 use super::arguments::{OPTIONS, Query};
+use super::strict;
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
 use crate::language::inspect;
@@ -52,9 +53,9 @@ async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<CommandOu
         "db" => format!("{}.explain()", inspect::without_trailing_comments(query)),
         _ => format!("EXPLAIN {query}"),
     };
-    let bound = shell.parameters.bind_query(&text)?;
-    let output = shell.client.stream_command_with(database, &bound.text, &bound.values, &shell.reading()).await;
-    match output.map_err(|error| bound.failure(error))? {
+    let mut bound = shell.parameters.bind_query(&text)?;
+    let (output, _) = strict::send(shell, database, &mut bound).await?;
+    match output {
         StatementOutput::Value(plan) => Ok(plan),
         StatementOutput::Rows(_) => Err(Failure::Message("the statement returned rows instead of a plan".into())),
     }

@@ -1,4 +1,5 @@
 //! The notice that a query names a collection that does not exist. Such a query succeeds, as if the collection were empty.
+//! The node rejects SQL instead if another collection has a similar name.
 
 use std::time::Duration;
 

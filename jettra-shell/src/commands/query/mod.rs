@@ -8,6 +8,7 @@ pub mod fields;
 pub mod find;
 pub mod it;
 pub mod missing_collection;
+mod question;
 pub mod sql;
 pub mod steps;
 mod strict;

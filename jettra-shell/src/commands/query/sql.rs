@@ -4,6 +4,7 @@ use jettra_client::wire::{CommandAnswer, Effect, PlanReport};
 use jettra_client::{CommandOutput, Document, StatementOutput};
 use serde_json::{Value, json};
 
+use super::question::{self, Run};
 use super::{explain, strict};
 use crate::commands::command::{Command, exactly};
 use crate::commands::documents;
@@ -12,6 +13,7 @@ use crate::failure::Failure;
 use crate::language::{self, inspect};
 use crate::output::{Format, Report, RowKind};
 use crate::parameters::BoundQuery;
+use crate::remedies;
 use crate::results::Columns;
 use crate::shell::Shell;
 use crate::text::{self, counted};
@@ -37,31 +39,22 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if methods.last() == Some(&"help") {
         return Ok(crate::commands::help::of_method(&inspect::receiver_name(query).unwrap_or_default()));
     }
-    if let Some(warning) = inspect::warning(query) {
-        shell.confirm(&format!("{warning} Continue?"))?;
-    }
 
     let is_about_cluster = shell.database.is_none() && inspect::first_word(query) == "rs";
     let database = if is_about_cluster { "admin" } else { shell.database()? };
+    let with_hint = |failure| with_line_hint(failure, query);
+    question::ask(shell, database, &mut bound, Run::Whole).await.map_err(with_hint)?;
     bind_prompted_passwords(&mut bound)?;
-    let response = strict::send(shell, database, &bound).await.map_err(|failure| with_line_hint(failure, query))?;
-    let (output, effect) = response.output;
+    let (output, effect) = strict::send(shell, database, &mut bound).await.map_err(with_hint)?;
 
     let is_empty = match &output {
         StatementOutput::Rows(rows) => rows.buffered().is_empty(),
         StatementOutput::Value(value) => matches!(value.as_str().trim(), "null" | "0"),
     };
     let collections = inspect::collections(query);
-    let warning = output.warning();
-    if !response.are_warnings_accepted {
-        shell.note_warnings(warning, &collections, is_empty).await;
-    }
+    shell.note_warnings(output.warning(), &collections, is_empty).await;
     report_effect(shell, query, effect).await?;
-
-    // The node's warning about a field replaces the shell's advice.
-    let is_reported = |field: &str| warning.is_some_and(|warning| warning.contains(&format!("a field {field:?}, and")));
-    let fields = || language::fields(query).into_iter().filter(|field| !is_reported(field)).collect();
-    shell.advise_on_fields(&collections, fields).await;
+    shell.advise_on_fields(&collections, || language::fields(query)).await;
 
     let output = match output {
         StatementOutput::Rows(rows) => {
@@ -125,7 +118,7 @@ async fn said(shell: &Shell, answer: &CommandAnswer) -> String {
     let at = answer.rev.map(|rev| format!(" {}", crate::output::written_at(rev))).unwrap_or_default();
     match &answer.ids[..] {
         [id] if *id == answer.message => format!("Saved {}{at}", documents::id::shown(shell, id).await),
-        [] => text::plain(&answer.message),
+        [] => text::plain(&remedies::for_shell(&answer.message)),
         ids => format!("Saved {}{at}", counted(ids.len() as u64, "document")),
     }
 }

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use jettra_client::{CommandAnswer, Error, ReadOptions, Steps};
 use serde_json::json;
 
+use super::question::{self, Run};
 use super::strict;
 use crate::commands::command::Command;
 use crate::commands::effect::NO_MATCH;
@@ -35,15 +36,18 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         ["--continue", token, "sql", query] => (Some(token), query),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
-    let bound = shell.parameters.bind_query(query)?;
-    if let Some(warning) = inspect::warning(&bound.text) {
-        shell.confirm(&format!("{warning} It runs in steps, and is not atomic. Continue?"))?;
-    }
-
+    let mut bound = shell.parameters.bind_query(query)?;
+    let typed_len = bound.text.len();
     let mut steps = match token {
-        Some(token) => prepare(shell, shell.database()?, &bound, shell.reading()).resume(token),
-        None => start(shell, &bound).await?,
+        Some(token) => {
+            let database = shell.database()?;
+            question::ask(shell, database, &mut bound, Run::Resumed).await?;
+            prepare(shell, database, &bound, strict::options(shell)).resume(token)
+        }
+        None => start(shell, &mut bound).await?,
     };
+    // A token is valid only for its statement, including the confirmations that the user has just added.
+    let statement = format!("{query}{}", &bound.text[typed_len..]);
 
     // A closed SSH session must leave the token in the script's log. Other systems do not reveal `nohup`.
     if cfg!(target_os = "linux") && !Signal::HangUp.is_ignored() {
@@ -57,7 +61,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ = signals.wait() => Err(cancel(shell, "cancelled")),
         done = finish(&mut steps) => done,
     };
-    let totals = ended.map_err(|cause| unfinished(cause, &steps, query, token.is_some()))?;
+    let totals = ended.map_err(|cause| unfinished(cause, &steps, &statement, token.is_some()))?;
 
     // An upsert has written without a match.
     if steps.matched() == 0 && totals.rev.is_none() {
@@ -70,26 +74,29 @@ fn prepare(shell: &Shell, database: &str, query: &BoundQuery<'_>, options: ReadO
     shell.client.database(database).reading(options).command_in_steps(&query.text).params(&query.values)
 }
 
-/// Checks the statement, and prints its warnings. No document is changed.
-async fn start(shell: &mut Shell, query: &BoundQuery<'_>) -> Result<Steps, Failure> {
-    let database = shell.database()?;
-    let check = async |options| {
-        let mut steps = prepare(shell, database, query, options);
-        steps.step().await.map(|_| steps)
-    };
-
+/// Asks the user, and has the node check the statement. No document is changed.
+async fn start(shell: &mut Shell, query: &mut BoundQuery<'_>) -> Result<Steps, Failure> {
     let signals = shell.signals.clone();
     let checked = tokio::select! {
         biased;
-        checked = strict::send_with(shell, query, check) => Some(checked?),
+        checked = check(shell, query) => Some(checked?),
         _ = signals.wait() => None,
     };
-    let Some(checked) = checked else { return Err(cancel(shell, "cancelled; nothing was changed")) };
+    let Some(steps) = checked else { return Err(cancel(shell, "cancelled; nothing was changed")) };
 
-    if !checked.are_warnings_accepted {
-        shell.note_warnings(checked.output.warning(), &inspect::collections(&query.text), false).await;
-    }
-    Ok(checked.output)
+    shell.note_warnings(steps.warning(), &inspect::collections(&query.text), false).await;
+    Ok(steps)
+}
+
+async fn check(shell: &Shell, query: &mut BoundQuery<'_>) -> Result<Steps, Failure> {
+    let database = shell.database()?;
+    question::ask(shell, database, query, Run::InSteps).await?;
+
+    let first_step = async |query: &BoundQuery<'_>, options: ReadOptions| {
+        let mut steps = prepare(shell, database, query, options);
+        steps.step().await.map(|_| steps)
+    };
+    strict::send_with(shell, query, first_step).await
 }
 
 async fn finish(steps: &mut Steps) -> Result<CommandAnswer, Failure> {

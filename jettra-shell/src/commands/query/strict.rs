@@ -1,35 +1,24 @@
-//! Sends a statement, in strict mode where that is the default: in scripts, and for writes at the prompt.
+//! Sends a statement, and lets a person accept the findings for which the node's checks reject it.
 
 use jettra_client::wire::Effect;
 use jettra_client::{Error, JettraClient, ReadOptions, StatementOutput};
 
 use crate::failure::Failure;
-use crate::language::inspect;
 use crate::output::note;
 use crate::parameters::BoundQuery;
+use crate::parse;
 use crate::shell::Shell;
 
-/// The warnings that reject a statement.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Level {
-    Off,
-    Basic,
-    All,
-}
-
-/// The output of a statement.
-pub struct Response<T = (StatementOutput, Option<Effect>)> {
-    pub output: T,
-    /// Whether the user has seen its warnings, and has chosen to run it.
-    pub are_warnings_accepted: bool,
-}
-
-/// Runs a statement. If strict mode rejects it at the prompt, the user may run it anyway.
+/// Runs a statement. If the user chooses to run it despite its findings, `query` gets their confirmations.
 ///
 /// # Errors
 /// The statement's error, or if the user declines.
-pub async fn send(shell: &Shell, database: &str, query: &BoundQuery<'_>) -> Result<Response, Failure> {
-    let run = async |options: ReadOptions| {
+pub async fn send(
+    shell: &Shell,
+    database: &str,
+    query: &mut BoundQuery<'_>,
+) -> Result<(StatementOutput, Option<Effect>), Failure> {
+    let run = async |query: &BoundQuery<'_>, options: ReadOptions| {
         let send = async |client: JettraClient| {
             client.stream_command_with(database, &query.text, &query.values, &options).await
         };
@@ -39,44 +28,33 @@ pub async fn send(shell: &Shell, database: &str, query: &BoundQuery<'_>) -> Resu
 }
 
 /// Like [`send`], for a statement that `run` sends.
-pub async fn send_with<T>(
+pub async fn send_with<'q, T>(
     shell: &Shell,
-    query: &BoundQuery<'_>,
-    run: impl AsyncFn(ReadOptions) -> Result<T, Error>,
-) -> Result<Response<T>, Failure> {
-    let mut level = level(shell, &query.text);
-    let mut are_warnings_accepted = false;
+    query: &mut BoundQuery<'q>,
+    run: impl AsyncFn(&BoundQuery<'q>, ReadOptions) -> Result<T, Error>,
+) -> Result<T, Failure> {
+    let mut accepted: Vec<String> = Vec::new();
     loop {
-        let options = match level {
-            Level::Off => shell.reading(),
-            Level::Basic => shell.reading().strict(),
-            Level::All => shell.reading().strict_all(),
+        let error = match run(&*query, options(shell)).await {
+            Ok(output) => return Ok(output),
+            Err(error) => error,
         };
-        level = match (run(options).await, level) {
-            (Ok(output), _) => return Ok(Response { output, are_warnings_accepted }),
-            (Err(error), Level::Off) => return Err(query.failure(error)),
-            // `--yes` does not answer this question, because its author had not seen the warnings.
-            (Err(error), _) if shell.is_at_prompt() && !error.warnings().is_empty() => {
-                error.warnings().into_iter().for_each(note);
-                Shell::ask("Nothing has been written. Run the statement anyway?")?;
-                are_warnings_accepted = true;
-                Level::Off
-            }
-            (Err(error), _) => return Err(query.failure(error)),
-        };
+
+        let mut comments: Vec<String> = error.confirmations().into_iter().map(str::to_owned).collect();
+        comments.retain(|comment| !accepted.contains(comment));
+        if comments.is_empty() || !shell.is_at_prompt() {
+            return Err(query.failure(error));
+        }
+
+        // `--yes` does not answer this question, because its author had not seen the findings.
+        error.warnings().into_iter().for_each(note);
+        Shell::ask("Nothing has been written. Run the statement anyway?")?;
+        parse::append_comments(&mut query.text, &comments);
+        accepted.extend(comments);
     }
 }
 
-fn level(shell: &Shell, query: &str) -> Level {
-    let is_write = inspect::is_sql_write(query);
-    if shell.settings.allows_warnings || !(is_write || inspect::is_select(query)) {
-        return Level::Off;
-    }
-
-    match shell.is_at_prompt() {
-        _ if shell.settings.rejects_all_warnings => Level::All,
-        true if is_write => Level::All,
-        false if shell.settings.is_script => Level::Basic,
-        _ => Level::Off,
-    }
+/// The options of a statement.
+pub fn options(shell: &Shell) -> ReadOptions {
+    if shell.settings.is_strict { shell.reading() } else { shell.reading().no_strict() }
 }

@@ -1,4 +1,4 @@
-//! Prints the node's warnings about a statement.
+//! Prints the node's warnings about the result of a statement, such as the loss of BSON types.
 
 use crate::output::note;
 use crate::shell::Shell;
@@ -7,15 +7,9 @@ use crate::text;
 impl Shell {
     /// Prints each warning in the header of a response, and the notices of [`Shell::note_missing`], to standard error.
     pub async fn note_warnings(&mut self, header: Option<&str>, collections: &[String], is_empty: bool) {
-        let notices = self.missing_collections(collections, is_empty).await;
-
-        // The shell's notice about a collection replaces the node's, because it can also suggest a database.
-        let is_repeated = |warning: &str| {
-            let subject = warning.split_once(" does not exist").map(|(subject, _)| subject);
-            subject.is_some_and(|subject| notices.iter().any(|notice| notice.starts_with(subject)))
-        };
-        let warnings = header.into_iter().flat_map(|header| header.split(" | ")).map(text::restore_letters);
-        warnings.filter(|warning| !is_repeated(warning)).for_each(|warning| note(&warning));
-        notices.iter().for_each(|notice| note(notice));
+        for warning in header.into_iter().flat_map(|header| header.split(" | ")) {
+            note(&text::restore_letters(warning));
+        }
+        self.note_missing(collections, is_empty).await;
     }
 }

@@ -11,7 +11,7 @@ use crate::shell::Shell;
 /// Lists the collections.
 pub const COMMAND: Command = Command {
     name: "show collections",
-    aliases: &["show cols", "show tables"],
+    aliases: &["show cols", "show tables", r"\dt"],
     usage: "show collections [db]",
     help: "list the collections of a database (default: the current one)",
     arguments: &[Argument::Database],

@@ -12,7 +12,7 @@ use crate::shell::Shell;
 /// Lists the databases.
 pub const COMMAND: Command = Command {
     name: "show dbs",
-    aliases: &["show databases"],
+    aliases: &["show databases", r"\l"],
     usage: "show dbs",
     help: "list the databases, with their value models if any is not json",
     arguments: &[],

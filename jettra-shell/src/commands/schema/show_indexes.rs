@@ -12,7 +12,7 @@ use crate::text;
 /// Lists the indexes.
 pub const COMMAND: Command = Command {
     name: "show indexes",
-    aliases: &["show index"],
+    aliases: &["show index", r"\di"],
     usage: "show indexes <col>",
     help: "list a collection's secondary indexes and their build progress",
     arguments: &[Argument::Collection],

@@ -8,7 +8,7 @@ use crate::shell::Shell;
 /// Leaves the shell.
 pub const COMMAND: Command = Command {
     name: "exit",
-    aliases: &["quit"],
+    aliases: &["quit", r"\q"],
     usage: "exit",
     help: "exit the shell",
     arguments: &[],

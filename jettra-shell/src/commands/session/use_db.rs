@@ -13,7 +13,7 @@ use crate::text;
 /// Chooses the database.
 pub const COMMAND: Command = Command {
     name: "use",
-    aliases: &[],
+    aliases: &[r"\c"],
     usage: "use <db>",
     help: "set the current database",
     arguments: &[Argument::Database],

@@ -13,7 +13,7 @@ use crate::text::time::utc;
 /// Lists the users.
 pub const COMMAND: Command = Command {
     name: "show users",
-    aliases: &["users"],
+    aliases: &["users", r"\du"],
     usage: "show users [--roles|--retained]",
     help: "list the users with their roles and databases; --roles adds the roles that differ by database; \
            --retained lists the retained old passwords and their last use",
