@@ -4,7 +4,7 @@ use jettra_client::{ValueModel, nearest};
 
 use crate::commands::{self, Command};
 use crate::failure::Failure;
-use crate::output::{self, Report, pretty};
+use crate::output::{self, Format, Report, pretty};
 use crate::parameters::IdForm;
 use crate::parse::Word;
 use crate::shell::Shell;
@@ -37,6 +37,7 @@ impl Shell {
     pub async fn run_unremembered(&mut self, typed: &[Word]) -> Result<Report, Failure> {
         let statement = without_confirmation(typed);
         self.notes.clear();
+        self.had_no_effect = false;
         self.is_confirmed = statement.len() < typed.len() || self.source_depth > 0;
 
         let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
@@ -79,7 +80,6 @@ impl Shell {
         }
 
         let bound = self.bind(command, arguments).await?;
-        self.parameters.warnings(command, arguments).iter().for_each(|warning| output::note(warning));
         let words = arguments;
         let arguments: &[&str] = &bound.iter().map(String::as_str).collect::<Vec<_>>();
 
@@ -95,7 +95,17 @@ impl Shell {
         let arguments: Vec<&str> =
             converted.iter().zip(arguments).map(|(json, text)| json.as_deref().unwrap_or(text)).collect();
 
-        let report = (command.run)(self, &arguments).await?;
+        let report = match (command.run)(self, &arguments).await {
+            Err(failure) if let ("sql", [query]) = (command.name, &arguments[..]) => {
+                return Err(commands::with_missing_name(failure, query));
+            }
+            result => result?,
+        };
+
+        // `json` has one value for each command.
+        if self.had_no_effect && matches!(report, Report::Confirmation(..)) && self.result_format() != Format::Json {
+            return Ok(Report::Nothing);
+        }
         let Report::Document(document) = &report else { return Ok(report) };
 
         let is_typed = self.shows_constructors().await;

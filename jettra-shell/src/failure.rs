@@ -41,16 +41,6 @@ pub struct Location {
     pub line: u64,
 }
 
-/// The set of exit codes that a caller expects.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExitCodes {
-    Basic,
-    /// Those of `--script`.
-    Detailed,
-    /// The same, for a statement whose transaction can no longer commit.
-    DetailedInFailedTransaction,
-}
-
 /// The failures that a script can tell apart. Each value is an exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Class {
@@ -150,34 +140,25 @@ impl Failure {
         self.layers().last().unwrap_or(self)
     }
 
-    pub fn class(&self, codes: ExitCodes) -> Class {
-        let is_rolled_back = codes == ExitCodes::DetailedInFailedTransaction
-            || self.layers().any(|layer| matches!(layer, Failure::RolledBack(_)));
-        let is_partial = self.layers().any(|layer| matches!(layer, Failure::Partial { count: 1.., .. }));
+    pub fn class(&self) -> Class {
+        self.classify(self.layers().any(|layer| matches!(layer, Failure::RolledBack(_))))
+    }
 
-        let class = match (self.cause(), codes) {
-            (Failure::Client(Error::Connect { .. }), ExitCodes::Basic) => Class::Unreachable,
-            (Failure::Client(error), ExitCodes::Basic)
-                if matches!(error.code(), Some(ErrorCode::Unauthorized | ErrorCode::Forbidden)) =>
-            {
-                Class::Denied
-            }
-            (_, ExitCodes::Basic) => Class::Other,
-            (Failure::Client(error), _) => Class::of(error, is_rolled_back),
-            (Failure::NotFound(_), _) => Class::NotFound,
+    /// The class if the statement's transaction can no longer commit, so that its outcome is never unknown.
+    pub fn class_in_failed_transaction(&self) -> Class {
+        self.classify(true)
+    }
+
+    fn classify(&self, is_rolled_back: bool) -> Class {
+        let class = match self.cause() {
+            Failure::Client(error) => Class::of(error, is_rolled_back),
+            Failure::NotFound(_) => Class::NotFound,
             _ => Class::Other,
         };
 
         // These two classes promise that nothing was written.
-        let has_steps = self.layers().any(|layer| matches!(layer, Failure::Resumable { .. }));
-        if is_partial
-            && (has_steps || codes != ExitCodes::Basic)
-            && matches!(class, Class::Unreachable | Class::NotApplied)
-        {
-            Class::Other
-        } else {
-            class
-        }
+        let is_partial = self.layers().any(|layer| matches!(layer, Failure::Partial { count: 1.., .. }));
+        if is_partial && matches!(class, Class::Unreachable | Class::NotApplied) { Class::Other } else { class }
     }
 
     /// Whether the output pipe was closed, as it is when `head` exits.

@@ -61,7 +61,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use tokio::runtime::Runtime;
 
 use cli::{Cli, Task, hide_password};
-use failure::{ExitCodes, Failure};
+use failure::{Class, Failure};
 use parameters::Parameters;
 use script::{Script, first};
 use shell::{Interruption, Shell};
@@ -98,7 +98,12 @@ fn main() -> ExitCode {
         Err(failure) if failure.is_hang_up() => BROKEN_PIPE_EXIT_CODE.into(),
         Err(failure) => {
             output::print_error(&failure, format);
-            failure.class(ExitCodes::Basic).exit_code().into()
+
+            // The other codes describe a statement. After `lock`, they would pass for those of a script under the lock.
+            match failure.class() {
+                class @ (Class::Unreachable | Class::Denied) => class.exit_code().into(),
+                _ => ExitCode::FAILURE,
+            }
         }
     }
 }

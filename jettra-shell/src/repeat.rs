@@ -37,6 +37,9 @@ pub async fn run(shell: &mut Shell, typed: &[Word], repetition: &Repetition) -> 
 
         code = result.as_ref().map_or_else(|failure| shell.exit_code(failure), Report::exit_code);
         show(shell, repetition, &result)?;
+        if repetition.count.is_some() {
+            shell.notes.drain(..).for_each(|note| output::note(&note));
+        }
         if shell.settings.timing {
             output::print_timing(began.elapsed());
         }

@@ -1,4 +1,4 @@
-//! Prints the results and errors of a script. With `--script`, the standard output carries only results.
+//! Prints the results and errors of a script. The standard output carries only results.
 
 use std::io::{self, IsTerminal};
 
@@ -6,7 +6,7 @@ use jettra_client::RowStream;
 use serde_json::Value;
 
 use crate::cursor::{self, Cursor};
-use crate::failure::{ExitCodes, Failure};
+use crate::failure::{Class, Failure};
 use crate::language::projection;
 use crate::output::{self, Format, Report, RowKind, RowStyle};
 use crate::parameters::BoundQuery;
@@ -55,13 +55,12 @@ impl Shell {
 
     /// Whether confirmations stay out of the standard output.
     pub fn prints_only_results(&self) -> bool {
-        (self.settings.is_script || self.settings.format == Some(Format::Value)) && !self.is_at_prompt()
+        !self.is_interactive
     }
 
     /// The format of everything but the rows of a query.
     pub fn result_format(&self) -> Format {
-        let is_for_program = self.settings.is_script && !io::stdout().is_terminal();
-        self.settings.format.unwrap_or(if is_for_program { Format::Ndjson } else { Format::Table })
+        self.settings.format.unwrap_or_else(|| if io::stdout().is_terminal() { Format::Table } else { Format::Ndjson })
     }
 
     /// Prints the result of a statement that no person has typed.
@@ -92,20 +91,16 @@ impl Shell {
 
     /// Prints an error, and returns its exit code.
     pub fn report(&self, failure: &Failure) -> u8 {
-        output::print_failure(failure, self.settings.format.unwrap_or_default(), self.exit_codes());
+        output::print_failure(failure, self.settings.format.unwrap_or_default(), self.class(failure));
         self.exit_code(failure)
     }
 
     pub fn exit_code(&self, failure: &Failure) -> u8 {
-        failure.class(self.exit_codes()).exit_code()
+        self.class(failure).exit_code()
     }
 
-    fn exit_codes(&self) -> ExitCodes {
-        match (self.settings.is_script, self.is_transaction_failed) {
-            (false, _) => ExitCodes::Basic,
-            (true, false) => ExitCodes::Detailed,
-            (true, true) => ExitCodes::DetailedInFailedTransaction,
-        }
+    fn class(&self, failure: &Failure) -> Class {
+        if self.is_transaction_failed { failure.class_in_failed_transaction() } else { failure.class() }
     }
 
     /// The CSV of a result without rows: its header, if the statement names the columns.

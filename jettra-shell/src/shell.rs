@@ -32,12 +32,8 @@ pub struct Settings {
     pub format: Option<Format>,
     /// The layout that was requested by name. [`Shell::layout`] gives the effective one.
     pub layout: Option<Layout>,
-    /// Whether `--script` was given.
-    pub is_script: bool,
-    /// Whether `--no-strict` was given.
-    pub allows_warnings: bool,
-    /// Whether `--strict-all` was given.
-    pub rejects_all_warnings: bool,
+    /// Whether the nodes check SQL against the stored data. `--no-strict` turns it off.
+    pub is_strict: bool,
     /// Whether `--must-find` was given.
     pub must_find: bool,
     /// Whether terminal output uses colours.
@@ -106,6 +102,8 @@ pub struct Shell {
     pub cursor: Option<Cursor>,
     /// Notes to print after the current result, where they do not scroll away.
     pub notes: Vec<String>,
+    /// Whether the current write had nothing to do. One of the notes says so, in place of its confirmation.
+    pub had_no_effect: bool,
     /// The request of the command that has just run.
     pub request: Option<Request>,
     /// Whether `edit` has just run.
@@ -159,6 +157,7 @@ impl Shell {
             listed_collections: Default::default(),
             cursor: None,
             notes: Vec::new(),
+            had_no_effect: false,
             request: None,
             wants_editor: false,
             source_depth: 0,

@@ -30,10 +30,10 @@ Exit codes (the first failure determines the code):
   2    invalid arguments
   3    no node is reachable
   4    authentication failed or permission denied
-  5    not found (with --script; otherwise 1)
-  6    conflict, duplicate key or lost lock (with --script)
-  7    not applied because of a temporary failure (with --script)
-  8    a write may or may not have been applied (with --script)
+  5    not found
+  6    conflict, duplicate key or lost lock
+  7    not applied because of a temporary failure
+  8    a write may or may not have been applied
   130  interrupted by Ctrl-C; 143 by SIGTERM
   141  the output pipe was closed";
 
@@ -58,7 +58,7 @@ pub struct Cli {
     #[arg(long, value_name = "NAME", value_parser = database)]
     pub db: Option<String>,
 
-    /// Output format [default: pretty at the prompt; otherwise table, or ndjson for documents if the output is not a terminal]
+    /// Output format [default: pretty at the prompt; otherwise table at a terminal, and ndjson in a pipe or file]
     #[arg(long, value_enum, overrides_with = "format")]
     format: Option<FormatName>,
 
@@ -120,12 +120,8 @@ impl Cli {
     pub fn format(&self) -> Format {
         match &self.task {
             Some(Task::Bench(options)) => options.format,
-            _ => self.format_name().map(FormatName::format).unwrap_or_default(),
+            _ => self.format.map(FormatName::format).unwrap_or_default(),
         }
-    }
-
-    fn format_name(&self) -> Option<FormatName> {
-        self.format.or_else(|| self.scripts.short_format())
     }
 
     /// The URL or connection name from the arguments, if any.
@@ -137,11 +133,9 @@ impl Cli {
     pub fn settings(&self) -> Result<Settings, Failure> {
         Ok(Settings {
             timing: self.timing,
-            format: self.format_name().map(FormatName::format),
-            layout: self.format_name().and_then(FormatName::layout),
-            is_script: self.scripts.script,
-            allows_warnings: self.scripts.no_strict,
-            rejects_all_warnings: self.scripts.strict_all,
+            format: self.format.map(FormatName::format),
+            layout: self.format.and_then(FormatName::layout),
+            is_strict: self.scripts.strict_all || !self.scripts.no_strict,
             must_find: self.scripts.must_find,
             has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
             ..settings(&self.connection, self.url())?
@@ -172,9 +166,7 @@ pub fn settings(options: &ConnectionOptions, url: Option<&str>) -> Result<Settin
         timing: false,
         format: None,
         layout: None,
-        is_script: false,
-        allows_warnings: false,
-        rejects_all_warnings: false,
+        is_strict: true,
         must_find: false,
         has_colors: false,
         timeout: timeout(5.0),
@@ -204,8 +196,7 @@ pub fn matches() -> Result<ArgMatches, clap::Error> {
     if position == 1 && (arguments.len() > 2 || is_connection()) {
         arguments[1] = "--url=lock".into();
         let matches = Cli::command().try_get_matches_from(&arguments).ok();
-        let has_script =
-            |matches: &ArgMatches| ["command", "file", "file_or_format"].iter().any(|id| matches.contains_id(id));
+        let has_script = |matches: &ArgMatches| ["command", "file"].iter().any(|id| matches.contains_id(id));
         if let Some(matches) =
             matches.filter(|matches| !matches.contains_id("node") && (has_script(matches) || is_connection()))
         {

@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use clap::{ArgMatches, Args, ValueEnum};
+use clap::{ArgMatches, Args};
 
-use crate::output::{self, FormatName};
 use crate::parameters::Parameters;
 use crate::script::Script;
 
@@ -16,27 +15,23 @@ pub struct ScriptOptions {
     #[arg(short, long, value_name = "COMMANDS")]
     pub command: Vec<String>,
 
-    /// Run the commands in this file, after any -c commands unless --script is given; '-' reads standard input
-    #[arg(long, value_name = "FILE")]
+    /// Run the commands in this file, in the given order with those of -c; '-' reads standard input
+    #[arg(short, long, value_name = "FILE")]
     file: Vec<PathBuf>,
 
-    /// Same as --file; same as --format if the value names a format and no such file exists
-    #[arg(short = 'f', value_name = "FILE")]
-    file_or_format: Vec<PathBuf>,
-
-    /// Print only results, run -c and -f in the given order, use strict SQL, and use the exit codes 5 to 8
+    /// Read a terminal like a pipe: without a prompt, questions or paging
     #[arg(short, long)]
     pub script: bool,
 
-    /// Reject SQL that has any unconfirmed warning, such as a comparison of different types; later releases add checks
-    #[arg(long, conflicts_with = "no_strict")]
+    /// Check SQL against the stored data, which is the default
+    #[arg(long, hide = true, conflicts_with = "no_strict")]
     pub strict_all: bool,
 
-    /// Run SQL that has warnings, also with --script and for writes at the prompt
+    /// Do not check SQL against the stored data; for generated SQL that cannot have a /* confirm */ comment
     #[arg(long)]
     pub no_strict: bool,
 
-    /// Fail if a command that deletes, drops, revokes or updates finds nothing; the exit code is 5 with --script
+    /// Fail with exit code 5 if a command that deletes, drops, revokes or updates finds nothing
     #[arg(long)]
     pub must_find: bool,
 
@@ -48,7 +43,7 @@ pub struct ScriptOptions {
     #[arg(long, num_args = 2, value_names = ["NAME", "JSON"], allow_hyphen_values = true)]
     argjson: Vec<String>,
 
-    /// Run all commands, in the given order, in one transaction that is retried after a conflict or a failover
+    /// Run all commands in one transaction that is retried after a conflict or a failover
     #[arg(long)]
     pub atomic: bool,
 
@@ -62,11 +57,6 @@ pub struct ScriptOptions {
 }
 
 impl ScriptOptions {
-    /// The format that a `-f` names. It meant `--format` in the first release and `--file` in the second.
-    pub fn short_format(&self) -> Option<FormatName> {
-        self.file_or_format.iter().rev().find_map(|value| as_format(value))
-    }
-
     pub fn is_atomic(&self) -> bool {
         self.atomic || self.fenced
     }
@@ -78,22 +68,13 @@ impl ScriptOptions {
         let argument = |(index, text): (usize, &String)| Script::Argument { number: index + 1, text: text.clone() };
         let commands = positions("command").zip(self.command.iter().enumerate().map(argument));
 
-        let short_files =
-            positions("file_or_format").zip(&self.file_or_format).filter(|(_, path)| as_format(path).is_none());
-        let files = positions("file").zip(&self.file).chain(short_files).map(|(position, path)| {
+        let files = positions("file").zip(&self.file).map(|(position, path)| {
             (position, if path.as_os_str() == "-" { Script::StandardInput } else { Script::File(path.clone()) })
         });
 
         let mut scripts: Vec<(usize, Script)> = commands.chain(files).collect();
         scripts.sort_by_key(|(position, _)| *position);
-        let mut scripts: Vec<Script> = scripts.into_iter().map(|(_, script)| script).collect();
-
-        let is_file = |script: &Script| !matches!(script, Script::Argument { .. });
-        if !self.script && !self.is_atomic() && !scripts.is_sorted_by_key(is_file) {
-            output::note("all -c commands run before the file; add --script to run them in the given order");
-            scripts.sort_by_key(is_file);
-        }
-        scripts
+        scripts.into_iter().map(|(_, script)| script).collect()
     }
 
     /// The values of `--arg` and `--argjson`.
@@ -110,10 +91,4 @@ impl ScriptOptions {
         }
         Ok(parameters)
     }
-}
-
-fn as_format(value: &std::path::Path) -> Option<FormatName> {
-    let format = FormatName::from_str(value.to_str()?, false).ok()?;
-    let is_file = value.metadata().is_ok_and(|found| !found.is_dir());
-    (!is_file).then_some(format)
 }

@@ -1,23 +1,34 @@
 //! Reports a write that has changed nothing: with a note, or under `--must-find` as a failure.
 
-use std::io::{IsTerminal, stderr};
-
+use jettra_client::Error;
 use jettra_client::wire::Effect;
+use serde_json::Value;
 
 use crate::failure::Failure;
+use crate::language::inspect;
 use crate::shell::Shell;
 
 pub const NO_MATCH: &str = "no document matches, so nothing was changed";
 const ALREADY_EQUAL: &str = "everything was already as requested, so nothing was changed";
 
-impl Shell {
-    /// Prints the node's note after the result, if the write had nothing to do.
-    pub fn note_effect(&mut self, effect: Option<Effect>) {
-        let Some(effect) = effect else { return };
+/// Gives the exit code of `not_found` to MongoDB's errors for a missing user or index, which are `bad_request`s.
+pub fn with_missing_name(failure: Failure, statement: &str) -> Failure {
+    let Failure::Client(Error::Server { message, details, .. }) = failure.cause() else { return failure };
+    let is_missing = match details.get("cause").and_then(Value::as_str) {
+        Some("user_not_found") => true,
+        // A search that lacks its index has the same cause, but that does not mean that nothing matches.
+        Some("index_not_found") => inspect::methods(statement).iter().any(|method| method.starts_with("drop")),
+        _ => false,
+    };
+    if is_missing { Failure::NotFound(message.clone()) } else { failure }
+}
 
-        // A script without `--script` may repeat its setup on purpose, and expect an empty standard error.
-        if effect.found_nothing() || self.settings.is_script || stderr().is_terminal() {
-            self.notes.extend(effect.note);
+impl Shell {
+    /// Prints the node's note instead of the confirmation, if the write had nothing to do.
+    pub fn note_effect(&mut self, effect: Option<Effect>) {
+        if let Some(note) = effect.and_then(|effect| effect.note) {
+            self.notes.push(note);
+            self.had_no_effect = true;
         }
     }
 

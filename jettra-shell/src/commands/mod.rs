@@ -19,6 +19,7 @@ mod users;
 
 pub use command::{Argument, Command, checked_name};
 pub use documents::id::constructor_len;
+pub use effect::with_missing_name;
 pub use files::{expand_home, is_standard_input};
 pub use help::group_names;
 use jettra_client::nearest;

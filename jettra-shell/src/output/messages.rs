@@ -7,18 +7,18 @@ use jettra_client::Error;
 use serde_json::{Map, Value, json};
 
 use super::format::Format;
-use crate::failure::{Class, ExitCodes, Failure, Location};
+use crate::failure::{Class, Failure, Location};
 use crate::text;
 
-/// Prints an error with the codes that every caller knows.
+/// Prints an error: as a JSON object in the JSON formats, and otherwise as text.
 pub fn print_error(failure: &Failure, format: Format) {
-    print_failure(failure, format, ExitCodes::Basic);
+    print_failure(failure, format, failure.class());
 }
 
-/// Prints an error: as a JSON object in the JSON formats, and otherwise as text.
-pub fn print_failure(failure: &Failure, format: Format, codes: ExitCodes) {
+/// Like [`print_error`], if the caller knows the class better than the failure does.
+pub fn print_failure(failure: &Failure, format: Format, class: Class) {
     if matches!(format, Format::Json | Format::Ndjson) {
-        return print_progress(&json!({ "error": error_object(failure, codes) }).to_string());
+        return print_progress(&json!({ "error": error_object(failure, class) }).to_string());
     }
 
     let mut lines = Vec::new();
@@ -43,13 +43,12 @@ pub fn print_failure(failure: &Failure, format: Format, codes: ExitCodes) {
     print_progress(&lines.join("\n"));
 }
 
-fn error_object(failure: &Failure, codes: ExitCodes) -> Map<String, Value> {
-    let class = (codes != ExitCodes::Basic).then(|| failure.class(codes));
+fn error_object(failure: &Failure, class: Class) -> Map<String, Value> {
     let code = match (failure.cause(), class) {
-        (_, Some(Class::UnknownOutcome)) => "outcome_unknown",
+        (_, Class::UnknownOutcome) => "outcome_unknown",
         (Failure::Client(Error::Server { code, .. }), _) => code.as_str(),
-        (_, Some(Class::Unreachable)) => "unreachable",
-        (_, Some(Class::NotApplied)) => "not_applied",
+        (_, Class::Unreachable) => "unreachable",
+        (_, Class::NotApplied) => "not_applied",
         (Failure::Client(_), _) => "client",
         (Failure::NotFound(_), _) => "not_found",
         _ => "shell",

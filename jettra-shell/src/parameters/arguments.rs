@@ -1,7 +1,7 @@
 //! Binds the parameters in the arguments of a shell command.
 //!
 //! Commands read their arguments from text. A value is written so that the command reads exactly that value, and is
-//! rejected if the command could take it for an option or for JSON.
+//! rejected if the command could take it for an option, a wildcard, a list or JSON.
 
 use jettra_client::syntax;
 
@@ -13,6 +13,9 @@ use crate::parse::{Kind, Word};
 
 /// The options whose text lists fields.
 const FIELD_OPTIONS: [&str; 6] = ["sort", "fields", "key", "types", "records", "filter"];
+
+/// The options whose text is a list with commas.
+const LIST_OPTIONS: [&str; 5] = ["dbs", "grant", "revoke", "roles", "skip"];
 
 /// The options that are bare words, at a position that also takes a value.
 const KEYWORDS: [(&str, &str); 11] = [
@@ -56,10 +59,12 @@ impl Parameters {
         let bind = |(position, word): (usize, &Word)| {
             let place = Place { command, position, option: option_before(command, &arguments[..position]) };
             match word.kind() {
-                _ if self.0.is_empty() => Ok(word.text.clone()),
+                // A topic may be an operator.
+                _ if command.name == "help" => Ok(word.text.clone()),
                 // Each repetition binds its own statement, which follows the options.
                 _ if command.name == "repeat" && !is_repeat_option(&arguments[..position]) => Ok(word.text.clone()),
                 Kind::Quoted | Kind::Text => Ok(word.text.clone()),
+                Kind::Plain | Kind::Json if command.name == "login" => self.bind_secret(&word.text),
                 Kind::Json => self.bind_literals(&word.text, place.role(&word.text)),
                 Kind::Plain => self.bind_word(&word.text, place, ids),
             }
@@ -67,10 +72,25 @@ impl Parameters {
         arguments.iter().enumerate().map(bind).collect()
     }
 
+    /// Binds a user name or a password, which can be any text, and which no error may quote.
+    fn bind_secret(&self, word: &str) -> Result<String, Failure> {
+        match self.named_by(word) {
+            Ok(Some(parameter)) => Ok(parameter.as_id(IdForm::Text)),
+            Ok(None) => Ok(word.to_owned()),
+            Err(_) => Err(Failure::Message(
+                "an argument of login is a parameter that is not defined; pass it with --arg, or quote the word".into(),
+            )),
+        }
+    }
+
     fn bind_word(&self, word: &str, place: Place<'_>, ids: IdForm) -> Result<String, Failure> {
         let is_id = place.command.argument(place.position) == Argument::Id;
         if let Some(parameter) = self.named_by(word)? {
-            return if is_id { Ok(parameter.as_id(ids)) } else { parameter.as_argument(place) };
+            if is_id {
+                return Ok(parameter.as_id(ids));
+            }
+            let is_list = place.command.name == "create user" && place.position > 0;
+            return parameter.as_one_value(parameter.as_argument(place)?, place.command, is_list);
         }
         if is_id && word.ends_with(')') {
             return self.bind_literals(word, Role::Document);
@@ -79,7 +99,9 @@ impl Parameters {
         if let Some((option, value)) = word.split_once('=')
             && let Some(parameter) = self.named_by(value)?
         {
-            return Ok(format!("{option}={}", parameter.as_option(option)?));
+            let is_list = LIST_OPTIONS.contains(&option);
+            let value = parameter.as_one_value(parameter.as_option(option)?, place.command, is_list)?;
+            return Ok(format!("{option}={value}"));
         }
 
         let mut names = word.match_indices('$').map(|(at, _)| &word[at + 1..at + syntax::word_len(&word[at..])]);
@@ -95,12 +117,6 @@ impl Parameters {
     pub fn is_text(&self, word: &Word) -> bool {
         word.kind() == Kind::Plain && matches!(self.named_by(&word.text), Ok(Some(Parameter { text: Some(_), .. })))
     }
-}
-
-/// The role of the JSON at a position of the arguments.
-pub(super) fn role_of(command: &Command, arguments: &[Word], position: usize) -> Role {
-    let place = Place { command, position, option: option_before(command, &arguments[..position]) };
-    place.role(&arguments[position].text)
 }
 
 /// Whether the word after `before` is the value of one of the options of `repeat`.
@@ -185,7 +201,6 @@ impl Parameter {
 
         let is_optional = place.position >= command.required_arguments();
         let is_syntax = match command.name {
-            "login" => false,
             _ if text.starts_with('-') => true,
             "end token" => text == "all",
             // It would be taken for a query.
@@ -194,6 +209,26 @@ impl Parameter {
             _ => (command.usage.contains('=') && text.contains('=')) || KEYWORDS.contains(&(command.name, text)),
         };
         self.unless(is_syntax, text)
+    }
+
+    /// Rejects a bound text that the command could read as several values, or as all.
+    fn as_one_value(&self, text: String, command: &Command, is_list: bool) -> Result<String, Failure> {
+        let name = &self.name;
+        let command = command.name;
+        if text.trim().is_empty() {
+            return Err(Failure::Message(format!(
+                "{name} is empty, which {command} could read as all or as its default; write that in the statement"
+            )));
+        }
+        if text.trim() == "*" || (is_list && text.split([',', '@']).any(|part| part.trim() == "*")) {
+            return Err(self.is_not_a_wildcard());
+        }
+        if is_list && text.contains(',') {
+            return Err(Failure::Message(format!(
+                "{name} is one value, but {command} would read it as a list; write the list in the statement"
+            )));
+        }
+        Ok(text)
     }
 
     fn unless(&self, is_syntax: bool, text: &str) -> Result<String, Failure> {

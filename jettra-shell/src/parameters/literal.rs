@@ -3,8 +3,6 @@
 //! A literal cannot break the syntax, but the query language gives `$` a meaning: a key with it is an operator, and in an
 //! expression a string with it is a path. Such a value is used only at a position whose meaning is known.
 
-use std::ops::Range;
-
 use jettra_client::syntax::{Kind, Language};
 
 use super::{Parameter, Parameters};
@@ -15,7 +13,7 @@ use crate::language::{name_of, tokens};
 /// A short statement must not grow beyond this by naming a long value often.
 const MAX_BOUND_BYTES: usize = 64 << 20;
 /// The keys of Extended JSON. `$regularExpression` is missing, because a filter runs it.
-const TYPE_KEYS: [&str; 11] = [
+pub const TYPE_KEYS: [&str; 11] = [
     "$oid",
     "$date",
     "$uuid",
@@ -47,7 +45,7 @@ const FIELD_ARGUMENTS: [(&str, &str); 10] = [
 
 /// How a value is read at some position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Position {
+enum Position {
     /// As it is.
     Data,
     /// In a filter or an update, where keys can be operators.
@@ -58,55 +56,44 @@ pub(super) enum Position {
     FieldName,
     /// As a whole filter, update, stage or option, which a JSON parameter may provide.
     Structure,
-    /// Anywhere else. The value is bound as at a `Structure`, with a warning if it could be evaluated.
+    /// Anywhere else. A value that could be evaluated is rejected.
     Unknown,
-}
-
-/// An occurrence of a parameter.
-pub(super) struct Use<'a> {
-    pub parameter: &'a Parameter,
-    pub position: Position,
-    bytes: Range<usize>,
 }
 
 impl Parameters {
     /// Replaces the parameters in `text`, which is a value with the role `root`, or a call.
     pub(super) fn bind_literals(&self, text: &str, root: Role) -> Result<String, Failure> {
+        // A document may have megabytes.
+        if !text.contains('$') {
+            return Ok(text.to_owned());
+        }
+
+        let tokens = tokens(text, Language::JavaScript);
+        let mut nesting = Nesting::new(root);
         let mut bound = String::with_capacity(text.len());
         let mut copied = 0;
 
-        for Use { parameter, position, bytes } in self.uses(text, root)? {
-            bound += &text[copied..bytes.start];
-            copied = bytes.end;
+        for (index, token) in tokens.iter().enumerate() {
+            if let Some(parameter) = self.at(&tokens, index)? {
+                bound += &text[copied..token.start];
+                copied = token.end();
 
-            // Two minus signs would start a comment.
-            if bound.ends_with('-') {
-                bound.push(' ');
+                // Two minus signs would start a comment.
+                if bound.ends_with('-') {
+                    bound.push(' ');
+                }
+                bound += &parameter.literal(position(&nesting))?;
+                if bound.len() > MAX_BOUND_BYTES {
+                    return Err(Failure::Message(format!(
+                        "with its parameters, the statement exceeds {MAX_BOUND_BYTES} bytes"
+                    )));
+                }
             }
-            bound += &parameter.literal(position)?;
-            if bound.len() > MAX_BOUND_BYTES {
-                return Err(Failure::Message(format!(
-                    "with its parameters, the statement exceeds {MAX_BOUND_BYTES} bytes"
-                )));
-            }
+            nesting.take(token);
         }
 
         bound += &text[copied..];
         Ok(bound)
-    }
-
-    pub(super) fn uses(&self, text: &str, root: Role) -> Result<Vec<Use<'_>>, Failure> {
-        let tokens = tokens(text, Language::JavaScript);
-        let mut nesting = Nesting::new(root);
-        let mut uses = Vec::new();
-
-        for (index, token) in tokens.iter().enumerate() {
-            if let Some(parameter) = self.at(&tokens, index)? {
-                uses.push(Use { parameter, position: position(&nesting), bytes: token.start..token.end() });
-            }
-            nesting.take(token);
-        }
-        Ok(uses)
     }
 }
 
@@ -121,6 +108,15 @@ impl Parameter {
             Position::Structure | Position::Unknown if is_path => Err(Failure::Message(format!(
                 "{name} begins with '$' and could be read as a field here; write the value in the statement"
             ))),
+            Position::Structure | Position::Unknown if self.text.as_deref() == Some("*") => {
+                Err(self.is_not_a_wildcard())
+            }
+            Position::Unknown if let Some(string) = dollar_strings(json, false).next() => {
+                Err(Failure::Message(format!(
+                    "{name} is a value, but {string:?} could be evaluated as an operator or a field here; write it in \
+                     the statement, or use {{$literal: {name}}} in an expression"
+                )))
+            }
             Position::Operand if let Some(operator) = dollar_strings(json, true).next() => {
                 Err(Failure::Message(format!(
                     "{name} is a value here, but {operator:?} would be an operator; write the operator in the statement"
@@ -135,7 +131,7 @@ impl Parameter {
 }
 
 /// The strings of a JSON text that begin with `$`, except for the keys of Extended JSON.
-pub(super) fn dollar_strings(json: &str, only_keys: bool) -> impl Iterator<Item = String> {
+fn dollar_strings(json: &str, only_keys: bool) -> impl Iterator<Item = String> {
     let tokens = tokens(json, Language::JavaScript);
     (0..tokens.len()).filter_map(move |index| {
         let token = Some(&tokens[index]).filter(|token| token.kind == Kind::Quoted)?;

@@ -5,14 +5,12 @@
 //! - `query`: SQL and JQL, whose values the node binds
 //! - `literal`: mongosh and JSON, where a value becomes a literal
 //! - `arguments`: the words of shell commands
-//! - `warnings`: the values that act as wildcards, lists or operators
 
 mod arguments;
 mod literal;
 mod query;
 #[cfg(test)]
 mod tests;
-mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -20,11 +18,12 @@ use jettra_client::json::JsonText;
 use jettra_client::syntax::{Kind, Token};
 
 pub use arguments::IdForm;
+pub use literal::TYPE_KEYS;
 pub use query::BoundQuery;
 
 use crate::failure::Failure;
 
-/// The parameters of a session. Without any, `$name` is an ordinary word.
+/// The parameters of a session.
 #[derive(Debug, Clone, Default)]
 pub struct Parameters(BTreeMap<String, Parameter>);
 
@@ -72,7 +71,7 @@ impl Parameters {
 
     /// The parameter that a word such as `$id` names, or `None` for any other word.
     fn named_by(&self, word: &str) -> Result<Option<&Parameter>, Failure> {
-        let Some(name) = word.strip_prefix('$').filter(|name| is_name(name) && !self.0.is_empty()) else {
+        let Some(name) = word.strip_prefix('$').filter(|name| is_name(name)) else {
             return Ok(None);
         };
         let undefined =
@@ -97,6 +96,14 @@ impl Parameter {
     /// The error for a text where the statement takes the name of a field.
     fn is_not_a_field(&self) -> Failure {
         Failure::Message(format!("{} is a value and cannot name a field; write the field in the statement", self.name))
+    }
+
+    /// The error for a `*` where it stands for all databases, collections or indexes.
+    fn is_not_a_wildcard(&self) -> Failure {
+        Failure::Message(format!(
+            "{} is one value, but its * would be a wildcard here; write the * in the statement",
+            self.name
+        ))
     }
 }
 

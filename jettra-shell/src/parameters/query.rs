@@ -33,9 +33,6 @@ impl Parameters {
     /// If a parameter is not defined, or would be more than a value.
     pub fn bind_query<'a>(&self, query: &'a str) -> Result<BoundQuery<'a>, Failure> {
         let without_values = |text: String| BoundQuery { text, values: Vec::new(), typed: query };
-        if self.0.is_empty() {
-            return Ok(without_values(query.to_owned()));
-        }
         if Language::of(query) == Language::JavaScript {
             return self.bind_literals(query, Role::Options).map(without_values);
         }
@@ -54,7 +51,9 @@ impl Parameters {
 
         for (index, token) in tokens.iter().enumerate() {
             // It would get the value of a named parameter.
-            if token.text == "?" || token.text.strip_prefix('$').is_some_and(|number| number.parse::<u64>().is_ok()) {
+            let is_positional =
+                token.text == "?" || token.text.strip_prefix('$').is_some_and(|number| number.parse::<u64>().is_ok());
+            if is_positional && !self.0.is_empty() {
                 return Err(Failure::Message(format!("{} has no value; name the parameter, as in $id", token.text)));
             }
             let Some(parameter) = self.at(tokens, index)? else { continue };
@@ -74,11 +73,6 @@ impl Parameters {
         text += &query[copied..];
         Ok(BoundQuery { text, values, typed: query })
     }
-}
-
-/// The JSON of a JQL statement that has any, and its role.
-pub(super) fn json_in_jql(query: &str) -> Option<(&str, Role)> {
-    json_of_jql(&tokens(query, Language::Sql)).map(|(start, role)| (&query[start..], role))
 }
 
 /// The offset and the role of the JSON in `INSERT INTO c DOC …` and `AGGREGATE IN c PIPELINE …`.

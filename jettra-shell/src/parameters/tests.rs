@@ -6,7 +6,10 @@ fn bound(statement: &str, text: &str, json: &str) -> Result<String, String> {
     let mut parameters = Parameters::default();
     parameters.add_text("t", text)?;
     parameters.add_json("j", json)?;
+    bound_with(&parameters, statement)
+}
 
+fn bound_with(parameters: &Parameters, statement: &str) -> Result<String, String> {
     let input = parse::read(statement);
     let (command, arguments) = commands::named_by(&input.statements[0]).unwrap();
     let result = match command.name {
@@ -106,16 +109,8 @@ fn only_an_unquoted_name_at_a_value_is_a_parameter() {
 }
 
 #[test]
-fn a_value_that_may_act_as_more_than_a_value_gets_a_warning() {
-    let warnings = |statement: &str, text: &str| {
-        let mut parameters = Parameters::default();
-        parameters.add_text("t", text).unwrap();
-        parameters.add_json("j", r#"{"$concat":["$secret"]}"#).unwrap();
-
-        let input = parse::read(statement);
-        let (command, arguments) = commands::named_by(&input.statements[0]).unwrap();
-        parameters.warnings(command, arguments).join("\n")
-    };
+fn a_parameter_is_never_a_wildcard_a_list_or_an_expression() {
+    let bound = |statement: &str, text: &str| bound(statement, text, r#"{"$concat":["$secret"]}"#);
 
     for (statement, text, expected) in [
         ("create user eva reader $t", "*", "wildcard"),
@@ -126,14 +121,14 @@ fn a_value_that_may_act_as_more_than_a_value_gets_a_warning() {
         ("db.grantRolesToUser('eva', [{role: 'read', db: $t}])", "*", "wildcard"),
         ("backup $t", "", "is empty"),
         ("restore f d col=$t", "", "is empty"),
-        ("db.c.aggregate([{$project: {z: ($j)}}])", "", "may be evaluated"),
-        ("aggregate c [{$project: {z: [(($j))]}}]", "", "may be evaluated"),
-        ("AGGREGATE IN c PIPELINE [{$project: {z: ($j)}}]", "", "may be evaluated"),
-        ("db.c.aggregate([{$group: {_id: 1, z: {$top: {sortBy: {a: 1}, output: $j}}}}])", "", "may be evaluated"),
-        ("db.c.findAndModify({query: {}, remove: true, fields: {z: $j}})", "", "may be evaluated"),
+        ("db.c.aggregate([{$project: {z: ($j)}}])", "", "could be evaluated"),
+        ("aggregate c [{$project: {z: [(($j))]}}]", "", "could be evaluated"),
+        ("AGGREGATE IN c PIPELINE [{$project: {z: ($j)}}]", "", "could be evaluated"),
+        ("db.c.aggregate([{$group: {_id: 1, z: {$top: {sortBy: {a: 1}, output: $j}}}}])", "", "could be evaluated"),
+        ("db.c.findAndModify({query: {}, remove: true, fields: {z: $j}})", "", "could be evaluated"),
     ] {
-        let warning = warnings(statement, text);
-        assert!(warning.contains(expected), "{statement}: {warning:?}");
+        let result = bound(statement, text);
+        assert!(result.as_ref().is_err_and(|message| message.contains(expected)), "{statement}: {result:?}");
     }
 
     for (statement, text) in [
@@ -150,6 +145,34 @@ fn a_value_that_may_act_as_more_than_a_value_gets_a_warning() {
         ("db.c.findAndModify({query: $j, update: $j})", ""),
         ("db.c.aggregate([{$project: {z: {$literal: ($j)}}}])", ""),
     ] {
-        assert_eq!(warnings(statement, text), "", "{statement}");
+        let result = bound(statement, text);
+        assert!(result.is_ok(), "{statement}: {result:?}");
+    }
+}
+
+#[test]
+fn an_undefined_name_is_an_error_without_any_parameter() {
+    let bound = |statement: &str| bound_with(&Parameters::default(), statement);
+    for statement in [
+        "update c $id {}",
+        "insert c {a: $id}",
+        "get c ObjectId($id)",
+        "restore f d col=$id",
+        "DELETE FROM c WHERE a = $id",
+        "db.c.deleteMany({a: $id})",
+        "INSERT INTO c DOC {a: $id}",
+    ] {
+        let result = bound(statement);
+        assert!(
+            result.as_ref().is_err_and(|message| message.contains("$id is not defined")),
+            "{statement}: {result:?}"
+        );
+    }
+    assert!(!bound("login eva $ecret").unwrap_err().contains("ecret"));
+
+    for statement in
+        ["update c '$id' {}", "find c {a: {$gt: '$b'}}", "help $set", "login eva pa$word", "SELECT '$a', o.$id FROM c"]
+    {
+        assert!(bound(statement).is_ok(), "{statement}");
     }
 }

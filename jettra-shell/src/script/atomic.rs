@@ -107,7 +107,7 @@ async fn read(shell: &Shell, scripts: &[Script]) -> Result<Vec<Step>, Failure> {
     for script in scripts {
         let mut input = Input::new(script.clone());
         while let Some(statement) = input.next().await? {
-            let location = script.location(&statement, true);
+            let location = script.location(&statement);
             if let Err(failure) = check(shell, &statement) {
                 return Err(Failure::Located(Box::new(failure), "note: nothing was run".into()).at(location));
             }

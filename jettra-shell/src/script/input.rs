@@ -41,11 +41,10 @@ impl Script {
         }
     }
 
-    /// The place of a statement, for its errors. Unless `always`, only a file is named.
-    pub(super) fn location(&self, statement: &Statement, always: bool) -> Option<Location> {
+    /// The place of a statement, for its errors.
+    pub(super) fn location(&self, statement: &Statement) -> Option<Location> {
         let file = match self {
             Script::File(path) => path.display().to_string(),
-            _ if !always => return None,
             Script::Argument { number, .. } => format!("-c argument {number}"),
             Script::StandardInput => "standard input".to_owned(),
         };
@@ -147,7 +146,7 @@ impl Input {
         let unfinished = rest.statements.split_off(rest.runnable().len());
         self.statements.extend(rest.statements);
 
-        let location = unfinished.first().and_then(|statement| self.script.location(statement, false));
+        let location = unfinished.first().and_then(|statement| self.script.location(statement));
         self.failure = rest.open.map(|open| Failure::not_closed(open).at(location));
     }
 }

@@ -48,7 +48,7 @@ pub async fn run(shell: &mut Shell, scripts: &[Script], keep_going: bool) -> Res
             };
             let Some(statement) = statement else { break };
 
-            let location = script.location(&statement, shell.settings.is_script);
+            let location = script.location(&statement);
             code = first(code, step(shell, &statement, location, keep_going).await?);
         }
 

@@ -20,7 +20,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
-    let id = &super::id::resolve_in(shell, collection, id).await?;
+    let id = &super::id::resolve_in(shell, &COMMAND, collection, id).await?;
     let database = shell.database()?.to_owned();
 
     // A delete alone does not conflict with that of another transaction, so both would find the document. A read does.

@@ -35,9 +35,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let written: Vec<(&str, Cow<'_, str>)> =
         parameters.into_iter().map(|(name, value)| (name, relaxed::json(value))).collect();
     let parameters: Vec<(&str, &str)> = written.iter().map(|(name, value)| (*name, &**value)).collect();
-    require_collection(shell, collection).await?;
     let options = ExportOptions::from_parameters(&parameters)?;
-    let download = shell.collection(collection)?.export(&options).await?;
+    let download = match shell.collection(collection)?.export(&options).await {
+        Err(error @ Error::Server { code: ErrorCode::NotFound, .. }) => {
+            let suggestion = shell.missing_collections(&[collection], true).await.pop();
+            return Err(suggestion.map_or(error.into(), Failure::NotFound));
+        }
+        download => download?,
+    };
     if let Some(warning) = download.warning() {
         note(&text::restore_letters(warning));
     }
@@ -49,24 +54,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         format!("Wrote {} to {}", text::counted(bytes, "byte"), text::plain(path)),
         json!({"file": path, "bytes": bytes}),
     ))
-}
-
-/// Fails if the collection does not exist. The node exports such a collection as an empty file, which would replace a good one.
-async fn require_collection(shell: &Shell, collection: &str) -> Result<(), Failure> {
-    let database = shell.database()?;
-    if shell.client.count(database, collection).await? > 0 {
-        return Ok(());
-    }
-    let names = match shell.client.database(database).collection_names().await {
-        Err(Error::Server { code: ErrorCode::NotFound, .. }) => Vec::new(),
-        names => names?,
-    };
-    if names.iter().any(|name| name == collection) {
-        return Ok(());
-    }
-    let nearest = jettra_client::nearest(collection, names.iter().map(String::as_str));
-    let suggestion = nearest.map(|name| format!("; did you mean {name}?")).unwrap_or_default();
-    Err(Failure::NotFound(format!("{database} has no collection {collection}, so nothing was exported{suggestion}")))
 }
 
 /// Copies the download to standard output. A terminal gets control characters as escapes.

@@ -20,6 +20,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
     let resolved = super::id::resolve(shell, id).await?;
+    super::id_or_filter::reject_filter(shell, &COMMAND, collection, &resolved).await?;
     let database = shell.database()?;
     let document = shell.client.get_document(database, collection, &resolved).await;
     // A failed read does not show that no document has the string as its id.

@@ -20,7 +20,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
-    let id = &super::id::resolve_in(shell, collection, id).await?;
+    let id = &super::id::resolve_in(shell, &COMMAND, collection, id).await?;
     let versions = shell.client.versions(shell.database()?, collection, id).await?;
     Ok(Report::Table {
         header: &["Version", "Revision", "Written (UTC)"],

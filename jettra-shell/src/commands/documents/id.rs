@@ -3,7 +3,8 @@
 use jettra_client::{Error, ErrorCode, ValueModel};
 use serde_json::json;
 
-use crate::commands::{relaxed, typed};
+use super::id_or_filter::reject_filter;
+use crate::commands::{Command, relaxed, typed};
 use crate::failure::Failure;
 use crate::shell::Shell;
 use crate::text::{self, mongosh};
@@ -58,8 +59,8 @@ pub async fn resolve_for(shell: &Shell, database: &str, id: &str) -> Result<Stri
     shell.outside().parse_value(database, id).await.map_err(|error| Failure::in_text(error, id))
 }
 
-/// Like [`resolve`]. At the prompt, it also accepts an ObjectId as a table shows it.
-pub async fn resolve_in(shell: &Shell, collection: &str, id: &str) -> Result<String, Failure> {
+/// Like [`resolve`], but rejects a filter. At the prompt, it also accepts an ObjectId as a table shows it.
+pub async fn resolve_in(shell: &Shell, command: &Command, collection: &str, id: &str) -> Result<String, Failure> {
     // In a script, a write must not choose its document by what happens to exist.
     if shell.is_at_prompt()
         && let Some(object_id) = as_object_id(shell, id).await
@@ -68,7 +69,10 @@ pub async fn resolve_in(shell: &Shell, collection: &str, id: &str) -> Result<Str
     {
         return Ok(object_id);
     }
-    resolve(shell, id).await
+
+    let id = resolve(shell, id).await?;
+    reject_filter(shell, command, collection, &id).await?;
+    Ok(id)
 }
 
 /// The ObjectId that 24 hexadecimal digits may stand for in a `bson` database.
@@ -77,7 +81,8 @@ pub async fn as_object_id(shell: &Shell, id: &str) -> Option<String> {
     (is_hex && shell.is_bson().await).then(|| json!({"$oid": id}).to_string())
 }
 
-async fn has_existed(shell: &Shell, collection: &str, id: &str) -> Result<bool, Failure> {
+/// Whether a document has this id, or has versions under it.
+pub(super) async fn has_existed(shell: &Shell, collection: &str, id: &str) -> Result<bool, Failure> {
     let database = shell.database()?;
     let exists = match shell.client.get_document(database, collection, id).await {
         // Digits around an `e` read as a number, which may be out of range.

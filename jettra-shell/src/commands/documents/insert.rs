@@ -1,7 +1,6 @@
 //! `insert <col> <json>`
 
-use std::collections::HashSet;
-
+use jettra_client::{Document, Error};
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command, exactly};
@@ -11,33 +10,43 @@ use crate::output::{Report, written_at};
 use crate::shell::Shell;
 use crate::text;
 
-/// Saves a document.
+/// Inserts new documents.
 pub const COMMAND: Command = Command {
     name: "insert",
     aliases: &[],
     usage: "insert <col> <json>",
-    help: "save a document under its _id, which is generated if it is missing; an array is saved atomically",
+    help: "insert a document, or an array of them atomically; a missing _id is generated, and an existing one is an error",
     arguments: &[Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, document] = exactly(arguments, &COMMAND)?;
-    let document = relaxed::json(document);
-    if document.starts_with('[') {
-        let saved = shell.collection(collection)?.save_many_json(&*document).await?;
-        let distinct = saved.ids.iter().collect::<HashSet<_>>().len();
-        if distinct < saved.ids.len() {
-            let stored = text::counted(distinct as u64, "document");
-            shell
-                .notes
-                .push(format!("the array repeats an _id, and only its last document is stored: {stored} in all"));
-        }
-        return Ok(Report::Confirmation(format!("Saved {}", text::counted(saved.count, "document")), json!(saved)));
+    let collection = shell.collection(collection)?;
+    let json = relaxed::checked("the document", document)?;
+
+    if !json.trim_start().starts_with('[') {
+        let document: Document = json.parse()?;
+        let saved = collection.insert_one(&document).await.map_err(with_remedy)?;
+        let sentence = format!("Saved {} {}", super::id::shown(shell, &saved.id).await, written_at(saved.rev));
+        return Ok(Report::Confirmation(sentence, json!(saved)));
     }
-    let saved = shell.client.save_document(shell.database()?, collection, &*document).await?;
-    Ok(Report::Confirmation(
-        format!("Saved {} {}", super::id::shown(shell, &saved.id).await, written_at(saved.rev)),
-        json!(saved),
-    ))
+
+    let documents: Vec<Document> = serde_json::from_str(&json).map_err(std::io::Error::other)?;
+    // The node rejects an empty list, which a script may well compute.
+    let ids = if documents.is_empty() {
+        Vec::new()
+    } else {
+        collection.insert_many(&documents).await.map_err(with_remedy)?.ids
+    };
+    let count = ids.len() as u64;
+    Ok(Report::Confirmation(format!("Saved {}", text::counted(count, "document")), json!({"count": count, "ids": ids})))
+}
+
+fn with_remedy(error: Error) -> Failure {
+    if error.duplicate_key().is_none_or(|duplicate| duplicate.index.as_deref() != Some("_id")) {
+        return error.into();
+    }
+    let remedy = "note: nothing was inserted; to replace a document, use: update <col> <id> <json>";
+    Failure::Located(Box::new(error.into()), remedy.into())
 }

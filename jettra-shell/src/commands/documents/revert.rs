@@ -17,7 +17,7 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, version] = exactly(arguments, &COMMAND)?;
-    let id = &super::id::resolve_in(shell, collection, id).await?;
+    let id = &super::id::resolve_in(shell, &COMMAND, collection, id).await?;
     shell.client.restore_version(shell.database()?, collection, id, version).await?;
     Ok(Report::status(format!("Restored {}", super::id::shown(shell, id).await), "restored"))
 }

@@ -17,9 +17,9 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, version] = exactly(arguments, &COMMAND)?;
-    let id = &super::id::resolve_in(shell, collection, id).await?;
+    let id = &super::id::resolve_in(shell, &COMMAND, collection, id).await?;
     let document = shell.client.version(shell.database()?, collection, id, version).await?;
     let missing =
-        || Failure::Message(format!("{id:?} has no version {version:?}; list them with: history {collection} {id}"));
+        || Failure::NotFound(format!("{id:?} has no version {version:?}; list them with: history {collection} {id}"));
     document.map(Report::Document).ok_or_else(missing)
 }

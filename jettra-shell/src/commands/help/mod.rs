@@ -2,7 +2,6 @@
 
 mod examples;
 mod pages;
-mod scripted;
 
 pub use examples::group_names;
 
@@ -10,7 +9,6 @@ use super::command::flags;
 use super::{Argument, Command};
 use crate::failure::Failure;
 use crate::output::Report;
-use crate::shell::Shell;
 
 /// Describes commands and statements.
 pub const COMMAND: Command = Command {
@@ -20,19 +18,17 @@ pub const COMMAND: Command = Command {
     help: "show an overview, or describe a group, a command, an SQL statement or a method; --all describes every \
            matching command",
     arguments: &[Argument::Command],
-    run: |shell, arguments| Box::pin(run(shell, arguments)),
+    run: |_, arguments| Box::pin(std::future::ready(run(arguments))),
 };
 
 /// The columns of a line.
 const WIDTH: usize = 80;
 
-async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
+fn run(arguments: &[&str]) -> Result<Report, Failure> {
     let (words, [is_all]) = flags(arguments, ["--all"]);
     let topic = words.join(" ").to_lowercase();
 
-    let is_for_script = !is_all && !shell.gives_advice();
-    let scripted = if is_for_script { scripted::listing(&topic) } else { None };
-    let page = scripted.or_else(|| pages::page(&topic, is_all)).or_else(|| pages::search(&topic));
+    let page = pages::page(&topic, is_all).or_else(|| pages::search(&topic));
     page.ok_or_else(|| Failure::Message(super::unknown(&words)))
 }
 

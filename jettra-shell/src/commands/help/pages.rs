@@ -1,4 +1,4 @@
-//! The help for people: an overview, a page for each group, and a page for each command or statement.
+//! The help: an overview, a page for each group, and a page for each command or statement.
 
 use serde_json::{Value, json};
 

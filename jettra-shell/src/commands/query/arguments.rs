@@ -32,8 +32,6 @@ pub struct Query<'a> {
     pub options: QueryOptions,
     /// Whether the query has an explicit limit.
     pub has_limit: bool,
-    /// The number of documents to skip.
-    pub offset: u64,
     /// The projection as it was typed.
     pub fields: Option<&'a str>,
 }
@@ -43,7 +41,8 @@ impl<'a> Query<'a> {
     pub fn read(words: &[&'a str], usage: &'static str) -> Result<Query<'a>, Failure> {
         let (collection, mut words) = words.split_first().ok_or(Failure::Usage(usage))?;
         let mut options = QueryOptions::new();
-        let (mut filter, mut has_limit, mut offset) = (String::new(), false, 0);
+        let mut filter = String::new();
+        let mut has_limit = false;
         let mut fields = None;
         if let [first, rest @ ..] = words
             && first.starts_with('{')
@@ -58,10 +57,7 @@ impl<'a> Query<'a> {
                     has_limit = true;
                     options.limit(number(value)?)
                 }
-                "offset" => {
-                    offset = number(value)?;
-                    options.offset(offset)
-                }
+                "offset" => options.offset(number(value)?),
                 "sort" => options.sort(relaxed::json(value)),
                 "fields" => {
                     fields = Some(*value);
@@ -74,7 +70,7 @@ impl<'a> Query<'a> {
             words = rest;
         }
         if words.is_empty() {
-            Ok(Query { collection, filter, options, has_limit, offset, fields })
+            Ok(Query { collection, filter, options, has_limit, fields })
         } else {
             Err(Failure::Usage(usage))
         }

@@ -88,7 +88,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let percent = |index: IndexView| Progress::Fraction((index.progress.unwrap_or_default() * 100.0) as u64, 100);
     let (answer, effect) = with_progress("building", made, async || building().await.ok()?.map(percent)).await?;
-    shell.note_effect(effect);
+    // An index that an earlier request has defined may not be usable yet.
+    shell.note_effect(effect.filter(|_| answer.status != "building"));
 
     let (collection, paths) = (text::plain(collection), text::plain(paths));
     let said = match answer.status.as_str() {

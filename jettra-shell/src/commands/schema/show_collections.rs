@@ -32,12 +32,22 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(overview);
     }
 
-    let collections = shell.client.database(database).collection_names().await?;
+    let mut collections = Vec::new();
+    for name in shell.client.database(database).collection_names().await? {
+        if is_listed(shell, database, &name).await {
+            collections.push(name);
+        }
+    }
     Ok(Report::Table {
         header: &["Collection"],
         rows: collections.iter().map(|name| vec![name.clone()]).collect(),
         json: json!(collections),
     })
+}
+
+/// A database has the system's collections from its creation. They matter only once they have documents.
+async fn is_listed(shell: &Shell, database: &str, collection: &str) -> bool {
+    !is_reserved(collection) || shell.outside().count(database, collection).await.is_ok_and(|count| count > 0)
 }
 
 /// The user's collections with their kinds and sizes. `None` if the node does not report the kinds.
@@ -49,12 +59,12 @@ async fn overview(shell: &Shell, database: &str) -> Option<Report> {
 
     let mut rows = Vec::new();
     for info in infos.ok()? {
-        let usage = usages.iter().find(|usage| usage.col == info.name && usage.dropped_rev.is_none());
-        let usage = usage.filter(|_| info.kind != "view");
-        if is_reserved(&info.name) && usage.is_none_or(|usage| usage.documents == 0) {
+        if !is_listed(shell, database, &info.name).await {
             continue;
         }
 
+        let usage = usages.iter().find(|usage| usage.col == info.name && usage.dropped_rev.is_none());
+        let usage = usage.filter(|_| info.kind != "view");
         let documents = usage.map(|usage| HumanCount(usage.documents).to_string()).unwrap_or_default();
         let size = usage.map(|usage| HumanBytes(usage.document_bytes).to_string()).unwrap_or_default();
         rows.push(vec![info.name, info.kind, documents, size]);

@@ -34,7 +34,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 fn current(shell: &Shell) -> Report {
-    let format = shell.settings.format.unwrap_or_default();
+    let format = shell.result_format();
     let listed = format.to_possible_value().unwrap_or_default();
     let name = match shell.layout() {
         Some(Layout::Automatic) => "pretty",

@@ -25,10 +25,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     shell.settings.timing = is_on;
-
-    // A program would take the message for a row.
-    if !shell.is_interactive {
-        return Ok(Report::Nothing);
-    }
     Ok(Report::SessionChange(format!("Timing is {}", if is_on { "on" } else { "off" }), json!({"timing": is_on})))
 }
