@@ -40,8 +40,8 @@ def check(exe: str, url: str, folder: Path) -> None:
 
         # As Notepad may save it.
         (folder / "script.txt").write_text(SCRIPT, encoding="utf-8-sig", newline="\r\n")
-        assert json.loads(shell(url, "--script", "--arg", "name", "Zoë", "-f", "script.txt")) == {"name": "Zoë"}
-        shell(url, "--script", "--db", "shop", "-c", "get users nobody", status=5)
+        assert json.loads(shell(url, "--arg", "name", "Zoë", "-f", "script.txt")) == {"name": "Zoë"}
+        shell(url, "--db", "shop", "-c", "get users nobody", status=5)
 
         shell(url, "--db", "shop", "-c", "export users users.ndjson; import users.ndjson copy")
         assert shell(url, "--db", "shop", "--format", "value", "-c", "SELECT _id FROM copy").strip() == "ada"

@@ -8,7 +8,7 @@ use expectrl::{ControlCode, Eof, Expect};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt, BufReader};
 
-use crate::program::timed;
+use crate::program::{has_remark, timed};
 
 /// The exit code and output of a shell process.
 struct Run {
@@ -18,11 +18,22 @@ struct Run {
 }
 
 impl Run {
-    /// Asserts that the shell succeeded with an empty stderr, and returns its stdout.
+    /// Asserts that the shell succeeded without a note, and returns its stdout.
     #[track_caller]
     fn ok(self) -> String {
-        assert_eq!((self.code, self.err.as_str()), (0, ""), "{}", self.out);
-        self.out
+        self.succeeded().out
+    }
+
+    /// Like [`Run::ok`], but returns the confirmations.
+    #[track_caller]
+    fn confirmed(self) -> String {
+        self.succeeded().err
+    }
+
+    #[track_caller]
+    fn succeeded(self) -> Run {
+        assert!(self.code == 0 && !has_remark(&self.err), "{}: {}{}", self.code, self.out, self.err);
+        self
     }
 }
 
@@ -96,7 +107,6 @@ async fn the_pages_session_through_a_pipe() {
     for node in &cluster.nodes {
         let input = format!("connect {}\nfederated nodes\n", node.url());
         let out = shell(&[], &input).await.ok();
-        assert!(out.starts_with(&format!("Connected to {}\n", node.url())), "{out}");
         for (place, member) in cluster.nodes.iter().enumerate() {
             let role = if place == leader { "LEADER *" } else { "FOLLOWER" };
             assert_eq!(row(&out, &member.id), [member.id.as_str(), &member.url(), "ACTIVE", role]);
@@ -122,14 +132,14 @@ async fn the_pages_session_through_a_pipe() {
 async fn the_life_of_a_document() {
     let cluster = Cluster::start(3).await;
     let [one, two, three] = &cluster.nodes[..] else { unreachable!() };
-    let out = commands(
+    let Run { out, err, .. } = commands(
         one,
         r#"create db shop; use shop; create col users; insert users {"_id":"ada","born":1815,"n":1.50};
            update users ada {"born":1816}; patch users ada {"tags":["a","b"]}; count users"#,
     )
     .await
-    .ok();
-    assert!(out.contains("Saved ada at revision ") && out.ends_with("1 document\n"), "{out}");
+    .succeeded();
+    assert!(err.contains("Saved ada at revision ") && out == "1 document\n", "{out}{err}");
 
     // Read through another node: `get` pretty-prints the document, and `find` prints it as stored.
     let out = commands(two, "use shop; get users ada; find users").await.ok();
@@ -151,8 +161,8 @@ async fn the_life_of_a_document() {
         shell(&[&two.url(), "--format", "json", "-c", &format!("use shop; show version users ada {oldest}")], "").await;
     assert!(text.ok().ends_with("{\"_id\":\"ada\",\"born\":1815,\"n\":1.50}\n"), "numbers stay as they were written");
 
-    let out = commands(one, &format!("use shop; delete users ada; count users; revert users ada {oldest}")).await.ok();
-    assert!(out.ends_with("Deleted ada\n0 documents\nRestored ada\n"), "{out}");
+    let run = commands(one, &format!("use shop; delete users ada; count users; revert users ada {oldest}")).await;
+    assert_eq!((run.code, &*run.out, &*run.err), (0, "0 documents\n", "Deleted ada\nRestored ada\n"));
     assert_eq!(as_json(three, "use shop; get users ada").await["born"], 1815);
     assert_eq!(as_json(three, "use shop; count users").await, json!({ "count": 1 }));
     assert_eq!(as_json(two, "show dbs").await.as_array().unwrap().iter().filter(|db| db["name"] == "shop").count(), 1);
@@ -164,27 +174,27 @@ async fn the_life_of_a_document() {
 async fn the_exit_code_tells_whether_all_succeeded() {
     let node = Node::standalone(json!({})).await;
     let register_absent = format!("cluster register 127.0.0.1:{}", crate::common::free_ports(1));
-    for (given, wanted) in [
-        ("use shop; get users nobody", "\"nobody\""),
-        ("use shop; patch users nobody {}", "(not_found)"),
-        ("use shop; insert users [1]", "(bad_request)"),
-        ("use shop; insert .users {}", "(invalid_name)"),
-        ("use shop; revert users nobody 1_1", "(not_found)"),
-        ("use shop; show version users nobody 1_1", "\"1_1\""),
-        ("fedrated nodes", "\"federated nodes\""),
-        ("count users", "use <db>"),
-        (&register_absent, "(conflict)"),
+    for (given, code, wanted) in [
+        ("use shop; get users nobody", 5, "\"nobody\""),
+        ("use shop; patch users nobody {}", 5, "(not_found)"),
+        ("use shop; insert users [1]", 1, "(bad_request)"),
+        ("use shop; insert .users {}", 1, "(invalid_name)"),
+        ("use shop; revert users nobody 1_1", 5, "(not_found)"),
+        ("use shop; show version users nobody 1_1", 5, "\"1_1\""),
+        ("fedrated nodes", 1, "\"federated nodes\""),
+        ("count users", 1, "use <db>"),
+        (&register_absent, 6, "(conflict)"),
     ] {
         let run = commands(&node, &format!("{given}; show dbs")).await;
-        assert_eq!(run.code, 1, "{given}: {}", run.out);
+        assert_eq!(run.code, code, "{given}: {}", run.err);
         assert!(run.err.starts_with("error: ") && run.err.contains(wanted), "{given}: {}", run.err);
         assert!(!run.out.contains("_system"), "what comes after a failure is not run: {}", run.out);
     }
     let run = shell(&[&node.url(), "--keep-going", "-c", "use shop; get users nobody; count users"], "").await;
-    assert_eq!((run.code, run.out.as_str()), (1, "Using shop\n0 documents\n"));
+    assert_eq!((run.code, run.out.as_str()), (5, "0 documents\n"));
     let run = shell(&[&node.url(), "--format", "json"], "use shop\npatch users nobody {}\n").await;
     let error: Value = serde_json::from_str(&run.err).unwrap();
-    assert_eq!((run.code, &error["error"]["code"]), (1, &json!("not_found")));
+    assert_eq!((run.code, &error["error"]["code"]), (5, &json!("not_found")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -195,8 +205,8 @@ async fn input_from_a_pipe_may_go_over_lines_and_hold_many_documents() {
         input += &format!("insert users {{\n  \"_id\": \"{number:02}\",\n  \"text\": \"a; b # {number}\"\n}}\n");
     }
     input += "count users\nfind users limit 2 offset 38";
-    let out = shell(&[&cluster.nodes[2].url()], &input).await.ok();
-    assert_eq!(out.matches("Saved ").count(), 40, "{out}");
+    let Run { out, err, .. } = shell(&[&cluster.nodes[2].url()], &input).await.succeeded();
+    assert_eq!(err.matches("Saved ").count(), 40, "{err}");
     let last = "{\"_id\":\"38\",\"text\":\"a; b # 38\"}\n{\"_id\":\"39\",\"text\":\"a; b # 39\"}\n(2 documents)\n";
     assert!(out.contains("40 documents\n") && out.ends_with(last), "{out}");
 }
@@ -213,12 +223,12 @@ async fn the_cluster_is_shown_and_changed() {
         node.start().await;
     }
     let waiting = commands(&cluster.nodes[1], &format!("connect {}; show dbs", cluster.nodes[1].url())).await;
-    assert!(waiting.out.starts_with("Connected to ") && waiting.code == 1, "{}", waiting.out);
+    assert_eq!(waiting.code, 7, "{}", waiting.err);
     assert!(waiting.err.contains("registered"), "it says what to do: {}", waiting.err);
 
     let (second, third) = (cluster.nodes[1].url(), cluster.nodes[2].url());
     let bare = third.trim_start_matches("http://");
-    let out = commands(&cluster.nodes[0], &format!("cluster register {second}; cluster add {bare}")).await.ok();
+    let out = commands(&cluster.nodes[0], &format!("cluster register {second}; cluster add {bare}")).await.confirmed();
     assert!(out.contains("Registered node2") && out.contains("Registered node3"), "{out}");
     cluster.settled().await;
 
@@ -236,15 +246,15 @@ async fn the_cluster_is_shown_and_changed() {
     assert!(out.contains("3 voters, 3 active, majority 2, failure tolerance 1"), "{out}");
     cluster.settled().await;
 
-    assert_eq!(commands(&cluster.nodes[2], "cluster transfer node2").await.ok(), "node2 is now the leader\n");
+    assert_eq!(commands(&cluster.nodes[2], "cluster transfer node2").await.confirmed(), "node2 is now the leader\n");
     assert_eq!(as_json(&cluster.nodes[0], "federated leader").await["id"], "node2");
-    let out = commands(&cluster.nodes[0], "cluster stop node3").await.ok();
+    let out = commands(&cluster.nodes[0], "cluster stop node3").await.confirmed();
     assert_eq!(out, "node3 is shutting down\n");
     assert_eq!(cluster.nodes[2].wait_for_exit(20 * SECOND).await.code(), Some(0));
-    assert_eq!(commands(&cluster.nodes[0], "cluster stop node3").await.ok(), "node3 is already stopped\n");
+    assert_eq!(commands(&cluster.nodes[0], "cluster stop node3").await.confirmed(), "node3 is already stopped\n");
     let refused = commands(&cluster.nodes[0], "cluster stop node1").await;
-    assert!(refused.code == 1 && refused.err.contains("(quorum_at_risk)"), "{}", refused.err);
-    assert_eq!(commands(&cluster.nodes[0], "cluster deregister node3").await.ok(), "Deregistered node3\n");
+    assert!(refused.code == 7 && refused.err.contains("(quorum_at_risk)"), "{}", refused.err);
+    assert_eq!(commands(&cluster.nodes[0], "cluster deregister node3").await.confirmed(), "Deregistered node3\n");
     cluster.nodes[0].catch_up().await;
     assert_eq!(as_json(&cluster.nodes[0], "federated nodes").await.as_array().unwrap().len(), 2);
 
@@ -254,7 +264,7 @@ async fn the_cluster_is_shown_and_changed() {
     let url = fourth.url();
     let plan = commands(&cluster.nodes[0], &format!("cluster register {url} --replica --dry-run")).await.ok();
     assert!(plan.contains("Allowed (dry run): nothing was changed"), "{plan}");
-    let out = commands(&cluster.nodes[0], &format!("federated register {url} --replica")).await.ok();
+    let out = commands(&cluster.nodes[0], &format!("federated register {url} --replica")).await.confirmed();
     assert_eq!(out, "Registered node4\n");
     cluster.nodes[0].catch_up().await;
     cluster.nodes[3].catch_up().await;
@@ -262,15 +272,17 @@ async fn the_cluster_is_shown_and_changed() {
     assert_eq!(row(&out, "node4")[2..5], ["ACTIVE", "REPLICA", "no"], "{out}");
     let asked = commands(cluster.nodes.last().unwrap(), "cluster status").await.ok();
     assert!(asked.contains("Asked node4 (REPLICA), leader "), "{asked}");
-    let out = commands(&cluster.nodes[0], "cluster promote node4 --dry-run; cluster promote node4").await.ok();
+    let Run { out, err, .. } =
+        commands(&cluster.nodes[0], "cluster promote node4 --dry-run; cluster promote node4").await.succeeded();
     assert!(
-        out.contains("3 voters, 3 active, majority 2, failure tolerance 1") && out.ends_with("Promoted node4\n"),
-        "{out}"
+        out.contains("3 voters, 3 active, majority 2, failure tolerance 1") && err == "Promoted node4\n",
+        "{out}{err}"
     );
-    let out = commands(&cluster.nodes[0], "cluster demote node4 --dry-run; federated demote node4").await.ok();
+    let Run { out, err, .. } =
+        commands(&cluster.nodes[0], "cluster demote node4 --dry-run; federated demote node4").await.succeeded();
     assert!(
-        out.contains("2 voters, 2 active, majority 2, failure tolerance 0") && out.ends_with("Demoted node4\n"),
-        "{out}"
+        out.contains("2 voters, 2 active, majority 2, failure tolerance 0") && err == "Demoted node4\n",
+        "{out}{err}"
     );
 
     let alone = Node::standalone(json!({})).await;

@@ -27,9 +27,9 @@ async fn a_mapped_port_leads_only_to_its_own_cluster() {
     let script = "use d; count orders; federated leader; login; insert c {}; begin; insert c {}; commit; \
                   drop collection orders";
     shell(&[&url, "-c", script]).assert().success();
-    let counts = "use d; count c; count orders";
-    shell(&[&url, "-c", counts]).assert().stdout("2 documents\n0 documents\n");
-    shell(&[&unrelated.url(), "-c", counts]).assert().stdout("0 documents\n1 document\n");
+    let counts = "format value; use d; count c; count orders";
+    shell(&[&url, "-c", counts]).assert().stdout("2\n0\n");
+    shell(&[&unrelated.url(), "-c", counts]).assert().stdout("0\n1\n");
 
     shell(&["bench", "--url", &url, "--workload", "load", "--documents", "10", "--clients", "1"]).assert().success();
     shell(&[&url, "-c", &format!("show dbs; connect {}; show dbs", advertised.url())]).assert().code(4);

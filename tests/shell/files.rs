@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 
 use crate::common::{Node, process};
-use crate::program::finish;
+use crate::program::{finish, has_remark};
 
 /// Runs commands in the database `shop`, with `dir` as the working and home directory. Returns the exit code, the
 /// standard output and the standard error.
@@ -14,8 +14,7 @@ async fn run(node: &Node, dir: &Path, format: &str, commands: &str) -> (i32, Str
     let mut shell = process::async_command(crate::common::shell_program());
     shell.env("HOME", dir).current_dir(dir);
     let script = format!("use shop\n{commands}");
-    let (code, out, err) = finish(shell.args([&node.url(), "--format", format, "-c", &script])).await;
-    (code, out.strip_prefix("Using shop\n").unwrap_or(&out).to_owned(), err)
+    finish(shell.args([&node.url(), "--format", format, "-c", &script])).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,11 +37,10 @@ async fn an_import_has_a_preview_and_reports_its_counts() {
     assert_eq!(node.get("/api/count?db=shop&col=c").await.ok()["count"], 0);
 
     let (code, out, err) = run(&node, dir.path(), "table", "import in.csv c on_error=skip encoding=latin1").await;
-    assert_eq!(
-        (code, out),
-        (0, format!("Imported 2 documents (1 inserted, 1 replaced); 1 row failed and skipped\n{layout}\n"))
-    );
-    assert!(!err.contains("encoding="), "{err}");
+    let summary = format!("Imported 2 documents (1 inserted, 1 replaced); 1 row failed and skipped\n{layout}\n");
+    assert_eq!((code, out.as_str()), (0, ""), "{err}");
+    let notes = err.strip_suffix(&summary).expect(&err);
+    assert!(!notes.contains("encoding="), "{err}");
 
     std::fs::write(dir.path().join("book.xlsx"), b"PK\x03\x04").unwrap();
     let (code, _, err) = run(&node, dir.path(), "table", "import book.xlsx c").await;
@@ -59,13 +57,13 @@ async fn an_export_replaces_a_file_only_with_a_good_one() {
     std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o640)).unwrap();
     std::os::unix::fs::symlink(&file, dir.path().join("link.ndjson")).unwrap();
 
-    for (command, message) in [
-        ("export ordres good.ndjson", "did you mean orders?"),
-        ("use shpo; export orders good.ndjson", "shpo"),
-        ("export orders good.ndjson 'filter={a:{$nosuch:1}}'", "$nosuch"),
+    for (command, expected, message) in [
+        ("export ordres good.ndjson", 5, "did you mean \"orders\"?"),
+        ("use shpo; export orders good.ndjson", 5, "shpo"),
+        ("export orders good.ndjson 'filter={a:{$nosuch:1}}'", 1, "$nosuch"),
     ] {
         let (code, _, err) = run(&node, dir.path(), "table", command).await;
-        assert!(code == 1 && err.contains(message), "{command}: {err}");
+        assert!(code == expected && err.contains(message), "{command}: {err}");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), "good");
     }
     assert_eq!(run(&node, dir.path(), "table", "export orders ~/link.ndjson").await.0, 0);
@@ -79,7 +77,7 @@ async fn an_export_replaces_a_file_only_with_a_good_one() {
 
     let (code, _, err) =
         run(&node, dir.path(), "table", "export orders t.csv.gz typed=true; import t.csv.gz copy").await;
-    assert_eq!((code, err.as_str()), (0, ""));
+    assert!(code == 0 && !has_remark(&err), "{err}");
     assert_eq!(node.get("/api/export?db=shop&col=copy&format=ndjson").await.body, document);
     assert_eq!(run(&node, dir.path(), "table", "create col empty; export empty empty.json").await.0, 0);
     assert_eq!(std::fs::read_to_string(dir.path().join("empty.json")).unwrap(), "[]\n");
@@ -106,11 +104,11 @@ async fn a_geojson_file_is_imported_by_feature() {
     std::fs::write(dir.path().join("a.GeoJSON"), r#"{"type":"FeatureCollection","features":[{},{}]}"#).unwrap();
 
     for options in ["", "format=json records=features"] {
-        let (_, out, err) = run(&node, dir.path(), "table", &format!("import a.GeoJSON c {options}")).await;
-        assert_eq!(out, "Imported 2 documents\n", "{err}");
+        let (_, _, err) = run(&node, dir.path(), "table", &format!("import a.GeoJSON c {options}")).await;
+        assert!(err.ends_with("Imported 2 documents\n"), "{err}");
     }
 
-    let (_, out, err) = run(&node, dir.path(), "table", "import a.GeoJSON c format=json").await;
-    assert_eq!(out, "Imported 1 document\n");
+    let (_, _, err) = run(&node, dir.path(), "table", "import a.GeoJSON c format=json").await;
+    assert!(err.ends_with("Imported 1 document\n"), "{err}");
     assert!(err.contains("records=features"), "{err}");
 }

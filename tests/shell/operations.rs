@@ -8,7 +8,7 @@ use crate::program::timed_shell;
 /// The exit code and both outputs.
 fn run(node: &Node, script: &str) -> (i32, String) {
     let mut command = timed_shell();
-    let output = command.args([&node.url(), "--timeout", "30", "-c", script]).output().unwrap();
+    let output = command.args([&node.url(), "--timeout", "30", "--format", "table", "-c", script]).output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
@@ -80,5 +80,5 @@ async fn a_stalled_disk_is_named_and_its_node_can_still_be_examined() {
     assert_eq!(as_json(&cluster.nodes[2], "cluster log-level")["level"], "warn");
     assert_eq!(as_json(node, "cluster log-level --node node3 default")["level"], "info");
     assert_eq!(prints(node, "cluster log-level loud --node node3", "bad_request").await, 1);
-    assert_eq!(prints(node, "cluster log-level --node nobody", "not_found").await, 1);
+    assert_eq!(prints(node, "cluster log-level --node nobody", "not_found").await, 5);
 }

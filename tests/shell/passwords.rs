@@ -10,7 +10,7 @@ const NEW: &str = "the second password";
 
 async fn run(node: &Node, user: &str, password: &str, commands: &str) -> (i32, String, String) {
     let mut shell = process::async_command(shell_program());
-    shell.args([&node.url(), "-u", user, "--script", "--format", "table", "-c", commands]);
+    shell.args([&node.url(), "-u", user, "--format", "table", "-c", commands]);
     finish(shell.env("JETTRA_PASSWORD", password).env("JETTRA_NEW_PASSWORD", NEW)).await
 }
 

@@ -18,6 +18,18 @@ pub fn timed_shell() -> Command {
     timed(shell_program())
 }
 
+/// A shell whose standard error goes to its standard output, so that both appear in the order of a terminal.
+pub fn interleaved_shell() -> Command {
+    let mut command = timed("sh");
+    command.args(["-c", r#"exec "$0" "$@" 2>&1"#]).arg(shell_program());
+    command
+}
+
+/// Whether the output has an error or a note, as opposed to only results and confirmations.
+pub fn has_remark(output: &str) -> bool {
+    output.lines().any(|line| line.starts_with("error: ") || line.starts_with("note: "))
+}
+
 /// Runs `command` and returns its exit code, stdout and stderr.
 pub fn run(command: &mut Command) -> (i32, String, String) {
     parts(command.output().unwrap())

@@ -3,28 +3,25 @@
 use crate::common::{Cluster, Node, activity, contention, process, shell_program};
 use serde_json::json;
 
-use crate::program::finish;
+use crate::program::{self, finish, has_remark, interleaved_shell};
 
 /// Runs `commands` in the database `shop`, and returns the exit code, stdout and stderr.
 pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
-    let script = format!("use shop\n{commands}");
-    let (code, out, err) = finish(process::async_command(shell_program()).args([
-        &node.url(),
-        "--format",
-        "table",
-        "--keep-going",
-        "-c",
-        &script,
-    ]))
-    .await;
-    (code, out.strip_prefix("Using shop\n").unwrap().to_owned(), err)
+    finish(process::async_command(shell_program()).args(arguments(node, commands))).await
 }
 
-/// Asserts that all `commands` succeed, and returns their output.
+/// Asserts that all `commands` succeed without a note, and returns their results and confirmations.
 pub async fn printed(node: &Node, commands: &str) -> String {
-    let (code, printed, err) = run(node, commands).await;
-    assert_eq!((code, err.as_str()), (0, ""), "{commands}: {printed}");
+    let mut shell = interleaved_shell();
+    shell.args(arguments(node, commands));
+
+    let (code, printed, _) = tokio::task::spawn_blocking(move || program::run(&mut shell)).await.unwrap();
+    assert!(code == 0 && !has_remark(&printed), "{commands}: {printed}");
     printed
+}
+
+fn arguments(node: &Node, commands: &str) -> [String; 8] {
+    [node.url().as_str(), "--db", "shop", "--format", "table", "--keep-going", "-c", commands].map(str::to_owned)
 }
 
 const FILL: &str = "
@@ -84,7 +81,7 @@ async fn what_is_wrong_is_pointed_at() {
         ),
     ] {
         let (code, _, err) = run(&node, typed).await;
-        assert!(code == 1 && err.ends_with(&format!("(bad_request)\n{place}")), "{typed}: {err}");
+        assert!(code == 1 && err.contains(&format!("(bad_request)\n{place}")), "{typed}: {err}");
     }
     let (_, _, err) = run(&node, "DELETE FROM users").await;
     assert!(err.contains("WHERE TRUE"), "{err}");
@@ -114,7 +111,7 @@ async fn indexes_are_made_explained_and_dropped() {
     let out = printed(&node, "explain users {born: 1815, _id: 'nobody'}").await;
     assert!(out.contains("\nRejected "), "{out}");
     let (code, _, err) = run(&node, "create index orders of --unique --name owner").await;
-    assert!(code == 1 && err.contains("\"o1\", \"o2\"") && err.contains("(conflict)"), "{err}");
+    assert!(code == 6 && err.contains("\"o1\", \"o2\"") && err.contains("(conflict)"), "{err}");
     let out =
         printed(&node, "show indexes orders; drop index orders owner; drop index orders of; show indexes orders").await;
     assert!(out.contains("owner failed: ") && out.contains("Deleted the index owner"), "{out}");
@@ -125,9 +122,9 @@ async fn a_transaction_and_files_in_the_shell() {
     let cluster = Cluster::start(3).await;
     let node = &cluster.nodes[1];
     let out = printed(node, "begin; insert users {_id: 'a', n: 1}; count users; commit; count users").await;
-    assert!(out.starts_with("Transaction begun at revision ") && out.contains("\n1 document\nCommitted at"), "{out}");
+    assert_eq!(out, "Saved a in the transaction\n1 document\n1 document\n");
     let out = printed(node, "begin; db.users.deleteMany({}); count users; rollback; count users").await;
-    assert!(out.ends_with("0 documents\nRolled back\n1 document\n"), "{out}");
+    assert!(out.ends_with("0 documents\n1 document\n"), "{out}");
     let (code, _, err) = run(node, "commit").await;
     assert!(code == 1 && err.contains("begin one with: begin"), "{err}");
 
@@ -186,8 +183,8 @@ async fn a_file_of_mongoexport_comes_in_and_goes_out_packed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_script_that_ends_in_a_transaction_has_failed() {
     let node = &Node::standalone(serde_json::json!({})).await;
-    let (code, out, err) = run(node, "insert users {}; begin; insert users {_id: 'a'}").await;
-    assert!(out.ends_with("Saved a in the transaction\n"), "{out}");
+    let (code, _, err) = run(node, "insert users {}; begin; insert users {_id: 'a'}").await;
+    assert!(err.contains("Saved a in the transaction\n"), "{err}");
     assert!(code == 1 && err.contains("end it with: commit"), "{err}");
     assert_eq!(printed(node, "count users").await, "1 document\n");
 }
@@ -199,9 +196,10 @@ async fn another_server_is_copied_by_its_address() {
     printed(&old, "create index users name --unique; create db empty").await;
     let new = Cluster::start(3).await;
     let node = &new.nodes[1];
-    let (code, copied, told) = run(node, &format!("import --from-url {}", old.url())).await;
-    assert_eq!((code, &*copied), (0, "Copied 5 documents in 2 collections of 2 databases\n"), "{told}");
-    assert_eq!(told, "shop/orders: 3 documents\nshop/users: 2 documents\n");
+    assert_eq!(
+        printed(node, &format!("import --from-url {}", old.url())).await,
+        "shop/orders: 3 documents\nshop/users: 2 documents\nCopied 5 documents in 2 collections of 2 databases\n"
+    );
     for collection in ["users", "orders"] {
         let all = format!("find {collection}");
         assert_eq!(printed(node, &all).await, printed(&old, &all).await);
@@ -334,7 +332,7 @@ async fn undo_and_restore_skip_collections_and_print_their_warning() {
         format!("restore {} app skip=a,b", backup["file"].as_str().unwrap()),
     ] {
         let (code, out, err) = run(&node, &command).await;
-        assert!(code == 0 && out.contains("1 document") && err.contains("access of eva"), "{out}{err}");
+        assert!(code == 0 && err.contains("1 document") && err.contains("access of eva"), "{out}{err}");
     }
 }
 

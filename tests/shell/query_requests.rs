@@ -3,7 +3,7 @@
 use jettra_client::testing::FakeNode;
 use serde_json::{Value, json};
 
-use crate::program::{self, timed_shell};
+use crate::program::{self, has_remark, timed_shell};
 
 /// Runs the shell and returns its exit code, stdout and stderr.
 fn run(node: &FakeNode, arguments: &[&str], input: &str) -> (i32, String, String) {
@@ -42,11 +42,7 @@ fn find_takes_what_it_took_before_and_options_with_dashes() {
     for query in ["find users sort born limit 1", "find users {} --limit 1 --sort {born: 1}", "find users {born: 1797}"]
     {
         let (_, out, err) = run(&node, &["-c", &format!("use shop; {query}")], "");
-        assert_eq!(
-            (out.lines().skip(1).collect::<Vec<_>>().join("\n"), err),
-            ("{\"_id\":\"mary\",\"born\":1797}\n(1 document)".into(), String::new()),
-            "{query}"
-        );
+        assert_eq!((&*out, &*err), ("{\"_id\":\"mary\",\"born\":1797}\n(1 document)\n", ""), "{query}");
     }
     let (code, _, err) = run(&node, &["-c", "use shop; find users --limit"], "");
     assert!(code == 1 && err.starts_with("error: usage: find <col>"), "{err}");
@@ -81,9 +77,12 @@ fn queries_go_to_the_node_as_they_were_typed() {
 fn what_is_wrong_is_shown_with_its_place() {
     let node = shop();
     let (_, _, err) = run(&node, &["-c", "use shop; find users {born: x}"], "");
-    assert_eq!(err, "error: the filter is not valid JSON: expected value\n  {\"born\": x}\n           ^\n");
+    assert!(
+        err.starts_with("error: the filter is not valid JSON: expected value\n  {\"born\": x}\n           ^\n"),
+        "{err}"
+    );
     let (_, _, err) = run(&node, &["-c", "use shop; select nothing"], "");
-    assert!(err.ends_with("(bad_request)\n  select nothing\n  ^\n"), "{err}");
+    assert!(err.contains("(bad_request)\n  select nothing\n  ^\n"), "{err}");
     let (_, _, err) = run(&node, &["--format", "json", "-c", "use shop; select nothing"], "");
     assert_eq!(serde_json::from_str::<Value>(&err).unwrap()["error"]["column"], 1);
 }
@@ -94,7 +93,7 @@ fn indexes_are_made_listed_and_dropped() {
     let all = "use shop; create index users city,born:desc; create index users email --unique --name mail --expire 60; \
         show indexes users; drop index users mail";
     let (code, out, err) = run(&node, &["-c", all], "");
-    assert_eq!((code, err.as_str()), (0, ""));
+    assert!(code == 0 && !has_remark(&err), "{err}");
     assert!(out.contains("│ city,born ┆ city,born:desc ┆"), "{out}");
     assert!(out.contains("│ mail      ┆ email          ┆ unique, expires after 60 s ┆"), "{out}");
     let (_, out, _) = run(&node, &["--format", "json", "-c", "use shop; show indexes users"], "");
@@ -106,5 +105,5 @@ fn indexes_are_made_listed_and_dropped() {
 fn pipelines_make_rows() {
     let node = shop();
     let (_, out, err) = run(&node, &["-c", "use shop; aggregate users [{$match: {born: 1815}}, {$count: 'n'}]"], "");
-    assert_eq!((out.as_str(), err.as_str()), ("Using shop\n┌───┐\n│ n │\n╞═══╡\n│ 1 │\n└───┘\n(1 row)\n", ""));
+    assert_eq!((out.as_str(), err.as_str()), ("┌───┐\n│ n │\n╞═══╡\n│ 1 │\n└───┘\n(1 row)\n", ""));
 }

@@ -14,14 +14,14 @@ fn shell(node: &Node, script: &str) -> Command {
     command
 }
 
-/// The shell's output and the nodes of its report.
+/// The shell's summary and the nodes of its report.
 fn report(node: &Node, options: &[&str]) -> (String, Vec<Value>) {
     let run = shell(node, "cluster report r.json").env("JETTRA_PASSWORD", PASSWORD).args(options).assert().success();
     let text = std::fs::read_to_string(node.dir().join("r.json")).unwrap();
     assert!(!text.contains("hush"), "{text}");
 
     let file: Value = serde_json::from_str(&text).unwrap();
-    (String::from_utf8(run.get_output().stdout.clone()).unwrap(), file["nodes"].as_array().unwrap().clone())
+    (String::from_utf8(run.get_output().stderr.clone()).unwrap(), file["nodes"].as_array().unwrap().clone())
 }
 
 #[tokio::test(flavor = "multi_thread")]

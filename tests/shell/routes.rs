@@ -19,6 +19,8 @@ const EXEMPT: &[&str] = &[
     "/api/federated/config",
     // Only long results use it, as those in `streaming.rs` do.
     "/api/cursor",
+    // It overwrites, which `insert` never does. `import` saves many documents.
+    "/api/docs",
     // Other names of routes that have a command.
     "/api/explain",
     "/api/federated/raft/",
@@ -54,7 +56,7 @@ show storage; show resume point; set retention c versions=1; erase documents sho
 drop col c; drop db shop
 create user ada admin
 login ada first-password
-create user app readWrite@a,backup; change user app grant=read@b revoke=backup; show users --roles
+create user app readWrite@a,backup; change user app grant=read@b revoke=backup; format table; show users --roles
 change user nobody role=admin; show users; drop user nobody; show tokens; end token missing
 logout
 "#;
@@ -72,7 +74,7 @@ async fn every_route_has_a_command() {
     let mut output = run(&SCRIPT.replace("$URL", &node.url()), &[]);
     output += &run("change password", &[("JETTRA_USER", "ada"), ("JETTRA_PASSWORD", "first-password")]);
     assert!(output.contains(" readWrite@a, read@b") && !output.contains("backup, readWrite"), "{output}");
-    assert!(output.contains("\n1 document\n{\"collated\":1}\n"), "{output}");
+    assert!(output.contains("\n{\"count\":1}\n{\"collated\":1}\n"), "{output}");
 
     let metrics = node.get("/metrics").await.body;
     let mut missing = Vec::new();

@@ -6,7 +6,7 @@ use jettra_client::testing::{FakeCluster, FakeNode};
 #[cfg(target_os = "linux")]
 use crate::common::{LIMIT, block_until};
 use crate::common::{TimedChild, process};
-use crate::program::{run, timed_shell};
+use crate::program::{has_remark, interleaved_shell, run, timed_shell};
 
 fn shell(url: &str) -> Command {
     let mut command = timed_shell();
@@ -14,15 +14,20 @@ fn shell(url: &str) -> Command {
     command
 }
 
+/// The results and confirmations of commands that succeed without a note.
+fn transcript(url: &str, commands: &str) -> String {
+    let (code, output, _) = run(interleaved_shell().args([url, "--format", "table", "-c", commands]));
+    assert!(code == 0 && !has_remark(&output), "{output}");
+    output
+}
+
 #[test]
 fn commands_from_an_argument() {
     let node = FakeNode::start().unwrap();
     let commands = r#"use shop; insert users {"_id":"ada","note":"a; b"}; count users; get users ada"#;
     let (code, out, err) = run(shell(&node.url()).args(["-c", commands]));
-    let lines: Vec<&str> = out.lines().collect();
-    assert_eq!((code, err.as_str()), (0, ""));
-    assert_eq!(lines[..3], ["Using shop", "Saved ada at revision 2", "1 document"]);
-    assert_eq!(lines[3..].join("\n"), "{\n  \"_id\": \"ada\",\n  \"note\": \"a; b\"\n}");
+    assert_eq!((code, err.as_str()), (0, "Saved ada at revision 2\n"));
+    assert_eq!(out, "1 document\n{\n  \"_id\": \"ada\",\n  \"note\": \"a; b\"\n}\n");
 }
 
 #[test]
@@ -30,21 +35,23 @@ fn commands_from_a_pipe() {
     let node = FakeNode::start().unwrap();
     let input = "# fill\nuse shop\ninsert users {\n  \"_id\": \"ada\"\n}\ncount users";
     let (code, out, err) = run(shell(&node.url()).write_stdin(input));
-    assert_eq!((code, err.as_str()), (0, ""));
-    assert!(out.ends_with("1 document\n"), "{out}");
+    assert_eq!((code, out.as_str()), (0, "1 document\n"), "{err}");
 }
 
 #[test]
 fn the_exit_code_tells_whether_all_succeeded() {
     let node = FakeNode::start().unwrap();
     let (code, out, err) = run(shell(&node.url()).write_stdin("use shop\nget users nobody\ncount users\n"));
-    assert_eq!(code, 1);
-    assert_eq!(out, "Using shop\n", "what comes after a failure is not run");
-    assert_eq!(err, "error: users has no document \"nobody\"; list them with: find users\n");
+    assert_eq!(code, 5);
+    assert_eq!(out, "", "what comes after a failure is not run");
+    assert_eq!(
+        err,
+        "error: users has no document \"nobody\"; list them with: find users\nnote: in standard input, line 2\n"
+    );
 
     let keep_going = "use shop; get users nobody; count users";
     let (code, out, _) = run(shell(&node.url()).args(["--keep-going", "-c", keep_going]));
-    assert_eq!((code, out.as_str()), (1, "Using shop\n0 documents\n"));
+    assert_eq!((code, out.as_str()), (5, "0 documents\n"));
 
     let (code, _, err) = run(shell(&node.url()).args(["-c", "insert users {\"a\": 1"]));
     assert_eq!(code, 1);
@@ -58,7 +65,8 @@ fn an_unknown_command_is_named_with_the_nearest() {
     assert_eq!(code, 1);
     assert_eq!(
         err,
-        "error: unknown command \"fedrated nodes\"; did you mean \"federated nodes\"? List the commands with: help\n"
+        "error: unknown command \"fedrated nodes\"; did you mean \"federated nodes\"? List the commands with: help\n\
+         note: in -c argument 1, line 1\n"
     );
 }
 
@@ -88,8 +96,7 @@ fn commands_come_from_several_places_and_clusters_have_names() {
     };
     let (code, out, err) =
         run(named("shop").args(["-c", "use shop", "-c", "insert users {\"_id\":\"ada\"}"]).arg("-f").arg(&file));
-    assert_eq!((code, err.as_str()), (0, ""));
-    assert!(out.ends_with("1 document\n"), "{out}");
+    assert_eq!((code, out.as_str()), (0, "1 document\n"), "{err}");
     let (code, _, err) = run(named("shop").args(["--timing", "-c", "show dbs"]));
     assert!(code == 0 && err.ends_with(" ms)\n"), "{err}");
     let (code, out, err) =
@@ -141,7 +148,7 @@ fn results_as_json() {
 
     let (code, _, err) = run(shell(&url).args(["--format", "json", "-c", "use shop; patch users b {}"]));
     let error: serde_json::Value = serde_json::from_str(&err).unwrap();
-    assert_eq!((code, error["error"]["code"].as_str()), (1, Some("not_found")));
+    assert_eq!((code, error["error"]["code"].as_str()), (5, Some("not_found")));
 }
 
 #[test]
@@ -149,8 +156,7 @@ fn the_life_of_a_document() {
     let node = FakeNode::start().unwrap();
     let commands = "use shop; insert t {\"_id\":\"a\",\"n\":1}; update t a {\"n\":2}; patch t a {\"m\":3}; \
         history t a; show version t a 1767225600000_2; revert t a 1767225600000_2; find t; delete t a; count t";
-    let (code, out, err) = run(shell(&node.url()).args(["-c", commands]));
-    assert_eq!((code, err.as_str()), (0, ""));
+    let out = transcript(&node.url(), commands);
     for wanted in [
         "1767225600000_3",
         "2026-01-01 00:00:00.000",
@@ -170,8 +176,7 @@ fn catalog_and_cluster_commands() {
         rename db shop store; show dbs; drop col people; drop db store; cluster status; \
         cluster register localhost:7777; cluster add localhost:7777; cluster transfer node2; cluster stop node3; \
         cluster pause node2; cluster resume node2; cluster deregister node3; federated leader; help cluster";
-    let (code, out, err) = run(shell(&url).args(["-c", commands]));
-    assert_eq!((code, err.as_str()), (0, ""));
+    let out = transcript(&url, commands);
     for wanted in [
         "people",
         "Renamed to store",
@@ -180,7 +185,7 @@ fn catalog_and_cluster_commands() {
         "node2 is now the leader",
         "node3 is shutting down",
         "Deregistered node3",
-        "cluster transfer <node id or url>",
+        "\ncluster transfer ",
     ] {
         assert!(out.contains(wanted), "{wanted:?} is not in\n{out}");
     }
@@ -190,7 +195,7 @@ fn catalog_and_cluster_commands() {
 fn names_from_data_cannot_drive_the_terminal() {
     let node = FakeNode::start().unwrap();
     let commands = "use shop; insert t {\"_id\":\"\\u001b[31mred\",\"x\":\"\u{9b}\"}; find t";
-    let (_, out, _) = run(shell(&node.url()).args(["-c", commands]));
+    let out = transcript(&node.url(), commands);
     assert!(!out.contains(['\u{1b}', '\u{9b}']), "{out:?}");
     assert!(out.contains("Saved \\u{1b}[31mred") && out.contains("\\u009b"), "{out}");
 }
@@ -206,13 +211,13 @@ fn credentials_are_taken_from_arguments_and_environment() {
     assert_eq!(run(shell(&node.url()).args(["-c", "show dbs"]).envs(environment)).0, 0);
     assert_eq!(run(shell(&node.url()).args(["--password", "password", "-c", "login; show dbs"])).0, 0);
     let (code, out, err) = run(shell(&node.url()).args(["--password", "password", "-c", "login; logout; show dbs"]));
-    assert!(code == 4 && out.ends_with("Logged out\n") && err.contains("(unauthorized)"), "{out}{err}");
+    assert!(code == 4 && err.contains("(unauthorized)"), "{out}{err}");
     let (code, out, err) = run(shell(&node.url()).args(["--password", "password", "-c", "login; tokens"]));
     assert!(code == 0 && out.contains("admin") && !out.contains("Bearer"), "{out}{err}");
     let (code, out, err) = run(shell(&node.url()).args(["--password", "password", "-c", "end token nobodys"]));
-    assert!(code == 1 && err.contains("(not_found)"), "{out}{err}");
+    assert!(code == 5 && err.contains("(not_found)"), "{out}{err}");
     let (code, out, err) = run(shell(&node.url()).args(["-c", &format!("connect {}", node.url())]));
-    assert_eq!((code, out), (0, format!("Connected to {}\n", node.url())), "it is a node, though it asks who is there");
+    assert_eq!((code, out.as_str()), (0, ""), "it is a node, though it asks who is there");
     assert!(err.starts_with("note: "), "{err}");
 }
 

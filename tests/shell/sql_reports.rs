@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::common::Node;
-use crate::program::timed_shell;
+use crate::program::{has_remark, run, timed_shell};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nested_queries_run_and_are_explained_without_notes() {
@@ -23,9 +23,10 @@ async fn nested_queries_run_and_are_explained_without_notes() {
         ("explain SELECT (SELECT MAX(total) FROM orders)", "A subquery ran first and read 1 document"),
         ("INSERT INTO copy\nSELECT 6 * total AS n FROM orders\nSELECT n || '!' FROM copy", "42!"),
     ] {
-        let output = timed_shell().arg(node.url()).args(["-c", &format!("use shop; {script}")]).output().unwrap();
+        let (code, out, err) =
+            run(timed_shell().arg(node.url()).args(["--db", "shop", "--format", "table", "-c", script]));
 
-        assert!(output.status.success() && output.stderr.is_empty(), "{script}: {output:?}");
-        assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{script}: {output:?}");
+        assert!(code == 0 && !has_remark(&err), "{script}: {err}");
+        assert!(out.contains(expected), "{script}: {out}");
     }
 }

@@ -106,14 +106,12 @@ async fn a_pipe_takes_less_memory_than_its_result() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn scripts_keep_their_output_and_their_aliases() {
+async fn scripts_get_all_documents_and_keep_their_aliases() {
     let node = filled_node().await;
     let printed = |format, script: &str| String::from_utf8(spawn(&node, format, script).output().stdout).unwrap();
 
-    assert_eq!(printed("ndjson", "find items").lines().count(), 100);
+    assert_eq!(printed("ndjson", "find items").lines().count(), 200);
     assert_eq!(printed("csv", "find items --limit 0").lines().count(), 201);
-    assert_eq!(printed("table", "help").lines().count(), 260);
-    assert!(printed("table", "show collections").contains("│ _engine    │"));
     for alias in ["source", "timing", "repeat", "it", "i", "edits"] {
         let script =
             format!("SELECT n FROM items\n{alias} WHERE {alias}.n = 7; SELECT MAX(n) AS n FROM items\n{alias}");

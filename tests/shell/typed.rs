@@ -6,7 +6,7 @@ use proptest::test_runner::TestRunner;
 use serde_json::{Value, json};
 
 use crate::common::Node;
-use crate::program::timed_shell;
+use crate::program::{self, timed_shell};
 
 const TABLE: &[&str] = &["--format", "table"];
 const ID: &str = "ObjectId('65a000000000000000000001')";
@@ -15,8 +15,7 @@ const ID: &str = "ObjectId('65a000000000000000000001')";
 fn run(node: &Node, flags: &[&str], script: &str) -> String {
     let output = timed_shell().arg(node.url()).args(flags).write_stdin(format!("use shop\n{script}")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let printed = String::from_utf8(output.stdout).unwrap();
-    printed.strip_prefix("Using shop\n").unwrap_or(&printed).to_owned()
+    String::from_utf8(output.stdout).unwrap()
 }
 
 async fn bson_node() -> Node {
@@ -74,7 +73,7 @@ async fn every_printed_value_reads_back_as_itself() {
         let (document, table) = (run(&node, TABLE, "get original 1"), run(&node, TABLE, "find original"));
         let cell = table.lines().find_map(|line| line.strip_prefix("values")).unwrap();
         let copy = format!(
-            "insert a {document}\ndb.b.replaceOne({{_id: 1}}, {document}, {{upsert: true}});\nupdate c 1 {{values: {cell}}}"
+            "delete a 1\ninsert a {document}\ndb.b.replaceOne({{_id: 1}}, {document}, {{upsert: true}});\nupdate c 1 {{values: {cell}}}"
         );
         run(&node, TABLE, &copy);
         assert_eq!(run(&node, &[], "find a; find b; find c"), run(&node, &[], "find original").repeat(3));
@@ -85,8 +84,9 @@ async fn every_printed_value_reads_back_as_itself() {
 async fn every_printed_id_names_its_document() {
     let node = bson_node().await;
     let ids = sample(prop_oneof![4 => typed_id(), 1 => typed_id().prop_map(|id| json!({"part": id}))], 40);
-    let inserts: Vec<String> = ids.iter().map(|id| format!("insert c {}", json!({"_id": id}))).collect();
-    run(&node, TABLE, &inserts.join("\n"));
+    for id in ids {
+        node.post("/api/doc?db=shop&col=c", json!({"_id": id})).await.ok();
+    }
     let table = run(&node, TABLE, "find c");
     let cells = table.lines().filter(|line| line.starts_with('│')).skip(1);
     let gets: Vec<String> = cells.map(|line| format!("get c {}", line.trim_matches('│'))).collect();
@@ -98,7 +98,9 @@ async fn every_printed_id_names_its_document() {
 async fn people_see_values_and_programs_see_extended_json() {
     let node = bson_node().await;
     let insert = format!("insert c {{_id: {ID}, name: 'Ada', zip: '5', price: NumberDecimal('12.50')}}");
-    assert!(run(&node, TABLE, &insert).starts_with(&format!("Saved {ID} at")));
+    let (_, _, confirmation) =
+        program::run(timed_shell().arg(node.url()).args(TABLE).args(["--db", "shop", "-c", &insert]));
+    assert!(confirmation.starts_with(&format!("Saved {ID} at")), "{confirmation}");
     for query in [format!("find c {{_id: {ID}, name: /^a/i}}"), format!("SELECT * FROM c WHERE _id = {ID}")] {
         let table = run(&node, TABLE, &query);
         assert!(table.contains(&format!("│ {ID} ┆ Ada  ┆ \"5\" ┆ Decimal128('12.50') │")), "{table}");

@@ -10,8 +10,7 @@ async fn an_atomic_script_writes_and_prints_everything_or_nothing() {
     for model in MODELS {
         let run = async |rest: &str| {
             user.write("rest", &format!("count c\n{rest}"));
-            user.run(&["--script", "--atomic", "--db", model, "--arg", "a", "1", "-c", "insert c {}", "-f", "rest"])
-                .await
+            user.run(&["--atomic", "--db", model, "--arg", "a", "1", "-c", "insert c {}", "-f", "rest"]).await
         };
 
         for statement in [

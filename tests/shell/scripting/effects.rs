@@ -18,9 +18,9 @@ fn assert_note(ended: &Ended, expected: &str) {
     assert!(matches!(notes(ended)[..], [note] if note.contains(expected)), "expected {expected:?}: {ended:?}");
 }
 
-/// Runs a command twice. Only the second run has no effect, and it prints the same confirmation with a note.
+/// Runs a command twice. Only the second run has no effect. It has the same JSON, and a note.
 async fn assert_second_run_is_void(user: &User, database: &str, command: &str, note: &str) {
-    let arguments = ["--script", "--format", "json", "--db", database, "-c", command];
+    let arguments = ["--format", "json", "--db", database, "-c", command];
     let first = user.run(&arguments).await;
     assert_eq!(notes(&first), [""; 0], "{command}");
 
@@ -45,7 +45,6 @@ async fn a_command_without_an_effect_gets_a_note() {
             ("db.c.createIndex({k: 1})", "already has this index"),
         ] {
             assert_second_run_is_void(&user, model, command, note).await;
-            assert_eq!(user.run(&["--db", model, "-c", command]).await.err, "", "without --script: {command}");
         }
 
         for (command, note) in [
@@ -57,13 +56,17 @@ async fn a_command_without_an_effect_gets_a_note() {
             ("db.getSiblingDB('new').dropDatabase()", "database \"new\" does not exist"),
         ] {
             assert_second_run_is_void(&user, model, command, note).await;
-            let required = user.run(&["--script", "--must-find", "--db", model, "-c", command]).await;
+            let required = user.run(&["--must-find", "--db", model, "-c", command]).await;
             assert_eq!(required.fails(5, note).out, "");
+
+            let void = user.run(&["--db", model, "-c", command]).await;
+            assert!(void.err.lines().all(|line| line.starts_with("note: ")), "no confirmation: {void:?}");
         }
 
-        let run = async |commands: &str| user.run(&["--script", "--db", model, "-c", commands]).await;
+        let run = async |commands: &str| user.run(&["--db", model, "-c", commands]).await;
         assert_note(&run("drop db bsno").await, "did you mean \"bson\"?");
-        assert_note(&run("insert c [{_id: 'x'}, {_id: 'y'}, {_id: 'x'}]").await, "2 documents in all");
+        assert_eq!(run("create col d").await.err.lines().count(), 1, "the note replaces the confirmation");
+        run("insert c {_id: 'x'}").await.ok();
 
         let delete = |id: &str| json!({"op": "delete", "db": model, "col": "c", "id": id});
         let batch = format!("batch {}", json!([delete("x"), delete("a"), delete("never")]));
@@ -80,7 +83,7 @@ async fn the_note_about_a_delete_names_its_likely_cause() {
     assert_note(&delete(&["--arg", "id", HEX]).await, "ObjectId($id) would match");
     assert_note(&delete(&["--arg", "id", "5"]).await, "the number 5, passed with --argjson, would match");
     assert_note(&delete(&["--argjson", "id", "6"]).await, "the string '\"6\"' would match");
-    assert!(notes(&delete(&[]).await)[0].contains("no parameter is defined"));
+    delete(&[]).await.fails(1, "$id is not defined");
     assert_note(&user.run(&["--db", "bsno", "-c", "delete c a"]).await, "did you mean the database \"bson\"?");
     assert_eq!(user.value("bson", "count c").await, "3");
 }
@@ -89,7 +92,7 @@ async fn the_note_about_a_delete_names_its_likely_cause() {
 async fn must_find_fails_exactly_the_writes_that_find_nothing() {
     let (_node, user) = node_with_both_models().await;
     for model in MODELS {
-        let run = async |commands: &str| user.run(&["--script", "--must-find", "--db", model, "-c", commands]).await;
+        let run = async |commands: &str| user.run(&["--must-find", "--db", model, "-c", commands]).await;
 
         for statement in [
             "UPDATE c SET m = 1 WHERE n = 1",
@@ -105,7 +108,8 @@ async fn must_find_fails_exactly_the_writes_that_find_nothing() {
             run(statement).await.fails(5, "no document matches");
         }
         run("DROP INDEX i ON c").await.fails(5, "no index");
-        user.run(&["--must-find", "--db", model, "-c", "delete c b"]).await.fails(1, "does not exist");
+        run("db.c.dropIndexes(['i'])").await.fails(5, "index");
+        run("db.dropUser('nobody')").await.fails(5, "nobody");
 
         for statement in [
             "SELECT * FROM c WHERE n = 9",
@@ -121,7 +125,7 @@ async fn must_find_fails_exactly_the_writes_that_find_nothing() {
             run(statement).await.ok();
         }
 
-        let atomic = ["--script", "--must-find", "--atomic", "--db", model, "-c", "delete c a; delete c a"];
+        let atomic = ["--must-find", "--atomic", "--db", model, "-c", "delete c a; delete c a"];
         user.run(&atomic).await.fails(5, "nothing was written");
         assert_eq!(user.value(model, "count c {_id: 'a'}").await, "1");
     }
@@ -131,7 +135,7 @@ async fn must_find_fails_exactly_the_writes_that_find_nothing() {
 async fn exactly_one_of_several_concurrent_deletes_finds_the_document() {
     let (_node, user) = node_with_both_models().await;
     for options in [&[][..], &["--atomic"][..]] {
-        let arguments = [options, &["--script", "--must-find", "--db", "json", "-c", "delete jobs x"]].concat();
+        let arguments = [options, &["--must-find", "--db", "json", "-c", "delete jobs x"]].concat();
         for _ in 0..5 {
             user.value("json", "insert jobs {_id: 'x'}").await;
             let delete = || user.run(&arguments);
@@ -147,7 +151,7 @@ async fn exactly_one_of_several_concurrent_deletes_finds_the_document() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_note_does_not_make_a_transaction_conflict() {
     let (_node, user) = node_with_both_models().await;
-    let mut shell = user.shell(&["--script", "--format", "value", "--db", "json"]);
+    let mut shell = user.shell(&["--format", "value", "--db", "json"]);
     shell.send("begin; delete c a; count other;\n").await;
     assert_eq!(shell.line().await, "0");
 
@@ -170,8 +174,8 @@ async fn a_change_of_roles_without_an_effect_gets_a_note() {
     ] {
         assert_second_run_is_void(&user, "bson", command, note).await;
     }
-    user.run(&["--script", "--must-find", "-c", "change user eva revoke=backup"]).await.fails(5, "no such role");
-    assert_note(&user.run(&["--arg", "db", "*", "-c", "change user eva dbs=$db"]).await, "wildcard");
+    user.run(&["--must-find", "-c", "change user eva revoke=backup"]).await.fails(5, "no such role");
+    user.run(&["--arg", "db", "*", "-c", "change user eva dbs=$db"]).await.fails(1, "wildcard");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,7 +185,7 @@ async fn a_cluster_with_a_node_down_gives_the_same_notes() {
 
     assert_second_run_is_void(&user, "d", "cluster pause node3", "node3 was already paused").await;
     assert_second_run_is_void(&user, "d", "cluster resume node3", "node3 was not paused").await;
-    assert_note(&user.run(&["--script", "-c", "cluster promote node2"]).await, "already a voter");
+    assert_note(&user.run(&["-c", "cluster promote node2"]).await, "already a voter");
 
     cluster.nodes[2].kill();
     user.value("d", "insert c {_id: 'a'}").await;
@@ -194,7 +198,7 @@ async fn a_transaction_that_never_began_was_not_applied() {
     let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let user = User::at(format!("http://{}", frozen.local_addr().unwrap()));
 
-    let atomic = ["--script", "--atomic", "--timeout", "1", "--db", "d", "-c", "insert c {}"];
+    let atomic = ["--atomic", "--timeout", "1", "--db", "d", "-c", "insert c {}"];
     assert!(!user.run(&atomic).await.fails(7, "no response").err.contains("may or may not"));
 }
 

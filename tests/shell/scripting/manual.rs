@@ -106,7 +106,10 @@ async fn transform(source: &str, documents: u64, limit: Duration) {
 
         // A shell that kept the 250 bytes of each document would exceed this limit at a million.
         let limited = "ulimit -d 150000 && exec ./anonymize.sh orders copy";
-        start_from(source, &user, "anonymize.sh", &["missing", "copy"]).end().await.fails(5, "no collection missing");
+        start_from(source, &user, "anonymize.sh", &["missing", "copy"])
+            .end()
+            .await
+            .fails(5, "\"missing\" does not exist");
         user.start("sh", &["-c", limited]).end_within(limit).await.ok();
 
         let totals = user.value("shop", "SELECT COUNT(*), SUM(n), COUNT(customer) FROM copy; drop db shop").await;

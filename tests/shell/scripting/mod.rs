@@ -2,6 +2,7 @@
 #![cfg(unix)]
 
 mod atomic;
+mod documents;
 mod effects;
 mod lock_lifetime;
 mod locks;
@@ -87,7 +88,7 @@ impl User {
 
     /// The bare result of commands in a database.
     async fn value(&self, database: &str, commands: &str) -> String {
-        self.run(&["--script", "--db", database, "--format", "value", "-c", commands]).await.ok().trim_end().to_owned()
+        self.run(&["--db", database, "--format", "value", "-c", commands]).await.ok().trim_end().to_owned()
     }
 }
 

@@ -53,7 +53,7 @@ const READS: &[&str] = &[
     "db.one.aggregate([{$project: {v: $p}}])",
     "db.one.find({}, {v: {$concat: [$p]}})",
     "aggregate one [{$group: {_id: 1, v: {$first: $p}}}]",
-    "insert c {_id: 'shell', v: $p, n: Long('1')}; get c shell",
+    "insert c {_id: 'shell', v: $p, n: Long('1')}; get c shell; delete c shell",
     "patch one 1 {v: 0}; patch one 1 {v: $p}; get one 1",
 ];
 
@@ -90,7 +90,7 @@ async fn check_texts(model: &str, first_form: usize) {
         let json = json!(text).to_string();
         let forms = [["--arg", "p", text], ["--argjson", "p", &json]];
         let form = forms[(first_form + number) % forms.len()];
-        let options = ["--script", "--db", model, "-c", &script];
+        let options = ["--db", model, "-c", &script];
         let ended = user.run(&[&form[..], &options].concat()).await;
         assert_eq!(ended.code, 0, "{form:?} in {model}: {}", ended.err);
 
@@ -104,7 +104,7 @@ async fn check_texts(model: &str, first_form: usize) {
 async fn json_parameters_keep_their_types_and_digits() {
     let (_node, user) = node_with_both_models().await;
     let run = async |model: &str, parameters: &[&str], commands: &str| {
-        user.run(&[parameters, &["--script", "--format", "value", "--db", model, "-c", commands]].concat()).await
+        user.run(&[parameters, &["--format", "value", "--db", model, "-c", commands]].concat()).await
     };
 
     let digits = ["--argjson", "n", "12345678901234567890.10"];
@@ -125,6 +125,10 @@ async fn json_parameters_keep_their_types_and_digits() {
 
     run("json", &["--argjson", "n", "{"], "count c").await.fails(2, "is not JSON");
     run("json", &["--arg", "a", "1", "--arg", "a", "2"], "count c").await.fails(2, "defined twice");
-    // Without parameters, the word is an id as in earlier releases.
-    assert_eq!(run("json", &[], "update c $id {}; get c $id").await.ok(), "$id\n");
+    run("json", &[], "update c $id {}").await.fails(1, "$id is not defined");
+    assert_eq!(run("json", &[], "update c '$id' {}; get c '$id'").await.ok(), "$id\n");
+
+    run("json", &["--arg", "name", "*"], "create index d n; db.d.dropIndexes($name)").await.fails(1, "wildcard");
+    run("json", &["--arg", "db", ""], "backup $db").await.fails(1, "$db is empty");
+    run("json", &["--must-find"], "drop index d n").await.ok();
 }

@@ -24,7 +24,7 @@ async fn an_import_reads_every_kind_of_pipe() {
     for model in MODELS {
         let script = format!(
             r#"set -e -o pipefail
-            j() {{ jettra-shell --script --db {model} --format value "$@"; }}
+            j() {{ jettra-shell --db {model} --format value "$@"; }}
             printf '{{\n  "n": 1\n}}\n{{\n  "n": 2\n}}' | j -c 'import - c'
             echo '[{{"n":4}}]' | j -c 'import /dev/stdin c'
             echo '{{"n":8}}' | gzip | j -c 'import - c'
@@ -47,8 +47,7 @@ async fn an_import_reads_every_kind_of_pipe() {
 async fn a_failed_import_says_how_much_was_stored() {
     let (mut node, user) = node_with_both_models().await;
     let start = async |model: &str, collection: &str| {
-        let mut shell =
-            user.shell(&["--script", "--db", model, "-c", &format!("import - {collection}; drop col {collection}")]);
+        let mut shell = user.shell(&["--db", model, "-c", &format!("import - {collection}; drop col {collection}")]);
         shell.send("{}\n\n{}\n").await;
         await_count(&user, model, collection, "2").await;
         shell
@@ -63,7 +62,7 @@ async fn a_failed_import_says_how_much_was_stored() {
     await_reply(&mut shell).await;
     shell.end_by(SIGTERM).await.fails(143, "stored 2 documents from the first 3 lines");
 
-    let mut shell = user.shell(&["--script", "--timeout", "3", "--db", "json", "-c", "import - lost"]);
+    let mut shell = user.shell(&["--timeout", "3", "--db", "json", "-c", "import - lost"]);
     shell.send("{}\n{}\n").await;
     await_count(&user, "json", "lost", "2").await;
     await_reply(&mut shell).await;
@@ -79,7 +78,7 @@ async fn a_failed_import_says_how_much_was_stored() {
 #[tokio::test(flavor = "multi_thread")]
 async fn input_that_cannot_be_split_is_streamed() {
     let (_node, user) = node_with_both_models().await;
-    let mut shell = user.shell(&["--script", "--db", "json", "-c", "import - c format=json"]);
+    let mut shell = user.shell(&["--db", "json", "-c", "import - c format=json"]);
     shell.send("[").await;
     for _ in 0..20 {
         shell.send(format!("{{}},{}", " ".repeat(1 << 20))).await;

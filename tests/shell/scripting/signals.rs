@@ -66,7 +66,7 @@ async fn a_signal_leaves_no_file_and_no_transaction() {
     let node = Node::standalone(json!({})).await;
     let user = User::at(node.url());
     for (signal, code) in [(SIGINT, 130), (SIGTERM, 143)] {
-        let mut shell = user.shell(&["--script", "--db", "d"]);
+        let mut shell = user.shell(&["--db", "d"]);
         shell.send("begin\ninsert c {}\ncount c\n").await;
         shell.line().await;
         node.wait_for_metric("jettra_transactions", 1).await;

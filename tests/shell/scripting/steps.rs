@@ -94,7 +94,7 @@ async fn through_the_shell(scale: &Scale, model: &str) {
     increment_across_two_leader_kills(scale, model, async |urls| {
         let user = User::at(urls.join(","));
         let command = format!("steps {INCREMENT}");
-        let options = ["--script", "--strict-all", "--no-discovery", "--timeout", "90", "--format", "json"];
+        let options = ["--no-discovery", "--timeout", "90", "--format", "json"];
         let shell = user.shell(&[&options[..], &["--db", model, "-c", &command]].concat());
         let totals: Value = serde_json::from_str(&shell.end_within(scale.limit).await.ok()).unwrap();
         totals["modified"].as_u64().unwrap()
@@ -136,9 +136,10 @@ async fn filled_node() -> (Node, User) {
     (node, user)
 }
 
-/// The command that a failure has printed, which ends its message.
+/// The command that a failure has printed, which ends its message before the line of the script.
 fn continuation(message: &str) -> &str {
-    message[message.find("steps --continue").expect(message)..].trim_end()
+    let command = &message[message.find("steps --continue").expect(message)..];
+    command.split("\nnote: in ").next().unwrap().trim_end()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -168,17 +169,17 @@ async fn continue_after(signal: Signal) {
     assert_eq!(user.value("json", "count c {n: 1}").await, (reported / 2 * 3).to_string());
 
     let rest = user.run(&[&options[..], &[continuation(&ended.err)]].concat()).await;
-    assert_eq!(rest.ok(), "1000 documents updated\n");
+    assert_eq!((rest.code, &*rest.err), (0, "1000 documents updated\n"));
     SMALL.assert_incremented_once(&user, "json").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_script_continues_with_the_token_of_its_error() {
     let (_node, user) = filled_node().await;
-    let run = async |arguments: &[&str]| user.run(&[&["--script", "--db", "json"], arguments].concat()).await;
+    let run = async |arguments: &[&str]| user.run(&[&["--db", "json"], arguments].concat()).await;
     run(&["-c", INCREMENT]).await.fails(1, "write `steps` before it");
-    run(&["-c", "steps UPDATE c SET n = 1 WHERE nothing IS NULL"]).await.fails(1, "strict mode");
-    run(&["-c", "steps --continue start UPDATE c SET n = 1 WHERE nothing IS NULL"]).await.fails(1, "strict mode");
+    run(&["-c", "steps UPDATE c SET n = 1 WHERE pad <> 1"]).await.fails(1, "confirm pad");
+    run(&["-c", "steps --continue start UPDATE c SET n = 1 WHERE pad <> 1"]).await.fails(1, "confirm pad");
     run(&["-c", &format!("begin; steps {INCREMENT}")]).await.fails(1, "a transaction is atomic");
     run(&["--atomic", "-c", &format!("steps {INCREMENT}")]).await.fails(1, "run it separately");
     run(&["-c", &format!("repeat steps {INCREMENT}")]).await.fails(1, "cannot be repeated");
