@@ -41,7 +41,7 @@ def main() -> None:
         jettra.running(jettra_folder),
         etcd.running(etcd_folder),
     ):
-        script = [shell, leader_url(jettra), "--script", "--db", "d", "--format", "value", "--arg", "id", "key", "-c"]
+        script = [shell, leader_url(jettra), "--db", "d", "--format", "value", "--arg", "id", "key", "-c"]
         etcdctl = ["etcdctl", "--endpoints", leader_url(etcd)]
         subprocess.run([*script, "update c $id {v: 'stored'}"], check=True, capture_output=True)
         subprocess.run([*etcdctl, "put", "key", "stored"], check=True, capture_output=True)

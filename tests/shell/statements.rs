@@ -35,9 +35,12 @@ fn shell(url: &str) -> Command {
 fn outcome(node: &Node, script: &str) -> (Run, String) {
     let arguments = ["-k", "-c", RESET, "-c", "count c", &format!("--command={script}"), "-c", "count c; find c"];
     let mut run = run(shell(&node.url()).args(arguments));
-    let (_, lines) = run.out.split_once("\n2 documents\n").unwrap_or_else(|| panic!("{run:?}"));
+    let (_, errors) = run.err.split_once("Saved 2 documents at revision ").unwrap_or_else(|| panic!("{run:?}"));
+    run.err = errors.split_once('\n').unwrap().1.to_owned();
+
+    let lines = run.out.strip_prefix("{\"count\":2}\n").unwrap_or_else(|| panic!("{run:?}"));
     let lines: Vec<&str> = lines.lines().collect();
-    let count = lines.iter().rposition(|line| !line.starts_with('{')).unwrap_or_else(|| panic!("{run:?}"));
+    let count = lines.iter().rposition(|line| line.starts_with("{\"count\":")).unwrap_or_else(|| panic!("{run:?}"));
     let (printed, documents) = (lines[..count].join("\n"), lines[count + 1..].concat());
     run.out = printed;
     (run, documents)
@@ -47,18 +50,18 @@ fn outcome(node: &Node, script: &str) -> (Run, String) {
 async fn a_query_runs_whole_or_not_at_all() {
     let node = Node::standalone(json!({})).await;
     let both = &*format!("{A}{B}");
-    for (script, printed, left) in [
-        ("DELETE FROM c WHERE paid\nIS NULL;", "1 document deleted", A),
-        ("DELETE FROM c WHERE n > 0 -- all?\rAND n > 1", "1 document deleted", A),
-        ("DELETE FROM c WHERE n > 0\n# not all\n// really\nAND n > 1", "1 document deleted", A),
-        ("DELETE\nFROM c WHERE n = 9;", "0 documents deleted", both),
-        ("db.c.countDocuments() // not yet; db.c.deleteMany({})", "2", both),
-        ("count c // not yet; delete c a", "2 documents", both),
-        ("/* delete c a;\ndelete c b */ SELECT n /* don't */ FROM c", "{\"n\":1}\n{\"n\":2}", both),
-        ("db.c.deleteMany({_id: /[b';)]/})\ncount c", "1 document deleted\n1 document", A),
+    for (script, printed, confirmed, left) in [
+        ("DELETE FROM c WHERE paid\nIS NULL;", "", "1 document deleted\n", A),
+        ("DELETE FROM c WHERE n > 0 -- all?\rAND n > 1", "", "1 document deleted\n", A),
+        ("DELETE FROM c WHERE n > 0\n# not all\n// really\nAND n > 1", "", "1 document deleted\n", A),
+        ("DELETE\nFROM c WHERE n = 9;", "", "0 documents deleted\n", both),
+        ("db.c.countDocuments() // not yet; db.c.deleteMany({})", "{\"count\":2}", "", both),
+        ("count c // not yet; delete c a", "{\"count\":2}", "", both),
+        ("/* delete c a;\ndelete c b */ SELECT n /* don't */ FROM c", "{\"n\":1}\n{\"n\":2}", "", both),
+        ("db.c.deleteMany({_id: /[b';)]/})\ncount c", "{\"count\":1}", "1 document deleted\n", A),
     ] {
         let (run, documents) = outcome(&node, script);
-        assert_eq!((run.code, &*run.out, &*run.err, &*documents), (0, printed, "", left), "{script}");
+        assert_eq!((run.code, &*run.out, &*run.err, &*documents), (0, printed, confirmed, left), "{script}");
     }
     for (script, message) in [
         ("DELETE FROM c WHERE n > 0\nADN n > 1;", "end a query with ';'"),
@@ -98,7 +101,7 @@ async fn a_transaction_in_a_script_is_all_or_nothing() {
         assert_eq!((run.code, &*documents), (code, left), "{script}: {run:?}");
     }
     let (run, _) = outcome(&node, "begin; nosuch; commit");
-    assert!(run.err.contains("was rolled back") && !run.out.contains("Committed"), "{run:?}");
+    assert!(run.err.contains("was rolled back"), "{run:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,8 +124,8 @@ async fn scripts_and_the_config_file_are_read_in_every_encoding() {
         for file in [script_file.to_str().unwrap(), "-"] {
             let run =
                 run(shell("main").env("JETTRA_SHELL_CONFIG", &config_file).args(["-f", file]).write_stdin(&*bytes));
-            let expected = "1 document updated\n{\"_id\":\"n1\",\"n\":3,\"text\":\"é\\n🦀\"}\n";
-            assert!(run.code == 0 && run.out.ends_with(expected), "{bytes:?}: {run:?}");
+            let expected = "{\"_id\":\"n1\",\"n\":3,\"text\":\"é\\n🦀\"}\n";
+            assert!(run.code == 0 && run.out == expected, "{bytes:?}: {run:?}");
         }
     }
     std::fs::write(&script_file, b"delete notes n1\nget notes caf\xe9\n").unwrap();
@@ -137,7 +140,7 @@ async fn a_missing_collection_gets_a_notice() {
     let run = |script: &str| run(shell(&node.url()).args(["-c", script]));
     assert_eq!(run("insert Orders {_id: 'a'}").code, 0);
     for (query, printed) in
-        [("db.ordrs.find()", ""), ("find ordrs", ""), ("count ordrs", "0 documents\n"), ("aggregate ordrs []", "")]
+        [("db.ordrs.find()", ""), ("find ordrs", ""), ("count ordrs", "{\"count\":0}\n"), ("aggregate ordrs []", "")]
     {
         let run = run(query);
         let notice = "note: collection \"ordrs\" does not exist in shop; did you mean \"Orders\"?\n";
@@ -151,7 +154,8 @@ async fn a_missing_collection_gets_a_notice() {
         assert_eq!(run(query).err, "note: collection \"nosuch\" does not exist in shop\n");
     }
     assert!(run("use shpo; find Orders").err.ends_with("did you mean the database \"shop\"?\n"));
-    assert_eq!(run("SELECT * FROM Orders WHERE n = 9; begin; insert fresh {}; find fresh {n: 9}; rollback").err, "");
+    let quiet = run("SELECT * FROM Orders WHERE n = 9; begin; insert fresh {}; find fresh {n: 9}; rollback");
+    assert!(quiet.code == 0 && !quiet.err.contains("note: "), "{quiet:?}");
 }
 
 /// Valid statements with `·` between their tokens. Their names and literals look like commands and comments.
@@ -202,7 +206,7 @@ fn runner() -> TestRunner {
 async fn layout_changes_nothing_or_asks_for_a_semicolon() {
     let node = Node::standalone(json!({})).await;
     let visible =
-        |(run, documents): (Run, String)| (run.out.split(" at revision").next().map(str::to_owned), documents);
+        |(run, documents): (Run, String)| (run.out, run.err.split(" at revision").next().map(str::to_owned), documents);
     let expected = STATEMENTS.map(|statement| {
         let clean = outcome(&node, &statement.replace('·', " "));
         assert_eq!(clean.0.code, 0, "{statement}: {clean:?}");

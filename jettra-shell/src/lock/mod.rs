@@ -24,7 +24,7 @@ pub use program::block_job_control;
 use program::{Program, Relay};
 
 use crate::config::ConnectionOptions;
-use crate::failure::{Class, ExitCodes, Failure};
+use crate::failure::{Class, Failure};
 use crate::output::{self, Format};
 use crate::script::Fence;
 use crate::shell::{self, Settings};
@@ -271,7 +271,7 @@ async fn acquire(
 }
 
 fn is_transient(error: &Error) -> bool {
-    let class = Failure::Client(error.clone()).class(ExitCodes::Detailed);
+    let class = Failure::Client(error.clone()).class();
     matches!(class, Class::Unreachable | Class::NotApplied | Class::UnknownOutcome)
 }
 

@@ -78,8 +78,8 @@ async fn a_fenced_copy_says_so_on_its_page_and_in_the_shell() {
     no_complaints(&browser).await;
 
     let mut shell = process::async_command(shell_program());
-    shell.current_dir(&dir).args([&copy.url(), "-c", "cluster report; cluster health"]);
+    shell.current_dir(&dir).args([&copy.url(), "--format", "table", "-c", "cluster report; cluster health"]);
     let output = shell.output().await.unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
+    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(text.contains("Wrote ") && text.contains("Fault: ") && text.contains("fenced"), "{output:?}");
 }
