@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use axum::http::header::{AUTHORIZATION, X_CONTENT_TYPE_OPTIONS};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method};
@@ -18,6 +18,7 @@ use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
 use crate::http::audit::RequestAudit;
 use crate::http::body;
+use crate::http::body_fields::move_parameters;
 use crate::http::conn::info::ConnectionInfo;
 use crate::http::header_names::{CLUSTER, EXPECTED_CLUSTER, INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
 use crate::http::meter::Meter;
@@ -85,8 +86,9 @@ struct Admitted {
 impl Exchange<'_> {
     async fn run(&mut self, submitter: Option<Arc<Submitter>>, parts: &mut Parts, body: Body) -> Result<HttpResponse> {
         let route = self.route;
-        // No route reads the body of a GET, so it is not charged to the memory budget.
-        let body = (route.method != Method::GET).then_some(body);
+        // The body of a GET is read only to reject it. Pages and probes ignore theirs.
+        let is_read = route.method != Method::GET || (route.kind != Kind::Page && !body.is_end_stream());
+        let body = is_read.then_some(body);
 
         let admitted = self.admit(parts).await?;
         let (mut request, mut reserved) = self.read_request(admitted, parts, body).await?;
@@ -179,9 +181,10 @@ impl Exchange<'_> {
         };
         call.deadline += whole.as_ref().map_or(Duration::ZERO, |whole| whole.upload_time);
         let mut bytes = whole.as_ref().map(|whole| body::strip_bom(&whole.bytes)).unwrap_or_default();
-        if route.body.move_parameters(route.parameter_names(), &mut bytes, &mut query)? {
+        if move_parameters(route, &mut bytes, &mut query)? {
             call = request::call(&query, &headers, &principal, self.id, timeout)?;
         }
+        route.check_not_empty(&query)?;
         call.address = Some(origin.address);
 
         // A HEAD request is served as a GET, and the HTTP library drops the body.

@@ -100,6 +100,16 @@ impl Query {
         self.values.insert(name.into(), value.into());
     }
 
+    /// Rejects a `value` in the body that differs from the parameter of the same name.
+    pub fn check_same(&self, name: &str, value: &str) -> Result<()> {
+        let Some(known) = self.get(name).filter(|known| *known != value) else { return Ok(()) };
+        Err(Error::bad_request(format!(
+            "{name} is both {} and {}: send it once, in the URL or in the body",
+            quote_truncated(known),
+            quote_truncated(value)
+        )))
+    }
+
     /// The parameters, decoded.
     pub fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))
@@ -151,7 +161,7 @@ impl Query {
         Ok((self.database()?, self.collection()?))
     }
 
-    /// A parameter's value, unless it is empty.
+    /// A parameter's value, unless it is empty. Use it only if a request without the parameter can do no harm.
     pub fn non_empty(&self, name: &str) -> Option<String> {
         self.get(name).filter(|text| !text.is_empty()).map(str::to_owned)
     }
@@ -184,7 +194,7 @@ impl Request {
             principal,
             call,
             deadline: Deadline::new(query.get("timeout").is_some()),
-            transaction: query.non_empty("tx"),
+            transaction: query.get("tx").map(str::to_owned),
             read_options: query.read_options(),
             idempotency_key: Ok(None),
             session: None,
@@ -355,7 +365,7 @@ pub fn not_one_of(name: &str, value: &str, allowed: &str) -> Error {
 /// Builds the [`Call`] of a request, whose parameters and headers set its deadline and whether it may be forwarded.
 ///
 /// # Errors
-/// `bad_request` if `timeout` or `forward` is malformed.
+/// `bad_request` if `timeout`, `forward` or `X-Jettra-Forward` is malformed.
 pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str, default: Duration) -> Result<Call> {
     let limit = match query.get("timeout") {
         None => default,
@@ -366,8 +376,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
             ))
         })?,
     };
-    let never = headers.get(FORWARD).is_some_and(|v| v.as_bytes().eq_ignore_ascii_case(b"never"));
-    let forward = !never && may_forward(query)?;
+    let forward = may_forward(query, headers)?;
     let deadline = Instant::now() + limit.min(limits::TIMEOUT);
     Ok(Call {
         principal: principal.name.clone(),
@@ -387,9 +396,17 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
     })
 }
 
-fn may_forward(query: &Query) -> Result<bool> {
+fn may_forward(query: &Query, headers: &HeaderMap) -> Result<bool> {
+    let header = headers.get(FORWARD).map(|value| String::from_utf8_lossy(value.as_bytes()));
+    if let Some(other) = header.as_deref().filter(|text| !text.eq_ignore_ascii_case("never")) {
+        return Err(Error::bad_request(format!(
+            "X-Jettra-Forward: {} is not never: to allow forwarding, omit the header",
+            quote_truncated(other)
+        )));
+    }
+
     match query.get("forward") {
-        None | Some("true") => Ok(true),
+        None | Some("true") => Ok(header.is_none()),
         Some("false") => Ok(false),
         Some(text) => Err(Error::bad_request(format!("forward: {} is not true or false", quote_truncated(text)))),
     }

@@ -77,6 +77,7 @@ pub struct QueryRequest {
 /// A statement.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct CommandRequest {
     /// One SQL, JQL or mongosh statement.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -89,8 +90,8 @@ pub struct CommandRequest {
 
 /// A value in mongosh text.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct ParseRequest {
     /// One value, such as `{_id: ObjectId("…")}`.
     pub text: String,
@@ -133,6 +134,7 @@ impl<'de> de::Visitor<'de> for Parameters {
 /// A previous version of a document.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct RestoreVersionRequest {
     /// The database.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -184,6 +186,7 @@ pub struct BatchOperation {
 /// A new database.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct CreateDatabaseRequest {
     /// 1 to 120 letters, digits, `_`, `.`, `-` and inner spaces, not starting with a dot.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -198,7 +201,7 @@ pub struct CreateDatabaseRequest {
 /// The old and the new name of a database.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct RenameDatabaseRequest {
     /// The current name.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -211,6 +214,7 @@ pub struct RenameDatabaseRequest {
 /// A new collection.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct CreateCollectionRequest {
     /// The database.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -223,7 +227,7 @@ pub struct CreateCollectionRequest {
 /// The old and the new name of a collection.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct RenameCollectionRequest {
     /// The database.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -301,6 +305,7 @@ pub struct UndoRequest {
 /// A user's credentials.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct LoginRequest {
     /// The user name.
     pub username: String,
@@ -311,6 +316,7 @@ pub struct LoginRequest {
 /// The scope of a logout.
 #[derive(Default, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct LogoutRequest {
     /// Revoke all tokens of the user.
     #[serde(default)]
@@ -320,7 +326,7 @@ pub struct LogoutRequest {
 /// A new password.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ChangePasswordRequest {
     /// The user; by default the caller. Only an administrator may name another user.
     pub username: Option<String>,
@@ -347,6 +353,7 @@ pub struct NewGrant {
 /// A node to add to the cluster.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct RegisterRequest {
     /// The node's URL.
     #[cfg_attr(test, schemars(with = "String"))]
@@ -360,6 +367,7 @@ pub struct RegisterRequest {
 /// A member of the cluster.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 pub struct MemberRequest {
     /// The member's `NodeID`, URL or `host:port`. `id` and `url` are aliases.
     #[serde(alias = "id")]
@@ -376,7 +384,7 @@ pub struct MemberRequest {
 /// The target of an upgrade.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct UpgradeRequest {
     /// The new feature level. The default is the highest that all members support.
     pub feature_level: Option<u64>,

@@ -16,6 +16,10 @@ use crate::auth::Permission;
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
 
+/// The parameters whose absence widens a request, each with the effect of omitting it. An empty value, such as that of an
+/// unset variable, must not have that effect.
+const NEVER_EMPTY: [(&str, &str); 2] = [("tx", "run outside a transaction"), ("filter", "select all documents")];
+
 /// The authorization that a route requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
@@ -118,7 +122,7 @@ impl Route {
                 self.method, self.path
             )));
         }
-        // An upload decodes its body itself, and no route reads the body of a GET.
+        // An upload decodes its body itself, and a GET has none.
         if self.kind == Kind::Upload || self.method == Method::GET {
             return Ok(());
         }
@@ -128,6 +132,18 @@ impl Route {
                 "Content-Encoding: {} is not supported on this route: send the body uncompressed",
                 quote_truncated(&String::from_utf8_lossy(encoding.as_bytes()))
             )));
+        }
+        Ok(())
+    }
+
+    /// Rejects an empty value of a parameter in [`NEVER_EMPTY`].
+    pub fn check_not_empty(&self, query: &Query) -> Result<()> {
+        for (name, effect) in NEVER_EMPTY {
+            if query.get(name).is_some_and(|value| value.trim().is_empty())
+                && self.parameter_names().any(|known| known == name)
+            {
+                return Err(Error::bad_request(format!("{name} is empty: give it a value, or omit it to {effect}")));
+            }
         }
         Ok(())
     }
@@ -191,7 +207,7 @@ macro_rules! route {
             kind: crate::http::route::Kind::$kind,
             own_parameters: &[$($parameter),*],
             body_database: [$($field,)? ""][0],
-            body: [$($body,)? crate::http::body_fields::BodyKind::NONE][0],
+            body: [$($body,)? crate::http::body_fields::BodyKind::None][0],
             handler: |app, request| Box::pin($handler(app, request)),
         }
     };

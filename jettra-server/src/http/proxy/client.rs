@@ -21,7 +21,7 @@ const READ_ONLY_POSTS: [&str; 5] =
 /// The node that owns the request's transaction, if it is another one and the request uses a cursor, which must live there.
 pub fn cursor_owner(service: &Service, request: &Request) -> Option<Box<Owner>> {
     request.query.get("batch_rows")?;
-    let id = request.query.get("tx").or_else(|| request.query.get("txID")).filter(|id| !id.is_empty())?;
+    let id = request.context.transaction.as_deref()?;
     Owner::of(service, id)
 }
 
@@ -41,14 +41,14 @@ pub async fn to_owner(service: &Service, owner: &Owner, request: &Request) -> Re
 /// # Errors
 /// `not_found` if there is no such member.
 pub fn other_member(service: &Service, request: &Request) -> Result<Option<MemberDoc>> {
-    let Some(node) = request.query.non_empty("node") else { return Ok(None) };
+    let Some(node) = request.query.get("node") else { return Ok(None) };
 
     // A request that was forwarded already stays here, even if the members disagree about a URL.
     let own = service.cluster.name();
     if node == own || request.query.flag("here")? {
         return Ok(None);
     }
-    Ok(Some(service.cluster.local.known_member(&node)?).filter(|member| member.id != own))
+    Ok(Some(service.cluster.local.known_member(node)?).filter(|member| member.id != own))
 }
 
 /// Forwards a request that `member` must serve from its own files, without consulting other nodes.

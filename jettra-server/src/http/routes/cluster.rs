@@ -29,7 +29,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/cluster/stop", Access::Role(STOP_NODES), Membership, [], stop, NODE),
     route!(POST "/api/cluster/pause", Access::Role(MANAGE_CLUSTER), Membership, [], pause, NODE),
     route!(POST "/api/cluster/resume", Access::Role(MANAGE_CLUSTER), Membership, [], resume, NODE),
-    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], upgrade, BodyKind::lenient::<UpgradeRequest>()),
+    route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], upgrade, BodyKind::optional::<UpgradeRequest>()),
     route!(GET "/api/cluster/settings", Access::Role(MONITOR), Read, [], settings),
     route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings, BodyKind::strict::<serde_json::Value>()),
     route!(POST "/api/cluster/transfer", Access::Role(MANAGE_CLUSTER), Membership, [], transfer, NODE),
@@ -39,8 +39,8 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/cluster/placement", Access::Role(MANAGE_CLUSTER), Membership, [], change_placement, BodyKind::strict::<PlacementChange>()),
 ];
 
-pub(super) const REGISTER: BodyKind = BodyKind::lenient::<RegisterRequest>();
-pub(super) const NODE: BodyKind = BodyKind::lenient::<MemberRequest>();
+pub(super) const REGISTER: BodyKind = BodyKind::strict::<RegisterRequest>();
+pub(super) const NODE: BodyKind = BodyKind::strict::<MemberRequest>();
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -69,7 +69,10 @@ impl MemberRequest {
 }
 
 pub(super) async fn register(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let body: RegisterRequest = request.json()?;
+    register_node(app, request, request.json()?).await
+}
+
+pub(super) async fn register_node(app: &App, request: &Request, body: RegisterRequest) -> Result<Response> {
     let url = body.url.ok_or_else(|| Error::bad_request("url is missing: give the new node's URL as \"url\""))?;
     if body.description.as_ref().is_some_and(|d| d.len() > 1000) {
         return Err(Error::bad_request("description: must be at most 1000 bytes"));

@@ -23,15 +23,15 @@ use crate::service::catalog::{database_options, options};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs", Access::Role(READ), Read, [], list),
-    route!(POST "/api/dbs", Access::Role(CREATE_DATABASE), Write, [], create, BodyKind::lenient::<CreateDatabaseRequest>()),
+    route!(POST "/api/dbs", Access::Role(CREATE_DATABASE), Write, [], create, BodyKind::strict::<CreateDatabaseRequest>()),
     route!(DELETE "/api/dbs", Access::Role(DROP_DATABASE), Write, ["name"], delete),
-    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename, BodyKind::lenient::<RenameDatabaseRequest>()),
+    route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename, BodyKind::strict::<RenameDatabaseRequest>()),
     route!(GET "/api/dbs/options", Access::Role(READ), Read, ["db"], get_options),
     route!(PUT "/api/dbs/options", Access::Role(CHANGE_SCHEMA), Write, ["db"], set_options, BodyKind::strict::<DatabaseOptions>()),
     route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], collections),
-    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection, BodyKind::lenient::<CreateCollectionRequest>()),
+    route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection, BodyKind::strict::<CreateCollectionRequest>()),
     route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], delete_collection),
-    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection, BodyKind::lenient::<RenameCollectionRequest>()),
+    route!(POST "/api/cols/rename" of "database", Access::Role(CHANGE_SCHEMA), Write, [], rename_collection, BodyKind::strict::<RenameCollectionRequest>()),
 ];
 
 #[derive(Serialize)]

@@ -32,7 +32,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/docs", Access::Role(WRITE), Write, ["db", "col", "tx?"], bulk, BodyKind::Data),
     route!(GET "/api/versions", Access::Role(READ), Read, ["db", "col", "id"], versions),
     route!(GET "/api/version", Access::Role(READ), Read, ["db", "col", "id", "version"], version),
-    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], restore, BodyKind::lenient::<RestoreVersionRequest>()),
+    route!(POST "/api/restore-version" of "db", Access::Role(WRITE), WriteOne, [], restore, BodyKind::strict::<RestoreVersionRequest>()),
 ];
 
 /// The value model of the database `db`. An invalid name is reported when the request is executed.

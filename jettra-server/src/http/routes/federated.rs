@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use jettra_client::wire::{FederatedConfig, FederatedView, Status};
-use serde::Serialize;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
 use super::{cluster, sessions};
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
+use crate::http::request_bodies::{MemberRequest, RegisterRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, READ, STOP_NODES};
@@ -23,10 +26,10 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/federated/login", Access::Public, Plain, [], sessions::login, sessions::LOGIN),
     route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
     route!(POST "/federated/removePeer", Access::Role(MANAGE_CLUSTER), Membership, [], cluster::deregister, cluster::NODE),
-    route!(POST "/federated/stop", Access::Role(STOP_NODES), Membership, [], stop, cluster::NODE),
+    route!(POST "/federated/stop", Access::Role(STOP_NODES), Membership, [], stop, BodyKind::optional::<MemberRequest>()),
     route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
     route!(POST "/federated/raft/removePeer", Access::Role(MANAGE_CLUSTER), Membership, [], cluster::deregister, cluster::NODE),
-    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
+    route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], add_peer, BodyKind::strict::<AddPeerRequest>()),
     route!(POST "/api/federated/raft/removePeer", Access::Role(MANAGE_CLUSTER), Membership, [], cluster::deregister, cluster::NODE),
 ];
 
@@ -52,6 +55,24 @@ fn with_raft_states(view: &FederatedView) -> Result<Response> {
         }
     }
     Response::json(&json)
+}
+
+/// A [`RegisterRequest`] with the two fields that JettraDBVM's web UI adds, which have no effect.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AddPeerRequest {
+    url: Option<String>,
+    description: Option<String>,
+    voter: Option<bool>,
+    #[serde(rename = "name")]
+    _name: Option<IgnoredAny>,
+    #[serde(rename = "token")]
+    _token: Option<IgnoredAny>,
+}
+
+async fn add_peer(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let AddPeerRequest { url, description, voter, .. } = request.json()?;
+    cluster::register_node(app, request, RegisterRequest { url, description, voter }).await
 }
 
 async fn stop(app: &Arc<App>, request: &Request) -> Result<Response> {

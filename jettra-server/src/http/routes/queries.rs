@@ -33,7 +33,7 @@ pub(super) const ROUTES: &[Route] = &[
 /// The query that the parameters of a URL describe.
 pub(super) fn find_spec(query: &Query) -> Result<FindSpec> {
     Ok(FindSpec {
-        filter: query.non_empty("filter"),
+        filter: query.get("filter").map(str::to_owned),
         sort: query.non_empty("sort"),
         fields: query.non_empty("fields"),
         limit: query.parsed("limit", "a number")?,
@@ -64,7 +64,7 @@ async fn explained(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn query_of_body(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: QueryRequest = request.json()?;
     let name = |name: &str, value: Option<String>| match value {
-        Some(value) => Ok(value),
+        Some(value) => request.query.check_same(name, &value).map(|()| value),
         None => request.query.required(name).map(str::to_owned),
     };
     let namespace = (DatabaseName::parse(&name("db", body.db)?)?, CollectionName::parse(&name("col", body.col)?)?);
@@ -104,7 +104,7 @@ async fn find(app: &App, request: &Request, namespace: Namespace, spec: FindSpec
 
 async fn counted(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (parameters, namespace) = (&request.query, request.query.namespace()?);
-    let (filter, hint) = (parameters.non_empty("filter"), parameters.non_empty("hint"));
+    let (filter, hint) = (parameters.get("filter").map(str::to_owned), parameters.non_empty("hint"));
     let spec = CountSpec { filter, hint, collation: parameters.non_empty("collation"), at: snapshot(parameters)? };
     if parameters.flag("explain")? {
         return Response::query_output(queries::explain_count(&app.service, &request.context, namespace, spec).await?);

@@ -15,13 +15,13 @@ use crate::service::admin::users;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/login", Access::Public, Plain, [], login, LOGIN),
-    route!(POST "/api/logout", Access::Role(READ), Plain, [], logout, BodyKind::lenient::<LogoutRequest>()),
+    route!(POST "/api/logout", Access::Role(READ), Plain, [], logout, BodyKind::optional::<LogoutRequest>()),
     route!(GET "/api/tokens", Access::Role(ADMINISTER), Read, ["limit?"], logins),
     route!(DELETE "/api/tokens", Access::Role(ADMINISTER), Write, ["id"], end_login),
-    route!(POST "/api/change-password", Access::Role(READ), Plain, ["retain_old_password?", "retain_for_ms?", "discard_old_password?"], change_password, BodyKind::lenient::<ChangePasswordRequest>()),
+    route!(POST "/api/change-password", Access::Role(READ), Plain, ["retain_old_password?", "retain_for_ms?", "discard_old_password?"], change_password, BodyKind::strict::<ChangePasswordRequest>()),
 ];
 
-pub(super) const LOGIN: BodyKind = BodyKind::lenient::<LoginRequest>();
+pub(super) const LOGIN: BodyKind = BodyKind::strict::<LoginRequest>();
 
 pub(super) async fn login(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: LoginRequest = request.json()?;

@@ -25,7 +25,7 @@ async fn watch(app: &Arc<App>, request: &Request) -> Result<Response> {
         db: database(request)?,
         col: request.query.get("col").map(CollectionName::parse).transpose()?,
         resume_after: resume_after(request)?,
-        filter: request.query.non_empty("filter"),
+        filter: request.query.get("filter").map(str::to_owned),
     };
     let (events, index) = app.watches.open(&app.service, &request.context, spec).await?;
     Ok(Response::events(events).index(index))

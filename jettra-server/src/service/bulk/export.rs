@@ -8,12 +8,14 @@ use crate::formats::{Format, json};
 use crate::query::exec;
 use crate::query::logical::{FindProjection, Plan};
 use crate::service::activity::subject::Subject;
+use crate::service::catalog::system_views;
 use crate::service::context::{Context, Namespace};
 use crate::service::query::rows::QueryResult;
 use crate::service::query::spec::FindSpec;
 use crate::service::query::view::{self, Head, QueryError, Scope, View};
 use crate::service::shared::Service;
 use crate::service::stream::{Output, Sink};
+use crate::state::{Pin, State};
 
 /// Text is compressed and sent in blocks of this size.
 const BLOCK_BYTES: usize = 16 << 10;
@@ -33,6 +35,9 @@ pub struct Export {
 }
 
 /// Exports all documents that match `spec`; its limit is ignored.
+///
+/// # Errors
+/// `not_found` if the collection does not exist, because an empty file could replace a good one.
 pub async fn export(
     service: &Service,
     context: &Context,
@@ -51,8 +56,12 @@ pub async fn export(
     let subject = Subject::Scan("export", scan.clone());
     let plan = Plan::find(scan, projection);
     let (send_warning, warning) = std::sync::mpsc::channel();
-    let scope = Scope { is_full_scan: true, is_one_collection: true, ..Scope::parsed_in(model, (db, col)) };
+    let scope =
+        Scope { is_full_scan: true, is_one_collection: true, ..Scope::parsed_in(model, (db.clone(), col.clone())) };
+    let cluster = service.cluster.clone();
     let file = view::stream(service, context, scope, subject, move |sink, view| {
+        check_exists(&cluster.state()?, &view.pin, &(db, col))?;
+
         let mut text = Vec::new();
         if let Some(table) = &mut table {
             // The header needs a first pass over the documents.
@@ -64,6 +73,19 @@ pub async fn export(
     })
     .await?;
     Ok(Export { file, warning: warning.try_recv().ok().flatten() })
+}
+
+fn check_exists(state: &State, at: &Pin, (db, col): &Namespace) -> Result<()> {
+    if state.collection_at(db, col.as_str(), at).exists() {
+        return Ok(());
+    }
+    if !at.has_database(db.as_str()) {
+        return Err(Error::not_found(format!("database {db} does not exist: check its name")));
+    }
+    if col.as_str() == system_views::NAME {
+        return Ok(());
+    }
+    Err(Error::not_found(format!("database {db} has no collection {col}: check its name")))
 }
 
 struct FileWriter {

@@ -45,7 +45,7 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     request.reject_idempotency_key()?;
-    let db = request.query.non_empty("db").map(|db| DatabaseName::parse(&db)).transpose()?;
+    let db = request.query.get("db").map(DatabaseName::parse).transpose()?;
     Response::json(&backups::create(&app.service, &request.context, db).await?)
 }
 
