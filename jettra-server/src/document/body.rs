@@ -11,6 +11,7 @@ use super::model::ValueModel;
 use super::names::{quote_for_model, quote_truncated};
 use super::parsing::context::quoted;
 use super::parsing::semantics::Semantics;
+use super::update::reject_operator;
 use super::value::compose::ObjectWriter;
 use super::value::{private_keys, zero_names};
 use super::{DocumentId, json};
@@ -28,6 +29,8 @@ pub struct Document {
     /// Selects the wording of errors, which `apply` stores.
     semantics: Semantics,
     has_private_key: bool,
+    /// Whether the name of a top-level field starts with `$`.
+    has_dollar_field: bool,
 }
 
 /// A checked document together with its id, which corresponds to its field `_id`.
@@ -79,17 +82,33 @@ impl Document {
 
     fn parse_with(body: &Bytes, model: ValueModel, semantics: Semantics) -> Result<Document> {
         let CheckedObject { json, has_private_key } = checked_object(body, "the document", model, semantics)?;
-        let mut document = Document { json, id_value: None, plain_id_value: None, model, semantics, has_private_key };
+        let mut document = Document {
+            json,
+            id_value: None,
+            plain_id_value: None,
+            model,
+            semantics,
+            has_private_key,
+            has_dollar_field: false,
+        };
         for field in Fields::of_object(&document.json).map_err(not_json)? {
             let field = field.map_err(not_json)?;
             let value = field.offset..field.offset + field.value.len();
             match &*field.key() {
                 "_id" => document.id_value = Some(value),
                 "id" => document.plain_id_value = Some(value),
-                _ => {}
+                name => document.has_dollar_field |= name.starts_with('$'),
             }
         }
         Ok(document)
+    }
+
+    /// Rejects a top-level update operator, for a document that a client sends to replace another.
+    pub fn check_replacement(self) -> Result<Document> {
+        if self.has_dollar_field {
+            self.model.value(&self.json).members().try_for_each(|(name, _)| reject_operator(&name, "the document"))?;
+        }
+        Ok(self)
     }
 
     /// Identifies the document by its `_id`, or else by `fresh(model)`. A `json` database first tries the field `id`,

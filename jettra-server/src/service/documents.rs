@@ -12,7 +12,7 @@ use super::activity::subject::Subject;
 use super::budgets::permit::{Payer, Permit, SMALL_RESPONSE_BYTES};
 use super::catalog::rules;
 use super::context::{Context, Namespace};
-use super::frame::{Barrier, Documents, Extent, Need};
+use super::frame::{self, Barrier, Documents, Extent, Need};
 use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
 use super::shared::Service;
@@ -90,6 +90,26 @@ pub async fn write_one(service: &Service, context: &Context, write: Write) -> Re
 /// Applies all of the writes or none.
 pub async fn write_batch(service: &Service, context: &Context, writes: Vec<Write>) -> Result<Written> {
     apply(service, context, Op::Batch(writes)).await
+}
+
+/// Rejects a client's patch that would store an update operator or a path as the name of a field. Other writes pass.
+pub async fn check_patch(service: &Service, context: &Context, write: &Write) -> Result<()> {
+    let Action::Update { id, patch } = &write.action else { return Ok(()) };
+    patch.check_operators()?;
+    if !patch.has_dotted_name() {
+        return Ok(());
+    }
+
+    access::check_write(&context.principal, &write.db, &write.col)?;
+    let namespace = (write.db.clone(), write.col.clone());
+    let stored = get_stored(service, &context.for_copying(), namespace, id.clone()).boxed().await?.document;
+    let target = stored.as_ref().map_or(b"{}".as_slice(), |document| &document.body[..]);
+    let checked = patch.check_dotted_names(target);
+    // A retry gets its first result, whatever has become of the document.
+    if checked.is_err() && frame::was_applied(service, context).boxed().await? {
+        return Ok(());
+    }
+    checked
 }
 
 /// Saves documents atomically and returns their ids in order. Of several documents with one id, only the last is written.

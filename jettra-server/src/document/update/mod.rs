@@ -41,6 +41,7 @@ pub(crate) use parse::reference;
 use apply::Context;
 use arrays::{Addition, Push, Removal};
 use cost::Meter;
+pub(super) use parse::reject_operator;
 pub use pipeline::UpdatePipeline;
 use positional::ArrayFilters;
 pub use time::UpdateTime;

@@ -78,6 +78,17 @@ const REPLICATED: [&str; 15] = [
     "$pop",
 ];
 
+/// Rejects an update operator as the `name` of a top-level field of `what`, which would store it instead of applying it.
+pub(in crate::document) fn reject_operator(name: &str, what: &str) -> Result<()> {
+    if table::find(OPERATORS, name).is_none() {
+        return Ok(());
+    }
+    Err(Error::bad_request(format!(
+        "{what} has the update operator {name}, which would be stored as a field: send the fields themselves, or apply \
+         it with updateOne, a statement of POST /api/command"
+    )))
+}
+
 /// The rows of the reference page.
 #[cfg(test)]
 pub(crate) fn reference() -> Vec<[String; 2]> {

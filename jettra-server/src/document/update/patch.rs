@@ -1,15 +1,16 @@
 //! JSON merge patch (RFC 7396) on raw JSON. Untouched fields keep their order and their exact text.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 
+use super::reject_operator;
 use crate::document::DocumentId;
 use crate::document::body::{CheckedObject, checked_object};
 use crate::document::json::{Fields, JsonError, unquote};
 use crate::document::model::ValueModel;
-use crate::document::names::quote_for_model;
+use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::parsing::semantics::Semantics;
 use crate::document::value::{Value, private_keys};
 use crate::error::{Error, Result};
@@ -45,6 +46,34 @@ impl MergePatch {
             crate::document::value::zero_names::check_patch(model.value(&patch))?;
         }
         Ok(MergePatch(patch))
+    }
+
+    /// Rejects a top-level update operator. One with the value null only removes a stored field.
+    pub fn check_operators(&self) -> Result<()> {
+        let mut stored = ValueModel::Json.value(&self.0).members().filter(|(_, value)| !value.is_null());
+        stored.try_for_each(|(name, _)| reject_operator(&name, "the patch"))
+    }
+
+    /// Whether the name of a top-level field has a dot.
+    pub fn has_dotted_name(&self) -> bool {
+        ValueModel::Json.value(&self.0).members().any(|(name, _)| name.contains('.'))
+    }
+
+    /// Rejects a top-level name with a dot that `target` lacks, because it is probably meant as a path. Removing such a
+    /// name has no effect, and is a mistake only if `target` has the start of the path.
+    pub fn check_dotted_names(&self, target: &[u8]) -> Result<()> {
+        let stored: HashSet<Cow<'_, str>> = ValueModel::Json.value(target).members().map(|(name, _)| name).collect();
+        for (name, value) in ValueModel::Json.value(&self.0).members() {
+            let Some((first, _)) = name.split_once('.') else { continue };
+            if !stored.contains(&*name) && (!value.is_null() || stored.contains(first)) {
+                return Err(Error::bad_request(format!(
+                    "a patch has no paths, and the document has no field named {}: nest the objects, as in \
+                     {{\"a\":{{\"b\":1}}}}; to add a name with a dot, replace the document",
+                    quote_truncated(&name)
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Wraps a patch that has already been validated.

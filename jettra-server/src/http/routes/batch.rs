@@ -40,13 +40,20 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
         let ids: Vec<&str> = batch.operations.iter().filter_map(|operation| operation.id.as_deref()).collect();
         app.service.model_for_write(&request.context, &db, ids.into_iter()).await;
     }
-    let writes = batch.operations.into_iter().enumerate().map(|(n, operation)| {
-        let write = operation.write(app, &request.context);
-        write.map_err(|e| Error::new(e.code(), format!("operation {n}: {}", e.message())).with_operation(n as u64))
-    });
+    let writes = batch
+        .operations
+        .into_iter()
+        .enumerate()
+        .map(|(n, operation)| operation.write(app, &request.context).map_err(|error| in_operation(n, &error)));
     let writes = writes.collect::<Result<Vec<_>>>()?;
     if writes.is_empty() {
         return Err(Error::bad_request("operations: the list is empty"));
+    }
+    for (n, write) in writes.iter().enumerate() {
+        match documents::check_patch(&app.service, &request.context, write).await {
+            Err(error) if error.code() == ErrorCode::BadRequest => return Err(in_operation(n, &error)),
+            checked => checked?,
+        }
     }
 
     // Whether each write changes its document if that is missing, and if it exists.
@@ -75,6 +82,10 @@ async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
     Ok(response.written(&written, changed.count()))
 }
 
+fn in_operation(n: usize, error: &Error) -> Error {
+    Error::new(error.code(), format!("operation {n}: {}", error.message())).with_operation(n as u64)
+}
+
 fn unknown_database(app: &App, context: &Context, operations: &[BatchOperation]) -> Option<DatabaseName> {
     let runs = operations.chunk_by(|a, b| a.db == b.db);
     runs.filter_map(|run| DatabaseName::parse(&run[0].db).ok()).find(|db| app.service.needs_barrier(context, db))
@@ -99,15 +110,16 @@ impl BatchOperation {
             let raw = self.doc.as_ref().ok_or_else(|| Error::bad_request(format!("{} needs a doc", self.op)))?;
             Ok::<_, Error>(Bytes::copy_from_slice(raw.get().as_bytes()))
         };
+        let document = || Document::parse(&json()?, max_bytes, model)?.check_replacement();
         let action = match self.op.as_str() {
             "save" => {
-                let document = Document::parse(&json()?, max_bytes, model)?;
+                let document = document()?;
                 Action::Save(match &self.id {
                     Some(id) => document.with_client_id(id)?,
                     None => document.with_own_id(app.service.id_generator())?,
                 })
             }
-            "replace" => Action::Save(Document::parse(&json()?, max_bytes, model)?.with_client_id(text()?)?),
+            "replace" => Action::Save(document()?.with_client_id(text()?)?),
             "patch" => {
                 let id = id()?;
                 Action::Update { patch: MergePatch::parse(&json()?, &id, model)?, id }

@@ -59,13 +59,14 @@ fn document(app: &App, request: &Request, model: ValueModel) -> Result<Document>
     if request.body.is_empty() {
         return Err(Error::bad_request("the body is missing: send a JSON object"));
     }
-    Document::parse(&request.body, app.service.config.max_body_bytes, model)
+    Document::parse(&request.body, app.service.config.max_body_bytes, model)?.check_replacement()
 }
 
 async fn write(app: &App, request: &Request, action: Action) -> Result<Written> {
     let (db, col) = request.query.namespace()?;
-    documents::write_one(&app.service, &request.context, Write { db, col, action, condition: request.precondition()? })
-        .await
+    let write = Write { db, col, action, condition: request.precondition()? };
+    documents::check_patch(&app.service, &request.context, &write).await?;
+    documents::write_one(&app.service, &request.context, write).await
 }
 
 async fn save(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -152,7 +153,8 @@ fn bulk_documents(
         .iter()
         .enumerate()
         .map(|(i, piece)| {
-            let parsed = Document::parse(piece, max_bytes, model).and_then(|document| document.with_own_id(fresh_id));
+            let parsed = Document::parse(piece, max_bytes, model)
+                .and_then(|document| document.check_replacement()?.with_own_id(fresh_id));
             parsed.map_err(|e| Error::new(e.code(), format!("document {} of the request: {}", i + 1, e.message())))
         })
         .collect()

@@ -215,7 +215,10 @@ async fn save(
         returning.collate(&service.cluster.state()?.collation(&db, col.as_str()));
     }
     let texts: Vec<Bytes> = texts.into_iter().map(Bytes::from).collect();
-    let parse = |json| Document::parse(json, service.config.max_body_bytes, model);
+    let parse = |json| -> Result<Document> {
+        let document = Document::parse(json, service.config.max_body_bytes, model)?;
+        if condition.is_none() { document.check_replacement() } else { Ok(document) }
+    };
     let saved =
         texts.iter().map(|json| parse(json)?.with_own_id(service.id_generator())).collect::<Result<Vec<_>>>()?;
     let rows_of = async |documents: &[IdentifiedDocument]| {
