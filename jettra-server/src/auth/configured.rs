@@ -36,7 +36,8 @@ impl Auth {
             if state.is_some() {
                 let call = Call::internal(Duration::from_secs(10));
                 let change = PasswordChange { new: Some(password), ..PasswordChange::default() };
-                let changed = self.change_password(&Principal::admin(), &call, change, &Origin::internal()).await;
+                let changed =
+                    self.change_password(&Principal::admin(), (&call, None), change, &Origin::internal()).await;
                 match self.cluster.local.failures.track(&Task::ADMIN_PASSWORD, changed.map(drop)) {
                     Ok(()) => return,
                     Err(e) => tracing::info!(error = %e, "failed to set AdminPassword; retrying"),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jettra_client::wire::{Effect, Login};
 
+use super::users::KeyedCall;
 use super::{Auth, Principal, token};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
@@ -79,8 +80,8 @@ impl Auth {
     ///
     /// # Errors
     /// `not_found`, and the errors of a write.
-    pub async fn end_login(&self, call: &Call, id: &str) -> Result<Effect> {
-        self.cluster.ready_to_read(call, Consistency::Linearizable, None).await?;
+    pub async fn end_login(&self, call: KeyedCall<'_>, id: &str) -> Result<Effect> {
+        self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
         let known = self.cluster.state()?.token(id).map_err(|e| Error::internal(e.to_string()))?;
         let token = known.ok_or_else(|| {
             Error::not_found(format!(
@@ -93,13 +94,13 @@ impl Auth {
             return Ok(Effect::unchanged(0, note));
         }
         let until_ms = token::remembered_until(&self.cluster.state()?, self.cluster.time_ms());
-        let rev = self.commit((call, None), Op::TokenEnd { id: token.id, user: token.user, until_ms }).await?;
+        let rev = self.commit(call, Op::TokenEnd { id: token.id, user: token.user, until_ms }).await?;
         Ok(Effect::new(1, 1, Some(rev)))
     }
 
     /// Replaces the signing key, which revokes all tokens.
-    pub async fn rotate_token_key(&self, call: &Call) -> Result<Effect> {
+    pub async fn rotate_token_key(&self, call: KeyedCall<'_>) -> Result<Effect> {
         let token_key = self.cluster.environment().random.bytes::<32>().to_vec();
-        self.commit((call, None), Op::RotateTokenKey { token_key }).await.map(Effect::whole)
+        self.commit(call, Op::RotateTokenKey { token_key }).await.map(Effect::whole)
     }
 }

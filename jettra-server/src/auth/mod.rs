@@ -66,6 +66,7 @@ use self::password::Verifier;
 use self::rate_limit::UserRateLimit;
 use self::scram_login::VerifierChecks;
 use self::token::Renewals;
+use self::users::KeyedCall;
 use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
@@ -478,7 +479,7 @@ impl Auth {
     ///
     /// # Errors
     /// `bad_request` if the caller sent no token, and the errors of a write.
-    pub async fn logout(&self, caller: &Principal, call: &Call) -> Result<Effect> {
+    pub async fn logout(&self, caller: &Principal, call: KeyedCall<'_>) -> Result<Effect> {
         let Some(id) = caller.token.clone() else {
             return Err(Error::bad_request(
                 "logout requires a token: send the token to revoke in the Authorization header",
@@ -486,14 +487,14 @@ impl Auth {
         };
         let until_ms = token::remembered_until(&self.cluster.state()?, self.cluster.time_ms());
         let op = Op::TokenEnd { id, user: caller.name.clone(), until_ms };
-        self.commit((call, None), op).await.map(Effect::whole)
+        self.commit(call, op).await.map(Effect::whole)
     }
 
     /// Revokes all tokens of the caller by storing the unchanged user at a new revision.
     ///
     /// # Errors
     /// `conflict` in protected mode, and the errors of a write.
-    pub async fn logout_everywhere(&self, caller: &Principal, call: &Call) -> Result<Effect> {
+    pub async fn logout_everywhere(&self, caller: &Principal, call: KeyedCall<'_>) -> Result<Effect> {
         let state = self.cluster.state()?;
         let Some(user) = state.user(&caller.name) else {
             return Err(Error::conflict("there are no tokens to revoke until a password is set"));
@@ -503,7 +504,7 @@ impl Auth {
         let expected = Some(user.changed);
         let user = NewUser::new(caller.name.clone(), user.roles, user.password_hash);
         let op = Op::SetUser { user, only_if_no_admin: false, expected };
-        self.commit((call, None), op).await.map(Effect::whole)
+        self.commit(call, op).await.map(Effect::whole)
     }
 }
 

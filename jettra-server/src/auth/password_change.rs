@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jettra_client::wire::Effect;
 
 use super::password::check_fitness;
+use super::users::KeyedCall;
 use super::{ADMIN, Auth, Basis, OldPasswordOptions, Origin, Permission, Principal, Roles};
-use crate::cluster::Call;
 use crate::error::{Error, Result};
 use crate::state::{NewUser, OldPassword, Op};
 
@@ -32,7 +32,7 @@ impl Auth {
     pub async fn change_password(
         &self,
         caller: &Principal,
-        call: &Call,
+        call: KeyedCall<'_>,
         change: PasswordChange<'_>,
         origin: &Origin,
     ) -> Result<Effect> {
@@ -79,7 +79,7 @@ impl Auth {
         // Must not undo a concurrent change or deletion of the user.
         let expected = known.map(|user| user.changed);
         let found = u64::from(expected.is_some());
-        let rev = self.commit((call, None), Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
+        let rev = self.commit(call, Op::SetUser { user, only_if_no_admin: protected, expected }).await?;
         if let Some(new) = new {
             self.store_verifier(name, new, password_hash).await;
         }

@@ -14,7 +14,7 @@ const MAX_NAME_CHARS: usize = 128;
 const MAX_NAME_BYTES: usize = 256;
 
 /// A call and its idempotency key.
-type KeyedCall<'a> = (&'a Call, Option<RequestKey>);
+pub(super) type KeyedCall<'a> = (&'a Call, Option<RequestKey>);
 
 /// Changes to a user. Absent fields keep their value.
 #[derive(Debug, Default)]

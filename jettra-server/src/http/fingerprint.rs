@@ -51,7 +51,8 @@ impl Fingerprint<'_> {
     pub fn for_key(self) -> String {
         let mut hasher = Sha256::new();
         hasher.update(self.head());
-        hasher.update(self.body);
+        // The stored hashes of this route cover the whole body.
+        hasher.update(if self.path == "/api/users" { Cow::Borrowed(self.body) } else { self.body_without_password() });
         hex::encode(&hasher.finalize()[..16])
     }
 
@@ -99,15 +100,15 @@ impl Fingerprint<'_> {
     /// A fast hash of a password in the log would be much easier to guess from than the user's password hash.
     fn body_without_password(&self) -> Cow<'_, [u8]> {
         match self.path {
-            "/api/users" => {
+            "/api/users" | "/api/change-password" => {
                 // The route rejects any other body.
                 let mut fields: BTreeMap<String, &RawValue> = serde_json::from_slice(self.body).unwrap_or_default();
-                fields.remove("password");
+                fields.retain(|name, _| !matches!(name.as_str(), "password" | "oldPassword" | "newPassword"));
                 serde_json::to_vec(&fields).unwrap_or_default().into()
             }
             "/api/command" => {
-                let start = std::str::from_utf8(self.body).ok().and_then(start_of_password);
-                Cow::Borrowed(&self.body[..start.unwrap_or(self.body.len())])
+                let part = std::str::from_utf8(self.body).ok().and_then(before_password);
+                Cow::Borrowed(part.map_or(self.body, str::as_bytes))
             }
             _ => Cow::Borrowed(self.body),
         }
@@ -123,6 +124,14 @@ fn push_quoted(out: &mut String, text: &str) {
     } else {
         write!(out, "{text:?}").ok();
     }
+}
+
+/// The part of a statement's body that cannot contain a password, if it may set one.
+fn before_password(body: &str) -> Option<&str> {
+    let before = &body[..start_of_password(body)?];
+    // The password may be a parameter.
+    let start = before.rfind("\"command\"").filter(|start| before[..*start].contains("\"params\""));
+    Some(&before[start.unwrap_or(0)..])
 }
 
 /// A position before the password, if the text may be a statement that sets one.
@@ -166,15 +175,26 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_of_a_numbered_request_covers_the_user_but_not_the_password() {
+    fn the_hash_of_a_request_covers_the_user_but_not_the_password() {
         for (path, body) in [
             ("/api/users", r#"{"password":"secret","username":"ada"}"#),
+            ("/api/change-password", r#"{"username":"ada","oldPassword":"secret","newPassword":"secret 2"}"#),
             ("/api/command", r#"{"command":"db.createUser({user: 'ada', pwd: 'secret'})"}"#),
+            ("/api/command", r#"{"params":["secret"],"command":"db.createUser({user: 'ada', pwd: ?})"}"#),
             ("/api/command", r#"{"command":"db.runCommand({updateUser: 'ada', pwd: 'secret'})"}"#),
             ("/api/command", r#"{"command":"db.changeUserPassword('ada', 'secret')"}"#),
         ] {
             assert_eq!(hash(path, body), hash(path, &body.replace("secret", "other")), "{body}");
             assert_ne!(hash(path, body), hash(path, &body.replace("ada", "bob")), "{body}");
+            if path != "/api/users" {
+                let other = body.replace("secret", "other");
+                let headers = &HeaderMap::new();
+                let [first, second] = [body, other.as_str()].map(|body| {
+                    Fingerprint { method: "POST", path, parameters: Vec::new(), headers, body: body.as_bytes() }
+                        .for_key()
+                });
+                assert_eq!(first, second, "{body}");
+            }
         }
     }
 }

@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 
 use bson::{RawBsonRef, RawDocument, RawDocumentBuf};
+use futures_util::FutureExt as _;
 use jettra_client::wire::Effect;
+use serde::{Deserialize, Serialize};
 
 use super::client::{Channel, Client};
-use super::commands::{self, Kind};
+use super::commands::{self, Command, Kind};
 use super::decode::{self, Target};
 use super::dispatch;
 use super::encode::Writer;
@@ -19,14 +21,15 @@ use crate::dialect::DatabaseCommand;
 use crate::dialect::command::time_limit;
 use crate::document::ValueModel;
 use crate::error::{Error, Result};
-use crate::service::{Context, statements};
+use crate::service::{Context, statements, stored_results};
 
 /// The field in which a handler passes the effect of a write to [`run_statement`].
 const EFFECT: &str = "$effect";
 
 /// The reply to a command in mongosh text.
+#[derive(Serialize, Deserialize)]
 pub struct StatementReply {
-    pub json: Vec<u8>,
+    pub json: String,
     /// The log index of a write.
     pub index: Option<u64>,
     /// It is not part of `json`, which scripts read.
@@ -66,22 +69,79 @@ pub async fn run_statement(
 
     // The command restarts by itself after a change of the value model, so the statement must not run it again.
     context.call.models.make_final();
-    let mut context = Box::new(context.clone());
-    if !takes_idempotency_key(&fields) {
-        context.idempotency_key = Ok(None);
-    }
+    let keyless = || Box::new(Context { idempotency_key: Ok(None), ..context.clone() });
+    let keyed = || Box::new(context.clone());
+    let run = |context: Box<Context>| run_command(server, context, origin, command, (body, &fields)).boxed();
 
-    let limit = time_limit(&fields)?;
+    let known = fields.first().and_then(|(name, _)| commands::find(name));
+    match known.map_or(KeyUse::None, KeyUse::of) {
+        KeyUse::None => run(keyless()).await,
+        KeyUse::ByHandler => run(keyed()).await,
+        KeyUse::ForReply => stored_results::once(&server.service, context, run(keyless())).await,
+        KeyUse::ForOneEntry { found } => {
+            let error = match run(keyed()).await {
+                Ok(reply) => return Ok(reply),
+                Err(error) => error,
+            };
+            let Some(rev) = server.service.earlier_rev(context).await? else { return Err(error) };
+            let effect = Some(Effect::new(found, 1, Some(rev)));
+            Ok(StatementReply { effect, ..render(Reply::empty(), command)? })
+        }
+    }
+}
+
+async fn run_command(
+    server: &Server,
+    context: Box<Context>,
+    origin: &Origin,
+    command: &DatabaseCommand,
+    (body, fields): (&RawDocument, &Fields<'_>),
+) -> Result<StatementReply> {
+    let limit = time_limit(fields)?;
     let client = Client::new(0, origin.clone(), Channel::Statement(context));
     let message = Message { body, sequences: Vec::new(), wants_reply: true, allows_stream: false, is_legacy: false };
-    let reply = dispatch::run_unframed(server, &client, &message, &fields).await;
+    let reply = dispatch::run_unframed(server, &client, &message, fields).await;
     render(reply.map_err(|error| statements::name_time_limit(error, limit))?, command)
 }
 
-/// A key covers one log entry, or the steps of one write. Other commands may propose several unrelated entries.
-fn takes_idempotency_key(fields: &Fields<'_>) -> bool {
-    let Some(command) = fields.first().and_then(|(name, _)| commands::find(name)) else { return false };
-    command.kind == Kind::Write || matches!(command.name, "aggregate" | "drop" | "dropDatabase" | "renameCollection")
+/// How a command uses the idempotency key of its statement. One key covers one log entry.
+enum KeyUse {
+    /// It changes nothing that is replicated.
+    None,
+    /// The handler recognizes a retry.
+    ByHandler,
+    /// The handler proposes one entry, after checks that can fail once that entry is applied. `found` is that of its effect.
+    ForOneEntry { found: u64 },
+    /// The handler proposes any number of entries, which only create what is missing. The key stores its reply.
+    ForReply,
+}
+
+impl KeyUse {
+    fn of(command: &Command) -> KeyUse {
+        match command.name {
+            "aggregate"
+            | "drop"
+            | "dropDatabase"
+            | "renameCollection"
+            | "dropIndexes"
+            | "dropAllUsersFromDatabase"
+            | "setDefaultInsertionOrder"
+            | "replSetStepDown" => KeyUse::ByHandler,
+            "create" | "createUser" => KeyUse::ForOneEntry { found: 0 },
+            "collMod"
+            | "convertToCapped"
+            | "cloneCollectionAsCapped"
+            | "updateSearchIndex"
+            | "dropSearchIndex"
+            | "updateUser"
+            | "grantRolesToUser"
+            | "revokeRolesFromUser"
+            | "dropUser" => KeyUse::ForOneEntry { found: 1 },
+            "createIndexes" | "createSearchIndexes" => KeyUse::ForReply,
+            _ if command.kind == Kind::Write => KeyUse::ByHandler,
+            _ => KeyUse::None,
+        }
+    }
 }
 
 fn check_supported(server: &Server, fields: &Fields<'_>) -> Result<()> {
@@ -117,6 +177,7 @@ fn render(mut reply: Reply, command: &DatabaseCommand) -> Result<StatementReply>
     // A reply may have types that a `json` database lacks, such as timestamps.
     let json =
         decode::to_json(selected, Target::data(command.model)).or_else(|_| decode::to_json(selected, Target::Bson))?;
+    let json = String::from_utf8(json).map_err(|error| Error::internal(error.to_string()))?;
     Ok(StatementReply { json, index: Some(reply.index).filter(|index| *index > 0), warning, effect })
 }
 

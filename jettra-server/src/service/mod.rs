@@ -10,6 +10,7 @@
 //! - [`relay`]: operations of a transaction that another node owns; [`sessions`]: the sessions of drivers
 //! - `job`: the steps of a write that takes many commands; [`output`]: `$out` and `$merge`
 //! - [`steps`]: an update or a delete whose client requests each step
+//! - [`stored_results`]: what a retry needs beyond the outcomes of its commands
 //! - [`catalog`], [`describe`]: databases, collections, indexes and rules, and the fields of a collection
 //! - [`watch`]: the change feed; [`backups`], [`restore`]: backups, restores and undo
 //! - [`admin`], [`activity`]: administration, and running operations
@@ -42,6 +43,7 @@ mod shared;
 mod sql_names;
 pub mod statements;
 pub mod steps;
+pub mod stored_results;
 pub mod stream;
 pub mod transactions;
 pub mod updates;

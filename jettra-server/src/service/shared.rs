@@ -96,7 +96,7 @@ impl Context {
     }
 
     /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
-    pub(super) fn step(&self, service: &Service, label: &str) -> Context {
+    pub fn step(&self, service: &Service, label: &str) -> Context {
         Context { idempotency_key: self.key().map(|key| key.map(|key| key.step(label))), ..self.renewed(service) }
     }
 }
@@ -207,7 +207,7 @@ impl Service {
     }
 
     /// The revision of an earlier attempt of the request, or its error.
-    pub(super) async fn earlier_rev(&self, context: &Context) -> Result<Option<u64>> {
+    pub async fn earlier_rev(&self, context: &Context) -> Result<Option<u64>> {
         let Some(outcome) = self.earlier_outcome(context).await? else { return Ok(None) };
         outcome.result.map(|_| Some(outcome.rev))
     }

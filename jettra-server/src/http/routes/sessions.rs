@@ -30,10 +30,11 @@ pub(super) async fn login(app: &Arc<App>, request: &Request) -> Result<Response>
 
 async fn logout(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: LogoutRequest = if request.body.is_empty() { LogoutRequest::default() } else { request.json()? };
+    let call = (&request.context.call, request.context.key()?);
     let effect = if body.everywhere {
-        app.service.auth.logout_everywhere(&request.context.principal, &request.context.call).await?
+        app.service.auth.logout_everywhere(&request.context.principal, call).await?
     } else {
-        app.service.auth.logout(&request.context.principal, &request.context.call).await?
+        app.service.auth.logout(&request.context.principal, call).await?
     };
     Ok(Response::status_only("Logged out")?.effect(&effect))
 }
@@ -67,7 +68,6 @@ async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> 
         },
     };
 
-    let context = &request.context;
-    let effect = app.service.auth.change_password(&context.principal, &context.call, change, &request.origin).await?;
+    let effect = users::change_password(&app.service, &request.context, change, &request.origin).await?;
     Ok(Response::status_only("Password updated")?.effect(&effect))
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bson::{RawBsonRef, RawDocument};
 use jettra_client::wire::{Effect, ErrorCode};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -24,7 +25,7 @@ use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
 use crate::service::catalog::indexes::{self, CreationStatus};
-use crate::service::{Context, Namespace, Service, access, catalog, documents};
+use crate::service::{Context, Namespace, Service, access, catalog, documents, stored_results};
 use crate::state::IndexBy;
 
 const PRIMARY: &str = "_id_";
@@ -322,11 +323,18 @@ async fn explain_failure(
     }
 }
 
-pub async fn drop(request: &Request<'_>) -> Result<Reply> {
-    let (namespace, fields) = (request.namespace()?, request.fields);
-    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
-    find_collection(request, &namespace).await?;
-    let all = existing(request.service, &request.context, &namespace).await?;
+/// The indexes that `dropIndexes` has selected.
+#[derive(Serialize, Deserialize)]
+struct Selection {
+    names: Vec<String>,
+    /// The number of all indexes of the collection.
+    total: usize,
+}
+
+async fn select(request: &Request<'_>, namespace: &Namespace) -> Result<Selection> {
+    let fields = request.fields;
+    find_collection(request, namespace).await?;
+    let all = existing(request.service, &request.context, namespace).await?;
     let mut names: Vec<&str> = match fields.get("index").ok_or_else(|| missing("index"))? {
         RawBsonRef::String(name) => vec![name],
         RawBsonRef::Array(_) => {
@@ -355,12 +363,21 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
         Some(name) => return Err(fail(Cause::INDEX_NOT_FOUND, format!("index not found with name [{name}]"))),
         None => {}
     }
-    let mut reply = Reply::of(&json!({ "nIndexesWas": all.len() + 1 }))?;
+    Ok(Selection { names: names.into_iter().map(str::to_owned).collect(), total: all.len() + 1 })
+}
+
+pub async fn drop(request: &Request<'_>) -> Result<Reply> {
+    let namespace = request.namespace()?;
+    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
+    let selection = select(request, &namespace).await;
+    let Selection { names, total } = stored_results::first_plan(request.service, &request.context, selection).await?;
+
+    let mut reply = Reply::of(&json!({ "nIndexesWas": total }))?;
     let note = format!("{}.{} has no index to drop, so nothing was deleted", namespace.0, namespace.1);
     let mut effect = Effect::unchanged(0, note);
-    for name in names {
-        let applied =
-            indexes::drop(request.service, &request.context, namespace.clone(), name.to_owned(), IndexBy::Name).await?;
+    for (n, name) in names.into_iter().enumerate() {
+        let context = request.context.step(request.service, &format!("index {n}"));
+        let applied = indexes::drop(request.service, &context, namespace.clone(), name, IndexBy::Name).await?;
         reply.index = applied.index;
         if applied.effect.changed > 0 {
             effect.include(&applied.effect);

@@ -18,7 +18,7 @@ use crate::query::logical::Pipeline;
 use crate::service::budgets::parsing::ParseCost;
 use crate::service::catalog::indexes;
 use crate::service::catalog::search_indexes::{self, Selector, Status, id_text};
-use crate::service::{Context, Namespace, access};
+use crate::service::{Namespace, access};
 use crate::state::IndexBy;
 
 const TYPE: &str = "vectorSearch";
@@ -47,13 +47,11 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
         wanted.push(new);
     }
 
-    // An idempotency key covers one command. None is needed, since creating an existing index succeeds.
-    let context = Context { idempotency_key: Ok(None), ..request.context.clone() };
     let mut created = Vec::new();
     let mut effect = Effect::default();
     for definition in wanted {
         let selector = Selector { name: Some(definition.name.clone()), id: None };
-        let creation = indexes::create(request.service, &context, namespace.clone(), Some(definition), false);
+        let creation = indexes::create(request.service, &request.context, namespace.clone(), Some(definition), false);
         effect.include(&creation.boxed().await?.effect);
         let (id, name) = find(request, &namespace, &selector).await?;
         created.push(json!({ "id": id_text(id), "name": name }));

@@ -15,6 +15,7 @@ use crate::mongo::fields::{self, missing};
 use crate::mongo::request::{Reply, Request, long};
 use crate::service::access::{MANAGE_USERS, WRITE};
 use crate::service::admin::users::{self, UserSummary};
+use crate::service::stored_results;
 
 /// The elements of a list of users, roles or mechanisms.
 const MAX_NAMES: usize = 1_000;
@@ -124,9 +125,13 @@ pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
         let grants = user.roles.list();
         user.name != caller.name && !grants.is_empty() && grants.iter().all(|grant| grant.db == db.as_str())
     });
+    let names: Vec<String> = all.into_iter().map(|user| user.name).collect();
+    let names = stored_results::first_plan(request.service, &request.context, Ok(names)).await?;
+
     let mut effect = Effect::unchanged(0, format!("no user belongs only to {db}, so nothing was deleted"));
-    for user in &all {
-        effect.include(&users::delete(request.service, &request.context, &user.name).await?);
+    for (n, name) in names.iter().enumerate() {
+        let context = request.context.step(request.service, &format!("user {n}"));
+        effect.include(&users::delete(request.service, &context, name).await?);
     }
     Ok(Reply::of(&json!({ "n": effect.changed }))?.with_effect(request, &effect))
 }

@@ -22,6 +22,7 @@ pub mod users;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
@@ -31,6 +32,7 @@ use super::catalog::Applied;
 use super::context::Context;
 use super::frame::Need;
 use super::shared::{Service, internal};
+use super::stored_results;
 use crate::cluster::{ClusterCall, ClusterRequest};
 use crate::document::names::quote_truncated;
 use crate::error::{Error, Result};
@@ -58,7 +60,12 @@ pub async fn run(service: &Service, context: &Context, call: ClusterCall, dry_ru
     if !context.deadline.is_chosen() {
         limit.deadline = Instant::now() + default_timeout(&call);
     }
-    service.cluster.membership.dispatcher.call(&limit, ClusterRequest { call, dry_run }).await
+    let work = service.cluster.membership.dispatcher.call(&limit, ClusterRequest { call, dry_run }).boxed();
+    // Until a move is confirmed, there may be no leader to look up a key.
+    if dry_run || !service.cluster.local.moves.waiting().is_empty() {
+        return work.await;
+    }
+    stored_results::once(service, context, work).await
 }
 
 fn default_timeout(call: &ClusterCall) -> Duration {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::{Effect, Login, RetainedPassword};
 
-use crate::auth::{Roles, UserChange};
+use crate::auth::{Origin, PasswordChange, Roles, UserChange};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::access::{ADMINISTER, MANAGE_USERS};
@@ -75,6 +75,23 @@ pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<
     service.auth.delete_user(&context.principal, (&context.call, context.key()?), name).await
 }
 
+/// Sets a password, by default the caller's.
+pub async fn change_password(
+    service: &Service,
+    context: &Context,
+    change: PasswordChange<'_>,
+    origin: &Origin,
+) -> Result<Effect> {
+    // In a retry, the old password is no longer valid.
+    if context.key()?.is_some() {
+        service.read_catalog(&context.for_copying(), Need::Login).await?;
+        if let Some(rev) = service.earlier_rev(context).await? {
+            return Ok(Effect::whole(rev));
+        }
+    }
+    service.auth.change_password(&context.principal, (&context.call, context.key()?), change, origin).await
+}
+
 /// Lists the active logins, newest first, with the log index that the list reflects.
 pub async fn logins(service: &Service, context: &Context, limit: Option<usize>) -> Result<(Vec<Login>, u64)> {
     let index = service.read_catalog(context, Need::Cluster(ADMINISTER)).await?.index;
@@ -85,11 +102,14 @@ pub async fn logins(service: &Service, context: &Context, limit: Option<usize>) 
 /// Revokes one login on every node.
 pub async fn revoke_login(service: &Service, context: &Context, id: &str) -> Result<Effect> {
     context.principal.require(ADMINISTER)?;
-    service.auth.end_login(&context.call, id).await
+    if let Some(rev) = service.earlier_rev(context).await? {
+        return Ok(Effect::whole(rev));
+    }
+    service.auth.end_login((&context.call, context.key()?), id).await
 }
 
 /// Revokes every login by replacing the key that signs tokens.
 pub async fn revoke_all_logins(service: &Service, context: &Context) -> Result<Effect> {
     context.principal.require(ADMINISTER)?;
-    service.auth.rotate_token_key(&context.call).await
+    service.auth.rotate_token_key((&context.call, context.key()?)).await
 }

@@ -29,7 +29,7 @@ use crate::service::updates::update_many;
 use crate::service::updates::update_parts;
 use crate::service::updates::update_sequence::{SequenceOutcome, UpdateSequence};
 use crate::service::updates::update_spec::{UpdateResult, UpdateSpec};
-use crate::service::{Context, Namespace, Service, access};
+use crate::service::{Context, Namespace, Service, access, stored_results};
 use crate::state::is_operation_error;
 use crate::sys::blocking::off_runtime_if;
 
@@ -340,7 +340,13 @@ impl Bulk {
             Ok(Parsed::Insert(insert)) => pending.inserts.push(insert),
             Ok(Parsed::Modify(spec)) => {
                 let spec = UpdateSpec { is_declined: stalled == Some(true), ..*spec };
-                self.modify(service, context, (n, spec), result).await?;
+                // As in MongoDB, a driver's retry runs a failed operation again.
+                let has_others = n > 0 || !is_last;
+                if has_others && context.session.is_none() {
+                    self.modify_once(service, context, (n, spec), result).boxed().await?;
+                } else {
+                    self.modify(service, context, (n, spec), result).await?;
+                }
             }
             Err(error) => {
                 // Only the command of the first operation has the key of the request.
@@ -381,6 +387,29 @@ impl Bulk {
             }
         }
         Ok(next)
+    }
+
+    /// Like [`Self::modify`], but stores a failure, which `apply` may never see. A retry then fails the operation again,
+    /// instead of applying it after the later ones.
+    async fn modify_once(
+        &self,
+        service: &Service,
+        context: &Context,
+        (n, spec): (usize, UpdateSpec),
+        result: &mut BulkResult,
+    ) -> Result<()> {
+        let record = context.step(service, &format!("failure {n}"));
+        // The parts of a split operation may have been applied, and a retry must count them.
+        let is_atomic = !(self.may_split && spec.modification.is_many);
+        if is_atomic && let Some(error) = stored_results::find::<Error>(service, &record).await? {
+            return result.fail(n, error);
+        }
+
+        self.modify(service, context, (n, spec), result).await?;
+        if let Some((_, error)) = result.errors.last().filter(|(failed, _)| is_atomic && *failed == n) {
+            stored_results::store::<Error>(service, &record, error).await?;
+        }
+        Ok(())
     }
 
     /// Runs an update or a delete by itself.

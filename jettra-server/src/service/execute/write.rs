@@ -138,9 +138,7 @@ async fn change_schema(
             create_indexes(service, context, ((db, collection), model), &[index]).await
         }
         Operation::CreateIndexes { collection, indexes } => {
-            // An idempotency key covers one command. None is needed here, since creating an existing index succeeds.
-            let context = Context { idempotency_key: Ok(None), ..context.clone() };
-            create_indexes(service, &context, ((db, collection), model), &indexes).await
+            create_indexes(service, context, ((db, collection), model), &indexes).await
         }
         Operation::DropIndex { collection, index } => drop_index(service, context, (db, collection), index).await,
         Operation::ChangeCollection { collection, change } => {
@@ -177,10 +175,12 @@ async fn create_indexes(
 ) -> Result<WriteSummary> {
     let definitions = wanted.iter().map(|index| index.definition(model)).collect::<Result<Vec<_>>>()?;
     let (mut targets, mut last) = (Vec::new(), None::<IndexCreation>);
-    for definition in definitions {
+    for (n, definition) in definitions.into_iter().enumerate() {
         let fields = definition.as_ref().map_or_else(|| "_id".to_owned(), |definition| definition.field());
         targets.push(format!("{}.{fields}", namespace.1));
-        let mut creation = indexes::create(service, context, namespace.clone(), definition, false).await?;
+        // Each command needs its own idempotency key.
+        let context = if n == 0 { context.clone() } else { context.step(service, &format!("index {n}")) };
+        let mut creation = indexes::create(service, &context, namespace.clone(), definition, false).await?;
         if let Some(IndexCreation { status, effect: earlier, .. }) = last {
             if status == CreationStatus::Building {
                 creation.status = status;
