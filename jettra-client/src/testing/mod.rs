@@ -11,6 +11,7 @@ mod call;
 mod collections;
 mod operations;
 mod queries;
+mod rejections;
 mod routes;
 mod serve;
 mod store;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::call::{Call, Reply};
 use super::store::{Member, Store, merge, with_id};
-use super::{collections, queries};
+use super::{collections, queries, rejections};
 use crate::json::private_keys;
 use crate::wire::{ChangeData, ChangeOp, ErrorCode, MemberPlacement, Position, Quorum};
 
@@ -20,6 +20,9 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
     let inputs = [call.body.as_str(), call.param("filter"), command["command"].as_str().unwrap_or_default()];
     if let Some(key) = inputs.into_iter().find_map(|json| private_keys(json.as_bytes()).next()) {
         return Reply::error(ErrorCode::BadRequest, &format!("the reserved key \"{}\" is not allowed", key.name));
+    }
+    if let Some(rejection) = rejections::of_empty_filter(call) {
+        return rejection;
     }
     match call.method.as_str() {
         _ if call.path == "/api/index" => queries::index(store, call),
@@ -172,6 +175,10 @@ fn watch(store: &Store, call: &Call) -> queries::HandlerResult {
 }
 
 fn write(store: &mut Store, call: &Call) -> Reply {
+    if let Some(rejection) = rejections::of_document(store, call) {
+        return rejection;
+    }
+
     let (db, col, id) = call.place();
     match (call.method.as_str(), call.path.as_str()) {
         ("POST", "/api/doc") => {
@@ -271,6 +278,10 @@ fn bulk(store: &mut Store, call: &Call) -> Reply {
         Ok(array) => array.iter().map(|json| json.get().to_owned()).collect(),
         Err(_) => call.body.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect(),
     };
+    if let Some(rejection) = texts.iter().find_map(|text| rejections::of_operator(text, false)) {
+        return rejection;
+    }
+
     let named: Option<Vec<_>> = texts.iter().map(|text| with_id(text, uuid::Uuid::now_v7().to_string())).collect();
     let Some(named) = named else { return no_object() };
     let ids: Vec<String> = named.iter().map(|(id, _)| id.clone()).collect();

@@ -1,4 +1,4 @@
-//! A field of a request body that names a parameter of the route takes effect, and a near miss is rejected.
+//! A field of a request body that names a parameter of the route takes effect, and an unknown one is rejected.
 
 use serde_json::json;
 
@@ -14,6 +14,10 @@ async fn parameters_in_the_body_take_effect() {
     }
     follower.post("/federated/stop", json!({ "dry_run": true })).await.ok();
     assert_eq!(follower.get("/api/cluster").await.ok()["nodes"].as_array().unwrap().len(), 2);
+    // JettraDBVM's web UI sends these fields.
+    let peer = json!({ "url": follower.url(), "name": "second", "token": "" });
+    leader.post("/api/federated/raft/addPeer?dry_run=true", &peer).await.ok();
+    leader.post("/api/cluster/register?dry_run=true", &peer).await.error("bad_request");
     follower.post("/api/dbs", json!({ "name": "d", "forward": false })).await.error("not_leader");
 
     leader.post("/api/docs?db=d&col=c", json!([{ "_id": "a" }, { "_id": "b" }, { "_id": "c" }])).await.ok();
@@ -34,33 +38,7 @@ async fn parameters_in_the_body_take_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn near_misses_in_the_body_are_rejected_and_other_fields_are_accepted() {
-    let node = Node::standalone(json!({})).await;
-    for (path, body, hint) in [
-        ("/api/dbs", r#"{"name":"x","modle":"bson"}"#, "did you mean model?"),
-        ("/api/dbs", r#"{"name":"x","Model":"bson"}"#, "did you mean model?"),
-        ("/api/cluster/stop", r#"{"node":"n","dryRun":true}"#, "did you mean dry_run?"),
-        ("/api/cluster/stop", r#"{"node":"n","froce":true}"#, "did you mean force?"),
-        ("/api/cluster/upgrade", r#"{"feature_level":1}"#, "did you mean featureLevel?"),
-        ("/api/command?db=x", r#"{"command":"SELECT 1","txID":"t"}"#, "did you mean tx?"),
-        ("/api/backup", r#"{"database":"x"}"#, "did you mean db?"),
-        ("/api/logout", r#"{"everywere":true}"#, "did you mean everywhere?"),
-        ("/api/cluster/upgrade?dry_run=false", r#"{"dry_run":true}"#, "send it once"),
-        ("/api/cluster/upgrade", r#"{"dry_run":true,"dry\u005frun":false}"#, "send it once"),
-        ("/api/cluster/upgrade", r#"{"dry_run":[true]}"#, "must be a string"),
-        ("/api/cluster/upgrade", r#"{"dry_run":"yes"}"#, "true or false"),
-    ] {
-        let error = node.post(path, body).await.error("bad_request");
-        assert!(error["message"].as_str().unwrap().contains(hint), "{path} {body}: {error}");
-    }
-    node.post("/api/dbs", json!({ "name": "x", "names": 1, "owner": { "timeout": "never" } })).await.ok();
-    let command = json!({ "command": "SELECT 1", "comment": "", "db": "x", "id": 1, "ts": 1, "ctx": 1 });
-    node.post("/api/command?db=x", command).await.ok();
-    node.post("/api/tx/begin", "{ not JSON").await.ok();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn every_body_is_inspected_unless_it_is_data() {
+async fn every_route_rejects_an_unknown_field_unless_its_body_is_data() {
     const DATA: [&str; 7] = [
         "/api/cols/options",
         "/api/doc",
@@ -71,32 +49,65 @@ async fn every_body_is_inspected_unless_it_is_data() {
         "/api/restore/upload",
     ];
     let node = Node::standalone(json!({})).await;
-    for Route { method, path, .. } in declared_routes().into_iter().filter(|route| route.method != "GET") {
-        let response = node.send(node.request(&method, &path).body(r#"{"timeout":"soon"}"#)).await;
-        let is_data = DATA.contains(&path.as_str()) && method != "DELETE";
-        assert_eq!(response.body.contains("is not a duration"), !is_data, "{method} {path}: {}", response.body);
+    let description = node.get("/api/openapi.json").await.ok();
+    for Route { method, path, .. } in declared_routes() {
+        let operation = &description["paths"][&path][method.to_lowercase()];
+        let parameters = operation["parameters"].as_array().map_or(&[][..], Vec::as_slice);
+        let is_page = parameters.iter().all(|parameter| parameter["name"] != "timeout");
+        let is_data = DATA.contains(&path.as_str()) && !matches!(method.as_str(), "GET" | "DELETE");
+        if is_page || is_data {
+            continue;
+        }
+
+        let required = parameters.iter().filter(|one| one["in"] == "query" && one["required"] == true);
+        let query: Vec<String> = required.map(|one| format!("{}=x", one["name"].as_str().unwrap())).collect();
+        let url = format!("{}?{}", path.replace("{db}", "x"), query.join("&"));
+        let body = if path == "/api/index" { r#"{"surplus":null,"db":"x","col":"x"}"# } else { r#"{"surplus":null}"# };
+        let error = node.send(node.request(&method, &url).body(body)).await.error("bad_request");
+        assert!(error["message"].as_str().unwrap().contains("surplus"), "{method} {path}: {error}");
     }
-    let document = json!({ "_id": "a", "tx": "t", "db": "other", "timeuot": 1 });
+
+    let document = json!({ "_id": "a", "tx": "t", "db": "other", "surplus": 1 });
     node.post("/api/doc?db=d&col=c", &document).await.ok();
     assert_eq!(node.get("/api/doc?db=d&col=c&id=a").await.ok(), document);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn empty_optional_body_fields_are_ignored() {
+async fn an_ignored_body_or_an_empty_value_changes_nothing() {
+    const DOCUMENT: &str = "/api/doc?db=d&col=c&id=a";
     let node = Node::standalone(json!({})).await;
-    for name in ["txID", "parameters", "transaction", "tx", "timeout", "minIndex", "consistency"] {
-        for empty in ["null", "false", "\"\"", "[ ]", "{}"] {
-            let body = format!(r#"{{"command":"SELECT 1 AS n","{name}": {empty} }}"#);
-            assert_eq!(node.post("/api/command?db=d", body).await.ok(), json!([{ "n": 1 }]));
-        }
-    }
+    node.put(DOCUMENT, "{}").await.ok();
 
-    // Ignoring these could change the request.
-    for (path, body) in [
-        ("/api/command?db=d", r#"{"command":"SELECT 1","txID":null,"txID":"t"}"#),
-        ("/api/command?db=d", r#"{"command":"SELECT 1","txID":null,"parameters":[0]}"#),
-        ("/api/dbs", r#"{"name":"d","foward":false}"#),
+    for (method, path, body, named) in [
+        ("POST", "/api/command?db=d", r#"{"command":"DELETE FROM c WHERE TRUE","dry_run":true}"#, "dry_run"),
+        ("POST", "/api/command?db=d", r#"{"command":"DELETE FROM c WHERE TRUE","tx":""}"#, "tx is empty"),
+        ("POST", "/api/command?db=d", r#"{"command":"DELETE FROM c WHERE TRUE","tx":{}}"#, "must be a string"),
+        ("DELETE", "/api/cols?database=d&collection=c", r#"{"dry_run":true}"#, "dry_run"),
+        ("DELETE", DOCUMENT, r#"{"if_rev":1}"#, "if_rev"),
+        ("DELETE", DOCUMENT, "if_rev=1", "reads no body"),
+        ("DELETE", DOCUMENT, r#"["b"]"#, "reads no body"),
+        ("DELETE", DOCUMENT, "{ not JSON", "the body"),
+        ("DELETE", DOCUMENT, r#"{"id":""}"#, "send it once"),
+        ("POST", "/api/cols", r#"{"database":"d","collection":"new","validator":{}}"#, "validator"),
+        ("GET", "/api/export?db=d&col=c", r#"{"filter":{"n":1}}"#, "filter"),
+        ("GET", "/api/export?db=d&col=c&filter=", "", "filter is empty"),
+        ("GET", "/api/count?db=d&col=c&filter=", "", "filter is empty"),
+        ("POST", "/api/query?db=other", r#"{"db":"d","col":"c"}"#, "send it once"),
+        ("POST", "/api/cluster/upgrade?dry_run=false", r#"{"dry_run":true}"#, "send it once"),
+        ("POST", "/api/cluster/upgrade", r#"{"dry_run":true,"dry\u005frun":false}"#, "send it once"),
+        ("POST", "/api/cluster/upgrade", r#"{"dry_run":"yes"}"#, "true or false"),
     ] {
-        assert!(node.post(path, body).await.error("bad_request").to_string().contains("did you mean"));
+        let error = node.send(node.request(method, path).body(body)).await.error("bad_request");
+        assert!(error["message"].as_str().unwrap().contains(named), "{method} {path} {body}: {error}");
     }
+    node.post("/api/backup?db=", "").await.error("invalid_name");
+    node.put("/api/log-level?node=", json!({ "level": "debug" })).await.error("not_found");
+    node.get(DOCUMENT).await.ok();
+
+    for nothing in ["", " \n", "{}", "{ }", "null"] {
+        node.send(node.request("GET", DOCUMENT).body(nothing)).await.ok();
+        node.send(node.request("DELETE", "/api/doc?db=d&col=c&id=b").body(nothing)).await.ok();
+    }
+    node.post("/api/command?db=d", json!({ "command": "DELETE FROM c WHERE TRUE", "tx": null })).await.ok();
+    node.get(DOCUMENT).await.error("not_found");
 }

@@ -154,12 +154,16 @@ async fn a_write_in_an_unknown_transaction_is_rejected() {
         ("GET", "/api/query?db=db1&col=things".to_owned()),
         ("GET", "/api/count?db=db1&col=things".to_owned()),
     ] {
-        let request = node.request(method, &format!("{path}&tx=7d3c")).body(r#"{"_id":"proof","ok":false}"#);
+        let body = if matches!(method, "GET" | "DELETE") { "" } else { r#"{"_id":"proof","ok":false}"# };
+        let empty = node.send(node.request(method, &format!("{path}&tx=")).body(body)).await.error("bad_request");
+        assert!(message(&empty).contains("tx is empty"), "{method} {path} said: {empty}");
+
+        let request = node.request(method, &format!("{path}&tx=7d3c")).body(body);
         let error = node.send(request).await.error("not_found");
         assert!(message(&error).contains("transaction \"7d3c\""), "{method} {path} said: {error}");
     }
     assert_still_serving(&node).await;
-    assert_eq!(node.get(&format!("{THINGS}&id=proof&tx=")).await.ok()["ok"], true, "no transaction is meant");
+    assert_eq!(node.get(&format!("{THINGS}&id=proof")).await.ok()["ok"], true);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -179,6 +183,7 @@ async fn encodings_and_preconditions_are_fully_parsed_or_rejected() {
         ("PUT", &doc, &[("If-Unmodified-Since", "Sat, 28 Nov 2026 00:00:00 GMT")], "if-unmodified-since"),
         ("POST", "/api/docs?db=db1&col=things", &[("If-Match", "\"1\"")], "if-match"),
         ("DELETE", "/api/dbs?name=db1", &[("If-Match", "\"1\"")], "if-match"),
+        ("POST", THINGS, &[("X-Jettra-Forward", "")], "X-Jettra-Forward"),
         ("POST", THINGS, &[("Idempotency-Key", "a"), ("Idempotency-Key", "b")], "twice"),
     ] {
         let error = send(method, path, headers, br#"{"_id":"proof"}"#).await.error("bad_request");

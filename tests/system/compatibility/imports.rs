@@ -73,7 +73,9 @@ fn files(vocabularies: &[Vocabulary], delimiters: &'static [&'static str]) -> Bo
 /// The documents that an import of `file` stores.
 async fn import(node: &Node, file: &str) -> Result<String, String> {
     let report: Value = node.post("/api/import?db=t&col=c&format=csv", file).await.success()?;
-    let stored = node.get("/api/export?db=t&col=c&format=ndjson").await.body;
+    let export = node.get("/api/export?db=t&col=c&format=ndjson").await;
+    // A file without rows creates no collection.
+    let stored = if export.status == 404 { String::new() } else { export.body };
     node.delete("/api/cols?database=t&collection=c").await.ok();
     assert_eq!(report["count"], stored.lines().count(), "{file:?}");
     Ok(stored)

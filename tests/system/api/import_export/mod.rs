@@ -18,7 +18,9 @@ async fn import(node: &Node, parameters: &str, body: impl Into<Vec<u8>>) -> Answ
 
 /// The documents of a collection in the database `t`, one per line.
 async fn stored(node: &Node, col: &str) -> String {
-    node.get(&format!("/api/export?db=t&col={col}&format=ndjson")).await.body.trim_end().to_owned()
+    let export = node.get(&format!("/api/export?db=t&col={col}&format=ndjson")).await;
+    // An import that stores nothing creates no collection.
+    if export.status == 404 { String::new() } else { export.body.trim_end().to_owned() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,7 +42,15 @@ async fn a_file_comes_in_and_goes_out_in_each_format() {
     let some =
         node.get("/api/export?db=t&col=c&format=csv&fields=n,_id&sort=n&filter=%7B%22n%22:%7B%22$gt%22:0%7D%7D").await;
     assert_eq!(some.body, "n,_id\n1.50,b\n9007199254740993,a\n");
-    assert_eq!(node.get("/api/export?db=t&col=none").await.body, "[]\n");
+    for missing in ["db=t&col=none", "db=none&col=c", "db=t&col=none&format=csv"] {
+        let error = node.get(&format!("/api/export?{missing}")).await.error("not_found");
+        assert!(error["message"].as_str().unwrap().contains("none"), "{error}");
+    }
+    node.post("/api/cols", json!({ "database": "t", "collection": "none" })).await.ok();
+    node.post("/api/cols/options?db=t&col=view", json!({ "viewOn": "none", "pipeline": [] })).await.ok();
+    for empty in ["none", "view"] {
+        assert_eq!(node.get(&format!("/api/export?db=t&col={empty}")).await.body, "[]\n");
+    }
 
     // A CSV import honours explicit column types and infers the others.
     let table = "_id,zip,address.city,age,x\n1,01234,Oslo,41,\n2,99999,,30,\"a \"\"q\"\"\nb\"\n";

@@ -319,9 +319,9 @@ async fn pages_show_what_does_not_change_exactly_once() {
         [("after", &*first), ("sort", "k"), ("filter", r#"{"n":1}"#)],
         [("after", &*first), ("sort", ""), ("filter", "{}")],
         [("after", &*by_id), ("sort", ""), ("filter", r#"{"n":1}"#)],
-        [("after", &*by_id), ("sort", "k"), ("filter", "")],
-        [("after", "d57"), ("sort", "k"), ("filter", "")],
-        [("after", &first[1..]), ("sort", "k"), ("filter", "")],
+        [("after", &*by_id), ("sort", "k"), ("filter", "{}")],
+        [("after", "d57"), ("sort", "k"), ("filter", "{}")],
+        [("after", &first[1..]), ("sort", "k"), ("filter", "{}")],
     ] {
         let error = query(&node, "c", &parameters).await.error("bad_request");
         assert!(error["message"].as_str().unwrap().contains("X-Jettra-Next"), "{parameters:?}: {error}");

@@ -134,7 +134,7 @@ fn parameter_objects(route: &Route, operation: &Operation) -> Vec<Value> {
 }
 
 fn takes_idempotency_key(route: &Route, operation: &Operation) -> bool {
-    operation.takes_idempotency_key.unwrap_or(matches!(route.kind, Kind::Write | Kind::WriteOne))
+    operation.takes_idempotency_key.unwrap_or(matches!(route.kind, Kind::Write | Kind::WriteOne | Kind::Membership))
 }
 
 /// The statuses other than 200 that the operation can return.

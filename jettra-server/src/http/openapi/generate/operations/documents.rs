@@ -24,12 +24,16 @@ pub fn documents() -> Vec<Operation> {
             .statuses(&[422]),
         operation("GET /api/doc", "getDocument", "Get a document").returns::<Document>(ada()).headers(&["ETag"]),
         operation("PUT /api/doc", "replaceDocument", "Replace or create a document")
+            .describe("As in every save, a top-level update operator such as `$set` is rejected.")
             .body::<Document>(json!({"name": "Ada Lovelace", "city": "London"}))
             .returns::<StatusAnswer>(json!({"status": "ok", "rev": 813}))
             .headers(WRITTEN)
             .statuses(&[422]),
         operation("PATCH /api/doc", "patchDocument", "Change fields of a document")
-            .describe("The body is a JSON merge patch (RFC 7396): `null` removes a field. The document must exist.")
+            .describe(
+                "The body is a JSON merge patch (RFC 7396): `null` removes a field. The document must exist. A patch \
+                 cannot add a top-level field whose name is an update operator or contains a dot.",
+            )
             .body::<Document>(json!({"born": 1815, "nickname": null}))
             .returns::<StatusAnswer>(json!({"status": "ok", "rev": 814}))
             .headers(WRITTEN)

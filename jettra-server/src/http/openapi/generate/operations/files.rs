@@ -23,6 +23,7 @@ fn content_encoding() -> Parameter {
 pub fn transfers() -> Vec<Operation> {
     vec![
         operation("GET /api/export", "exportCollection", "Export a collection at one revision")
+            .describe("A collection or database that does not exist is `not_found`.")
             .parameter(file_format())
             .parameter(flag("typed", false, "CSV: declare column types in the header, so that an import restores the documents."))
             .parameter(flag("raw", false, "CSV: do not escape cells that a spreadsheet would run as formulas."))
@@ -31,7 +32,7 @@ pub fn transfers() -> Vec<Operation> {
             .produces(Content::text("application/x-ndjson", "{\"_id\":\"ada\",\"city\":\"London\"}\n"))
             .produces(Content::text("text/csv", "_id,city\nada,London\n"))
             .headers(&["Content-Disposition", "X-Jettra-Rev", "X-Jettra-Warning"])
-            .statuses(&[413]),
+            .statuses(&[404, 413]),
         operation("POST /api/import", "importFile", "Import a file into a collection")
             .describe(
                 "The body is the file itself, not a multipart form. An import is not atomic: after an error, the detail \

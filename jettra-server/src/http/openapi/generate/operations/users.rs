@@ -26,7 +26,7 @@ pub fn operations() -> Vec<Operation> {
         operation("POST /api/logout", "logout", "Revoke the request's token")
             .optional_body::<LogoutRequest>(json!({"everywhere": false}))
             .returns::<StatusAnswer>(json!({"status": "Logged out"}))
-            .statuses(&[409]),
+            .idempotency_key(true),
         operation("GET /api/whoami", "whoAmI", "Get the authenticated user")
             .returns::<WhoAmI>(json!({"username": "admin", "role": "admin", "allowed_dbs": ["*"], "mode": "password"})),
         operation("POST /api/change-password", "changePassword", "Set a password")
@@ -40,7 +40,8 @@ pub fn operations() -> Vec<Operation> {
             .parameter(flag("discard_old_password", false, "End the retained password and its logins."))
             .body::<ChangePasswordRequest>(json!({"newPassword": "correct horse"}))
             .returns::<StatusAnswer>(json!({"status": "Password updated"}))
-            .statuses(&[404, 409]),
+            .idempotency_key(true)
+            .statuses(&[404]),
         operation("GET /api/tokens", "listTokens", "List the active logins, newest first")
             .parameter(integer("limit", 20, "The maximum number of logins. The default and the maximum is 10,000."))
             .returns::<Vec<Login>>(json!([{
@@ -54,7 +55,6 @@ pub fn operations() -> Vec<Operation> {
                 "The id of a login, or `all` to revoke every token and replace the signing key.",
             ))
             .returns::<StatusAnswer>(json!({"status": "Logged out"}))
-            .idempotency_key(false)
             .statuses(&[404, 409]),
         operation("GET /api/users", "listUsers", "List the users").returns::<Vec<User>>(
             json!([{"_id": "eva", "username": "eva", "role": "reader", "allowed_dbs": ["shop"]}]),
