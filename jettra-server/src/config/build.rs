@@ -122,7 +122,6 @@ fn defaults_within(memory: usize) -> Config {
         allowed_hosts: Vec::new(),
         trusted_proxies: Vec::new(),
         metrics_public: false,
-        sql_case_guard: true,
         mongo_vector_scores: false,
         mongo_list_system_names: false,
         heartbeat: timings.heartbeat,
@@ -195,7 +194,6 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         allowed_hosts: allowed_hosts(values)?,
         trusted_proxies: trusted_proxies(values)?,
         metrics_public: values.switch(keys::METRICS_PUBLIC)?.unwrap_or(default.metrics_public),
-        sql_case_guard: values.switch(keys::SQL_CASE_GUARD)?.unwrap_or(default.sql_case_guard),
         mongo_vector_scores: values.switch(keys::MONGO_VECTOR_SCORES)?.unwrap_or(default.mongo_vector_scores),
         mongo_list_system_names: values
             .switch(keys::MONGO_LIST_SYSTEM_NAMES)?

@@ -132,8 +132,6 @@ pub struct Config {
     pub log_retain_bytes: u64,
     /// The free disk space below which writes fail with `storage_full`, in bytes.
     pub disk_reserve_bytes: u64,
-    /// Whether an SQL write is rejected if it reads a field that is stored only in another case.
-    pub sql_case_guard: bool,
     /// Whether `vectorSearchScore` follows MongoDB's formulas.
     pub mongo_vector_scores: bool,
     /// Whether a driver's lists include `admin`, `config`, `local` and `system.views` without naming them.

@@ -152,8 +152,6 @@ keys! {
         "Size in bytes of the Raft log retained; the default grows while a member is behind [default: 268435456]";
     DISK_RESERVE_BYTES = "DiskReserveBytes", "JETTRA_DISK_RESERVE_BYTES", Some("disk-reserve-bytes"), Kind::Number(0..=BYTES_MAX),
         "Free disk space in bytes below which writes fail with `storage_full` [default: 268435456]";
-    SQL_CASE_GUARD = "SqlCaseGuard", "JETTRA_SQL_CASE_GUARD", Some("sql-case-guard"), Kind::Switch,
-        "Reject an SQL write that reads a field which is stored only in another case; set it on all nodes [default: true]";
     MONGO_VECTOR_SCORES = "MongoVectorScores", "JETTRA_MONGO_VECTOR_SCORES", Some("mongo-vector-scores"), Kind::Switch,
         "Compute vectorSearchScore with MongoDB's formulas; set it on all nodes [default: false]";
     MONGO_LIST_SYSTEM_NAMES = "MongoListSystemNames", "JETTRA_MONGO_LIST_SYSTEM_NAMES", Some("mongo-list-system-names"), Kind::Switch,

@@ -21,6 +21,13 @@ pub(crate) const REMOVED_KEYS: &[&Key] = &[
         help: "for exact results in a bson database, store Decimal128 values, or cast the operands to DECIMAL",
     },
     &Key {
+        name: "SqlCaseGuard",
+        env: "JETTRA_SQL_CASE_GUARD",
+        flag: Some("sql-case-guard"),
+        kind: Kind::Switch,
+        help: "SQL is always checked; add the comment that an error shows to accept its finding",
+    },
+    &Key {
         name: "MongoDeferUniqueChecks",
         env: "JETTRA_MONGO_DEFER_UNIQUE_CHECKS",
         flag: Some("mongo-defer-unique-checks"),

@@ -2,63 +2,19 @@
 
 use std::time::Duration;
 
+use super::checks::{AliasCandidate, AliasDecisions, Checker, Checks};
 use super::command::Indexes;
-use super::comparisons::TypeCheck;
-use super::diagnostics::{AliasCandidate, AliasDecisions, GuardLevel, References, Strictness, WriteGuard};
 use super::operation::Statement;
 use super::scalar::ConstantBudget;
 use crate::document::{CollectionName, ValueModel};
 
-/// A parsed statement, and the facts from which its warnings follow.
+/// A parsed statement.
 pub struct Parsed {
     pub value: Action,
     /// Whether the text has an ObjectId, a UUID or a date that a `json` database stores as a string.
     pub loses_types: bool,
-    pub references: References,
-}
-
-impl Parsed {
-    /// Gives an SQL write that reads documents its [`WriteGuard`]. Returns the check of the statement's comparisons.
-    ///
-    /// Its warnings describe stored values, so it checks nothing unless the user `may_read` them.
-    pub fn add_guard(&mut self, level: GuardLevel, may_read: bool) -> TypeCheck {
-        let Action::Operation(statement, _) = &mut self.value else { return TypeCheck::default() };
-        let statement = match &mut **statement {
-            Statement::Returning(write, _) => &mut **write,
-            other => other,
-        };
-        let references = &self.references;
-        let confirmations = &references.confirmations;
-        let is_enforced = level == GuardLevel::Strict(Strictness::All);
-
-        let mut types = TypeCheck::default();
-        match statement {
-            Statement::Modify { collection, modification } => {
-                let condition = &mut modification.condition;
-                if may_read && let Some(test) = condition.sql() {
-                    types = TypeCheck::of_write(
-                        collection,
-                        test,
-                        &condition.subqueries,
-                        &references.assignments,
-                        confirmations,
-                        is_enforced,
-                        condition.filter().model(),
-                    );
-                }
-                condition.guard = WriteGuard::new(references, Some(collection), level, types.clone());
-            }
-            Statement::InsertSelect(insert) => {
-                if may_read {
-                    types = TypeCheck::of_insert(&insert.select, confirmations, is_enforced);
-                }
-                insert.guard = WriteGuard::new(references, None, level, types.clone());
-            }
-            Statement::Select(select) if may_read => types = TypeCheck::of_query(select, references),
-            _ => {}
-        }
-        types
-    }
+    /// The checks of an SQL statement that searches no documents. Other statements run their own.
+    pub checks: Checks,
 }
 
 /// The work that a statement requests.
@@ -105,6 +61,8 @@ pub struct Catalog<'a> {
     pub indexes: Option<&'a Indexes>,
     /// The decisions so far; `None` if the caller cannot make any.
     pub aliases: Option<&'a AliasDecisions>,
+    /// `None` if the statement does not run on a node.
+    pub checker: Option<&'a Checker>,
     /// `None` if the constants of the statement have been paid for.
     pub constants: Option<&'a dyn ConstantBudget>,
 }

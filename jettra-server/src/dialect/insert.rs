@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 
-use super::diagnostics::WriteGuard;
 use super::select::Select;
 use crate::document::json::push_string;
 use crate::document::{CollectionName, ValueModel};
@@ -16,7 +15,6 @@ pub struct InsertSelect {
     pub is_replacing: bool,
     /// `None` without a list of names: each row is then a document.
     pub(super) form: Option<Form>,
-    pub guard: WriteGuard,
 }
 
 impl InsertSelect {

@@ -4,20 +4,18 @@
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: their shared reader and positions;
 //!   `parameters`: the values of `?` placeholders
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
-//! - `action`, `operation`, `change`, `insert`: what they all become; `ambiguity`: words whose meaning depends on the documents
-//! - `diagnostics`: SQL that probably misreads a name or an operand; `comparisons`: operands that cannot be compared
+//! - `action`, `operation`, `change`, `insert`: what they all become
+//! - `checks`: rejects SQL that the data contradicts
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions; `data_type`: their types
 //!
 //! The module has no side effects: a statement reads through the query engine, and the caller executes its writes.
 //! Unsupported syntax is never ignored; it is rejected with an error that names it.
 
 mod action;
-mod ambiguity;
 mod change;
+pub mod checks;
 pub mod command;
-mod comparisons;
 mod data_type;
-pub mod diagnostics;
 mod insert;
 mod jql;
 mod mongo;
@@ -35,7 +33,6 @@ use serde_json::value::RawValue;
 
 pub use action::{Action, Catalog, DatabaseCommand, Environment, Parsed, Settings};
 pub use change::Change;
-pub use comparisons::TypeCheck;
 pub use data_type::ResultColumn;
 pub use insert::InsertSelect;
 pub use operation::{
@@ -48,7 +45,7 @@ pub use select::Select;
 
 use crate::document::{DatabaseName, Value, ValueModel, json};
 use crate::error::{Error, Result};
-use diagnostics::References;
+use checks::Checks;
 use parameters::Dollars;
 use sql::Grammar;
 use text::{Reader, SourcePosition};
@@ -186,7 +183,7 @@ fn is_bracketed_query(text: &str) -> bool {
 fn converted(action: Action, reader: &Reader<'_>) -> Parsed {
     let stores_types =
         matches!(&action, Action::Operation(statement, _) if statement.writes() && reader.conversions.are_in_data());
-    Parsed { value: action, loses_types: reader.model.is_json() && stores_types, references: References::default() }
+    Parsed { value: action, loses_types: reader.model.is_json() && stores_types, checks: Checks::default() }
 }
 
 /// Converts one value in mongosh text to JSON: a filter or a pipeline if `is_query`, and otherwise data to store.

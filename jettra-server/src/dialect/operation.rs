@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::ambiguity::Ambiguity;
 use super::change::Change;
+use super::checks::Checks;
 use super::data_type::{DataType, ResultColumn, result_columns};
-use super::diagnostics::WriteGuard;
 use super::insert::InsertSelect;
 use super::scalar::Scalar;
 use super::scalar::superset::superset;
@@ -250,7 +249,7 @@ impl Modification {
     /// The condition as it is evaluated, with its collation and the results of its subqueries.
     ///
     /// # Errors
-    /// Those of the subqueries; `bad_request` if a word was probably meant differently.
+    /// Those of the subqueries.
     pub fn prepared_condition(&self, collection: &CollectionName, executor: &Executor) -> Result<Cow<'_, Condition>> {
         let mut condition = match self.condition.has_subqueries() {
             true => Cow::Owned(self.condition.resolved(collection, executor)?),
@@ -260,7 +259,6 @@ impl Modification {
         if !collation.is_simple() {
             condition.to_mut().collate(&collation);
         }
-        condition.check_names(collection, executor)?;
         Ok(condition)
     }
 
@@ -343,10 +341,9 @@ pub struct Condition {
     exact: Option<Scalar>,
     /// `exact`, ready for evaluation.
     lowered: Option<Box<Expression>>,
-    pub(super) ambiguities: Vec<Ambiguity>,
     pub(super) subqueries: Subqueries,
-    /// Checks the documents that the statement changes.
-    pub guard: WriteGuard,
+    /// The checks of the whole statement, if it is SQL.
+    pub checks: Checks,
     /// The name of the index to search, if it can serve the filter.
     pub hint: Option<String>,
     /// The collation of the whole statement; `None` for the collection's default.
@@ -375,20 +372,7 @@ impl Condition {
     pub fn resolved(&self, collection: &CollectionName, executor: &Executor) -> Result<Condition> {
         let Some(mut exact) = self.exact.clone() else { return Ok(self.clone()) };
         self.subqueries.resolve(&mut exact, collection, executor, self.filter.model())?;
-        Ok(Condition {
-            ambiguities: self.ambiguities.clone(),
-            ..Condition::exact(superset(&exact, 0, self.filter.model()), exact)
-        })
-    }
-
-    /// Whether [`Condition::check_names`] has anything to check.
-    pub fn has_ambiguities(&self) -> bool {
-        !self.ambiguities.is_empty()
-    }
-
-    /// Keeps the usual reading of its ambiguous words, which an earlier run of [`Condition::check_names`] has confirmed.
-    pub fn accept_names(&mut self) {
-        self.ambiguities.clear();
+        Ok(Condition::exact(superset(&exact, 0, self.filter.model()), exact))
     }
 
     /// The `WHERE` clause before it is lowered, if the condition is SQL.
@@ -399,14 +383,6 @@ impl Condition {
     /// The `WHERE` clause, if the condition is SQL.
     pub fn sql_expression(&self) -> Option<&Expression> {
         self.lowered.as_deref()
-    }
-
-    /// Checks the ambiguous words of the statement against the documents of its collection.
-    ///
-    /// # Errors
-    /// `bad_request` if a word was probably meant differently, and the errors of a scan.
-    pub fn check_names(&self, collection: &CollectionName, executor: &Executor) -> Result<()> {
-        self.ambiguities.iter().try_for_each(|word| word.check(collection.as_str(), &self.filter, executor))
     }
 
     /// A filter that matches every selected document, and possibly others. It drives index selection and, in an upsert,
@@ -422,14 +398,14 @@ impl Condition {
 
     /// Whether the filter alone determines the selected documents.
     pub fn is_plain(&self) -> bool {
-        self.exact.is_none() && self.ambiguities.is_empty()
+        self.exact.is_none()
     }
 
-    /// The filter, if it selects exactly the documents that are meant and no names remain to be checked. Unlike
+    /// The filter, if it selects exactly the documents that are meant. Unlike
     /// [`Condition::is_plain`], this includes SQL's `_id = constant`, `_id IN (constants)` and `TRUE`.
     pub fn exact_filter(&self) -> Option<&Filter> {
         let is_exact = self.exact.as_ref().is_none_or(|exact| exact.equals_its_superset(self.filter.model()));
-        (is_exact && self.ambiguities.is_empty()).then_some(&self.filter)
+        is_exact.then_some(&self.filter)
     }
 
     /// The paths that [`Condition::holds`] reads in addition to those of the filter.
@@ -459,9 +435,8 @@ impl From<Filter> for Condition {
             filter,
             exact: None,
             lowered: None,
-            ambiguities: Vec::new(),
             subqueries: Subqueries::default(),
-            guard: WriteGuard::default(),
+            checks: Checks::default(),
             collation: None,
             hint: None,
         }

@@ -6,6 +6,7 @@
 //! - [`names`]: the names of databases, collections and nodes, and the ids of documents; `body`: an incoming document
 //! - [`json`]: JSON that stays as it was written; [`extended`]: BSON types as JSON; [`model`]: the value model of a database
 //! - [`value`], [`number`], [`date`], [`path`]: values, arithmetic, instants, and the paths that lead to a value
+//! - `placeholder`: text that stands for a missing value
 //! - [`filter`], [`expression`], [`sort`], [`projection`], [`update`]: the query language; [`parsing`]: what its parsers share
 //! - [`collation`], `pattern`, [`text`], [`geo`], [`vector`]: string order, regular expressions, terms, geometry and vectors
 //! - [`index`]: index definitions and their keys
@@ -35,6 +36,7 @@ pub mod options;
 pub mod parsing;
 pub mod path;
 mod pattern;
+pub(crate) mod placeholder;
 pub mod projection;
 pub mod sort;
 pub mod text;

@@ -19,7 +19,7 @@ use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{CappedOrder, InsertPosition, VectorReader, is_operation_error};
+use crate::state::{CappedOrder, CollectionView, InsertPosition, VectorReader, is_operation_error};
 use crate::storage::{Order, Screen, Screened};
 
 /// An index and its state, as the planner sees it.
@@ -101,6 +101,11 @@ pub trait Source: Send + Sync {
     /// Whether the collection exists, even if it is empty.
     fn exists(&self) -> bool {
         true
+    }
+
+    /// The collection in the state, if this source adds nothing to it.
+    fn stored_view(&self) -> Option<&CollectionView> {
+        None
     }
 
     /// The options of the collection, if it has some.

@@ -81,6 +81,10 @@ impl Source for Pinned {
         self.view.exists()
     }
 
+    fn stored_view(&self) -> Option<&CollectionView> {
+        Some(&*self.view)
+    }
+
     fn options(&self) -> Option<&Arc<CollectionOptions>> {
         self.view.options()
     }
@@ -292,7 +296,10 @@ impl Database {
     pub(super) fn executor_on(self: &Arc<Self>, stored: Arc<dyn Collections>, budget: Budget) -> Executor {
         let database = self.clone();
         let options_of = Arc::new(move |name: &str| database.source(name).options().cloned());
-        Executor::new(Arc::new(WithViews::new(stored, options_of, self.reporter.clone(), self.scoring)), budget)
+        let mut executor =
+            Executor::new(Arc::new(WithViews::new(stored, options_of, self.reporter.clone(), self.scoring)), budget);
+        executor.database = Some(self.clone());
+        executor
     }
 
     pub fn is_view(&self, name: &str) -> bool {

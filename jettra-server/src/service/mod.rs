@@ -5,7 +5,7 @@
 //! - [`frame`]: the checks with which every read and write begins; [`access`]: the roles that operations require
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
 //! - [`documents`], [`updates`], [`bulk`], [`query`], [`cursors`], [`transactions`]: reads and writes
-//! - `models`: the value model in which a request is parsed; `sql_names`: the checks of names in SQL
+//! - `models`: the value model in which a request is parsed; `checks`: those of SQL writes that search nothing
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - [`relay`]: operations of a transaction that another node owns; [`sessions`]: the sessions of drivers
 //! - `job`: the steps of a write that takes many commands; [`output`]: `$out` and `$merge`
@@ -23,6 +23,7 @@ pub mod backups;
 pub mod budgets;
 pub mod bulk;
 pub mod catalog;
+mod checks;
 pub mod contention;
 mod context;
 pub mod cursors;
@@ -40,7 +41,6 @@ pub mod relay;
 pub mod restore;
 pub mod sessions;
 mod shared;
-mod sql_names;
 pub mod statements;
 pub mod steps;
 pub mod stored_results;

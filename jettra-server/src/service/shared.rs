@@ -22,11 +22,11 @@ use super::query::snapshots::Snapshots;
 use super::query::statistics_source::StatisticsSource;
 use super::restore::progress::Restores;
 use super::sessions::SessionOwner;
-use super::sql_names::cache::EvidenceCache;
 use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::config::Config;
+use crate::dialect::checks::Proofs;
 use crate::document::value::size::DocumentLimit;
 use crate::document::{DocumentId, ValueModel};
 use crate::error::{Error, Result};
@@ -68,8 +68,8 @@ pub struct Service {
     pub(super) transactions: Opaque<Transactions>,
     pub(super) attempts: Attempts,
     pub(super) cursors: Opaque<Registry<Cursor>>,
-    /// The evidence for warnings about SQL names.
-    pub(super) name_evidence: EvidenceCache,
+    /// The evidence that the checks of SQL have found.
+    pub(super) proofs: Arc<Proofs>,
     /// The memory of queries and cursors.
     pub(super) query_memory: Arc<Pool>,
     /// One permit per running import.
@@ -125,7 +125,7 @@ impl Service {
             transactions: Opaque::new(Transactions::new(environment, memory)),
             attempts: Attempts::default(),
             cursors: Opaque::new(Registry::default()),
-            name_evidence: EvidenceCache::default(),
+            proofs: Arc::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),

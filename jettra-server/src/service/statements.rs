@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;
-use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use jettra_client::wire::{Effect, ErrorCode};
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
-use super::access;
+use super::activity::subject::Subject;
 use super::budgets::constants::{Constants, Probe};
 use super::budgets::write_queue::Applicant;
 use super::catalog::indexes;
@@ -20,20 +20,21 @@ pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
 use super::frame::Need;
 use super::query::rows::{QueryResult, ReadPosition};
+use super::query::view::{self, Scope};
 use super::relay::{self, Operation, Owner, RelayedStatement};
 use super::shared::Service;
-use super::sql_names::aliases;
-use super::sql_names::warnings::{self, NameCheck};
 use super::stream::Output;
+use super::{access, checks};
 use crate::dialect::ConstantBudget;
-use crate::dialect::diagnostics::{AliasDecisions, GuardLevel, Strictness};
+use crate::dialect::checks::{AliasCandidate, AliasDecisions, Checker};
 use crate::dialect::{
     self, Action, Catalog, Converted, DatabaseCommand, Environment, Parsed, ResultColumn, Settings, Statement,
 };
-use crate::document::{DatabaseName, ValueModel};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::budgets::parsing::ParseCost;
+use crate::state::CLUSTERNODES;
 use crate::sys::memory::{Charge, Class};
 
 /// The result of a statement.
@@ -50,8 +51,6 @@ pub enum StatementResult {
 pub enum Execution {
     Done {
         result: Converted<StatementResult>,
-        /// The names and operands that the statement probably misreads.
-        warnings: Vec<String>,
         /// The columns of the rows, if they were requested and the statement determines them.
         columns: Option<Vec<ResultColumn>>,
         /// The effect of a write.
@@ -65,7 +64,8 @@ pub enum Execution {
 #[derive(Clone, Copy, Default)]
 pub struct Options {
     pub layout: Layout,
-    pub strictness: Strictness,
+    /// Whether SQL runs even if the data contradicts it.
+    pub skips_checks: bool,
     pub wants_columns: bool,
 }
 
@@ -105,6 +105,7 @@ pub(super) struct Source {
     pub cost: ParseCost,
     /// The time of the statement, if it is not the present.
     pub now_ms: Option<u64>,
+    pub skips_checks: bool,
 }
 
 /// What the parser has requested about the database.
@@ -112,6 +113,7 @@ pub(super) struct Source {
 struct Facts<'a> {
     indexes: Option<&'a dialect::command::Indexes>,
     aliases: Option<&'a AliasDecisions>,
+    checker: Option<&'a Checker>,
 }
 
 impl Source {
@@ -119,7 +121,7 @@ impl Source {
     pub fn new(db: DatabaseName, text: String, parameters: Vec<Box<RawValue>>) -> Result<Source> {
         let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
         let sibling = cost.run(|| dialect::sibling_database(&text))?;
-        Ok(Source { db: sibling.unwrap_or(db), text, parameters, cost, now_ms: None })
+        Ok(Source { db: sibling.unwrap_or(db), text, parameters, cost, now_ms: None, skips_checks: false })
     }
 
     /// Parses the statement. The charge covers its constants.
@@ -167,11 +169,11 @@ impl Source {
         &self,
         service: &Service,
         model: ValueModel,
-        Facts { indexes, aliases }: Facts<'_>,
+        Facts { indexes, aliases, checker }: Facts<'_>,
         constants: &dyn ConstantBudget,
     ) -> Result<Parsed> {
         let environment = Environment { now_ms: self.now_ms.unwrap_or_else(|| service.cluster.time_ms()), model };
-        let catalog = Catalog { database: self.db.as_str(), indexes, aliases, constants: Some(constants) };
+        let catalog = Catalog { database: self.db.as_str(), indexes, aliases, checker, constants: Some(constants) };
         self.cost.run(|| dialect::parse_in(&self.text, &self.parameters, environment, catalog))
     }
 
@@ -182,10 +184,19 @@ impl Source {
         context: &Context,
         model: ValueModel,
     ) -> Result<(Parsed, Option<Charge>)> {
+        // The documents of `_system` are partly computed, so no evidence about them lasts.
+        let is_system = self.db.is_system();
+        let checker = Checker {
+            db: self.db.clone(),
+            proofs: if is_system { Arc::default() } else { service.proofs.clone() },
+            is_strict: !self.skips_checks && !is_system,
+            may_read: context.principal.can(access::READ, self.db.as_str()),
+        };
+
         let mut hinted = None;
         let mut decisions = AliasDecisions::new();
         loop {
-            let facts = Facts { indexes: hinted.as_ref(), aliases: Some(&decisions) };
+            let facts = Facts { indexes: hinted.as_ref(), aliases: Some(&decisions), checker: Some(&checker) };
             let (parsed, constants) = self.parse(service, context, model, facts).await?;
             match parsed.value {
                 Action::NeedsIndexes(collection) if hinted.is_none() => {
@@ -194,12 +205,36 @@ impl Source {
                 }
                 Action::NeedsAliases(candidates) => {
                     debug_assert!(candidates.iter().any(|candidate| !decisions.contains_key(candidate)));
-                    decisions.extend(aliases::decide(service, context, &self.db, model, candidates).boxed().await?);
+                    decisions.extend(decide_aliases(service, context, &checker, model, candidates).boxed().await?);
                 }
                 _ => return Ok((parsed, constants)),
             }
         }
     }
+}
+
+/// Searches for the fields with the permission, the consistency and the transaction of the statement.
+async fn decide_aliases(
+    service: &Service,
+    context: &Context,
+    checker: &Checker,
+    model: ValueModel,
+    candidates: Vec<AliasCandidate>,
+) -> Result<AliasDecisions> {
+    // A `SELECT` may read any collection, and this is the only one with an overlay.
+    let namespace = (checker.db.clone(), CollectionName::parse(CLUSTERNODES)?);
+    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, namespace) };
+
+    let proofs = checker.proofs.clone();
+    let decided = view::compute(service, context, scope, Subject::Other("select"), move |view, executor| {
+        let mut decisions = AliasDecisions::new();
+        for candidate in candidates {
+            let means_alias = candidate.means_alias(&view.database, &executor.budget, &proofs)?;
+            decisions.insert(candidate, means_alias);
+        }
+        Ok(decisions)
+    });
+    Ok(decided.await?.value)
 }
 
 /// Parses `text`, binds `parameters` to its placeholders, and executes it on a database.
@@ -211,7 +246,7 @@ pub async fn run(
     parameters: Vec<Box<RawValue>>,
     options: Options,
 ) -> Result<Execution> {
-    let source = Source::new(db, text, parameters)?;
+    let source = Source { skips_checks: options.skips_checks, ..Source::new(db, text, parameters)? };
     let cost = source.cost;
     if let Some(owner) = relay::owner(service, context) {
         service.write(context, Need::Relayed(&source.db))?;
@@ -220,14 +255,11 @@ pub async fn run(
 
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(cost, context.call.left()).await?;
-    let (mut parsed, _constants) = source.resolve(service, context, model).await?;
-    let level = guard_level(service, options.strictness);
-    let may_sample = warnings::may_sample(context, &source.db, &parsed.references);
-    let types = parsed.add_guard(level, may_sample);
+    let (parsed, _constants) = source.resolve(service, context, model).await?;
 
     let mut columns = None;
     let mut effect = None;
-    let (value, warnings) = match parsed.value {
+    let value = match parsed.value {
         Action::Operation(statement, settings) => {
             let mut context = with_settings(context, written_database(&statement, &source.db), settings);
             // Only its parser can tell that a statement writes.
@@ -238,35 +270,26 @@ pub async fn run(
                 _admitted = Some(admitted.map_err(|error| name_time_limit(error, settings.time_limit))?);
             }
 
-            let check = NameCheck {
-                service,
-                context: &context,
-                db: &source.db,
-                model,
-                references: &parsed.references,
-                writes: statement.writes(),
-                types: &types,
-                may_sample,
-                strictness: options.strictness,
-            };
             columns = options.wants_columns.then(|| statement.columns()).flatten();
             let delivery = options.layout.delivery(&statement)?;
-            let execution = pin!(execute(service, &context, (source.db.clone(), model), *statement, delivery));
+            if !parsed.checks.is_empty() {
+                checks::verify(service, &context, (&source.db, model), &statement, &parsed.checks).boxed().await?;
+            }
 
-            let checked = check.around(execution).await;
-            let (outcome, warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
+            let outcome = execute(service, &context, (source.db.clone(), model), *statement, delivery).await;
+            let outcome = outcome.map_err(|error| name_time_limit(error, settings.time_limit))?;
             effect = outcome.effect().map(Box::new);
-            (result_of(outcome).map_err(|error| name_time_limit(error, settings.time_limit))?, warnings)
+            result_of(outcome).map_err(|error| name_time_limit(error, settings.time_limit))?
         }
         _ if matches!(options.layout, Layout::Csv { .. }) => return Err(needs_rows()),
         Action::Constant(json) => {
             let constant = QueryResult { value: Output::Complete(json.into()), position: None, next: None };
-            (StatementResult::Value(constant), Vec::new())
+            StatementResult::Value(constant)
         }
         Action::Command(command) => return Ok(Execution::Delegated(command)),
         Action::NeedsIndexes(_) | Action::NeedsAliases(_) => return Err(Error::internal("a name was not resolved")),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings, columns, effect })
+    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, columns, effect })
 }
 
 /// The columns that [`run`] would return, if the statement determines them. Nothing is executed.
@@ -279,7 +302,7 @@ pub async fn columns(
 ) -> Result<Option<Vec<ResultColumn>>> {
     context.principal.check(access::INSPECT, db.as_str())?;
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
-    let source = Source { db, text, parameters, cost, now_ms: None };
+    let source = Source { db, text, parameters, cost, now_ms: None, skips_checks: false };
 
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(cost, context.call.left()).await?;
@@ -301,14 +324,6 @@ fn writes_documents(statement: &Statement) -> bool {
             | Statement::FindAndModify { .. }
             | Statement::Bulk { .. }
     )
-}
-
-pub(super) fn guard_level(service: &Service, strictness: Strictness) -> GuardLevel {
-    match strictness {
-        Strictness::Off if service.config.sql_case_guard => GuardLevel::Case,
-        Strictness::Off => GuardLevel::Sources,
-        strictness => GuardLevel::Strict(strictness),
-    }
 }
 
 /// A pipeline may write to another database than its own.
@@ -350,14 +365,9 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
     };
     drop(permit);
 
-    let operation = Operation::Statement {
-        db: source.db.to_string(),
-        text: source.text,
-        parameters: source.parameters,
-        accepts_warnings: true,
-    };
+    let operation =
+        Operation::Statement { db: source.db.to_string(), text: source.text, parameters: source.parameters };
     let mut response = owner.call::<RelayedStatement>(service, context, operation).await?;
-    let warnings = std::mem::take(&mut response.warnings);
     // An owner that runs 0.7.0 sends no effect.
     let effect = response.effect.take().or_else(|| response.write.as_ref().map(|summary| Box::new(summary.effect())));
     let value = match response {
@@ -367,7 +377,7 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
         RelayedStatement { write: Some(summary), .. } => StatementResult::Write(summary),
         _ => return Err(Outcome::unexpected()),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types }, warnings, columns: None, effect })
+    Ok(Execution::Done { result: Converted { value, loses_types }, columns: None, effect })
 }
 
 fn result_of(outcome: Outcome) -> Result<StatementResult> {

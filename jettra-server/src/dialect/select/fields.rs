@@ -4,8 +4,9 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::dialect::diagnostics::{is_stored, sampled_spelling};
+use crate::dialect::checks::{self, Proofs, near_path};
 use crate::dialect::text::SourcePosition;
+use crate::document::filter::{Condition, Test};
 use crate::document::path::Path;
 use crate::document::path::set::PathSet;
 use crate::document::{CollectionName, Filter, Sort, ValueModel};
@@ -21,6 +22,7 @@ const MAX_NAME_BYTES: usize = 8 << 10;
 
 pub(in crate::dialect) struct FieldFinder<'a> {
     executor: &'a Executor,
+    proofs: Option<&'a Proofs>,
     model: ValueModel,
     /// The top-level fields in the sample of each collection, if they are kept.
     names: RefCell<BTreeMap<CollectionName, Option<BTreeSet<String>>>>,
@@ -30,9 +32,10 @@ pub(in crate::dialect) struct FieldFinder<'a> {
 }
 
 impl<'a> FieldFinder<'a> {
-    pub fn new(executor: &'a Executor, model: ValueModel) -> Self {
+    pub fn new(executor: &'a Executor, proofs: Option<&'a Proofs>, model: ValueModel) -> Self {
         FieldFinder {
             executor,
+            proofs,
             model,
             names: RefCell::default(),
             stored: RefCell::default(),
@@ -104,7 +107,7 @@ impl<'a> FieldFinder<'a> {
             let key = (collection.clone(), path.clone());
             let is_found = match stored.get(&key) {
                 Some(known) => *known,
-                None => is_stored(path, collection, self.executor, self.model)?,
+                None => self.search(collection, path)?,
             };
             stored.insert(key, is_found);
             if is_found {
@@ -114,22 +117,41 @@ impl<'a> FieldFinder<'a> {
         Ok(false)
     }
 
+    fn search(&self, collection: &CollectionName, path: &Path) -> Result<bool> {
+        let Executor { collections, budget, .. } = self.executor;
+        let name = collection.as_str();
+
+        // A transaction must record the search, so it cannot take the result of an earlier one.
+        if let (Some(proofs), Some(database)) = (self.proofs, self.executor.database())
+            && !collections.is_observed(name)
+            && !database.is_view(name)
+        {
+            return checks::is_stored(path, std::slice::from_ref(collection), database, budget, proofs);
+        }
+        self.executor.exists(name, &Filter::new(Test::At(path.clone(), Condition::Exists(true)), self.model))
+    }
+
     /// Whether the collections have documents, none of which has the path.
     pub fn is_absent(&self, collections: &[CollectionName], path: &Path) -> Result<bool> {
         if self.is_stored(collections, path)? {
             return Ok(false);
         }
         for collection in collections {
-            if self.executor.exists(collection.as_str(), &Filter::all(self.model), None)? {
+            if self.executor.exists(collection.as_str(), &Filter::all(self.model))? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// A stored path that equals `path` if case is ignored.
+    /// A path in the sample that is nearly `path`.
     pub fn spelling(&self, collection: &CollectionName, path: &Path) -> Result<Option<String>> {
-        sampled_spelling(path, collection.as_str(), &Filter::all(self.model), self.executor)
+        for found in self.sample(collection, PathSet::Nothing)? {
+            if let Some(stored) = near_path(path.text(), self.model.value(&found?.body)) {
+                return Ok(Some(stored));
+            }
+        }
+        Ok(None)
     }
 }
 

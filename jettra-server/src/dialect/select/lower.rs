@@ -10,10 +10,8 @@ use super::planner::Planner;
 use super::stars;
 use super::subquery::Resolver;
 use super::terms::Groups;
-use super::tree::{Block, Column, EXPANSION, Output, Source, Subqueries};
+use super::tree::{Block, Column, EXPANSION, Output, Subqueries};
 use crate::dialect::scalar::Scalar;
-use crate::dialect::scalar::superset::superset;
-use crate::document::Filter;
 use crate::document::path::field_set::FieldSet;
 use crate::document::sort::{self, SortPart};
 use crate::error::Result;
@@ -62,7 +60,7 @@ impl Planner<'_> {
 
     /// Runs the uncorrelated subqueries, and checks the doubtful names against the documents.
     fn resolve(&mut self, block: &mut Block, subqueries: &Subqueries) -> Result<()> {
-        let finder = FieldFinder::new(self.base, self.model);
+        let finder = FieldFinder::new(self.base, None, self.model);
         block.unqualified.iter().try_for_each(|field| field.check(&finder))?;
 
         if !subqueries.is_empty() {
@@ -73,14 +71,6 @@ impl Planner<'_> {
             for scalar in block.late_scalars() {
                 resolver.substitute(scalar, self)?;
             }
-        }
-
-        for (collection, word) in &block.ambiguities {
-            let scope = match (&block.sources[..], &block.condition) {
-                ([Source::Stored(_)], Some(condition)) => superset(condition, 0, self.model),
-                _ => Filter::all(self.model),
-            };
-            word.check(collection.as_str(), &scope, self.base)?;
         }
         Ok(())
     }

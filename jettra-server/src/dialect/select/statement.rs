@@ -7,6 +7,7 @@ use super::conjuncts::{self, Equality};
 use super::fields::FieldFinder;
 use super::planner::Planner;
 use super::tree::{Block, Item, Member, Query, Source};
+use crate::dialect::checks::{Checks, Proofs};
 use crate::dialect::data_type::{DataType, ResultColumn, result_columns};
 use crate::dialect::scalar::superset::superset;
 use crate::document::{Sort, ValueModel};
@@ -19,7 +20,9 @@ use crate::query::logical::{Plan, Scan};
 
 /// The text of a statement with names that only the documents can decide.
 pub(in crate::dialect) trait Rebind: Debug + Send + Sync {
-    fn bind(&self, finder: &FieldFinder<'_>) -> Result<Arc<Query>>;
+    fn bind(&self, finder: &FieldFinder<'_>) -> Result<Select>;
+
+    fn proofs(&self) -> Option<&Proofs>;
 }
 
 /// A query, ready to be planned.
@@ -28,6 +31,7 @@ pub struct Select {
     /// With `text`, some of its names are bound provisionally. It then serves only to describe the statement.
     pub(in crate::dialect) query: Arc<Query>,
     pub(in crate::dialect) text: Option<Arc<dyn Rebind>>,
+    pub(in crate::dialect) checks: Checks,
     pub(in crate::dialect) model: ValueModel,
     /// The types of its named columns.
     pub(in crate::dialect) types: Vec<DataType>,
@@ -38,27 +42,26 @@ impl Select {
     /// run now.
     ///
     /// # Errors
-    /// Those of the subqueries; `bad_request` if a name is ambiguous or was probably meant differently.
+    /// Those of the subqueries; `bad_request` if a name is ambiguous or the documents contradict the statement.
     pub fn plan(&self, executor: &Executor) -> Result<Plan> {
         Ok(self.prepare(executor)?.0)
     }
 
     /// Like [`Select::plan`], with the facts for `EXPLAIN`.
     pub fn prepare(&self, executor: &Executor) -> Result<(Plan, Preparation)> {
-        let finder = FieldFinder::new(executor, self.model);
-        let query = match &self.text {
-            Some(text) => text.bind(&finder)?,
-            None => self.query.clone(),
-        };
+        let finder = FieldFinder::new(executor, self.text.as_ref().and_then(|text| text.proofs()), self.model);
+        let rebound = self.text.as_ref().map(|text| text.bind(&finder)).transpose()?;
+        let Select { query, checks, .. } = rebound.as_ref().unwrap_or(self);
+        checks.verify(executor)?;
 
         let mut planner = Planner::new(executor, self.model);
-        let plan = planner.statement(&query)?;
+        let plan = planner.statement(query)?;
         let is_composite = self.is_composite();
         Ok((plan, Preparation { is_composite, fields: finder.choices.into_inner(), subqueries: planner.finished }))
     }
 
     /// Whether it has a join, a subquery or a set operation.
-    pub(in crate::dialect) fn is_composite(&self) -> bool {
+    fn is_composite(&self) -> bool {
         self.block()
             .is_none_or(|block| !block.subqueries.is_empty() || !matches!(block.sources[..], [] | [Source::Stored(_)]))
     }

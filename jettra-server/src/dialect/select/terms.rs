@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use crate::dialect::scalar::{Function, Scalar};
 use crate::document::expression::sql::Direction;
 use crate::document::{Collation, ValueModel};
+use crate::error::Error;
 use crate::query::logical::{Accumulator, OrderBy, OrderKey, Summary};
 
 /// `GROUP BY` and the aggregates. The row of a group has the aggregates first, then the keys.
@@ -23,6 +24,8 @@ pub(in crate::dialect) struct Aggregate {
     pub is_distinct: bool,
     /// A computed truth value, as in `SUM(a > 1)`, counts as a number. A stored one does not.
     pub counts_truth: bool,
+    /// The error if it skips text that spells a number.
+    pub text_error: Option<Error>,
     /// The name of an ungrouped column; empty for a call.
     pub column: String,
 }
@@ -49,7 +52,14 @@ impl Groups {
 impl Aggregate {
     /// An ungrouped column, which must have one value in each group.
     pub fn single(of: Scalar, name: &str) -> Aggregate {
-        Aggregate { summary: Summary::Single, of, is_distinct: false, counts_truth: false, column: name.to_owned() }
+        Aggregate {
+            summary: Summary::Single,
+            of,
+            is_distinct: false,
+            counts_truth: false,
+            text_error: None,
+            column: name.to_owned(),
+        }
     }
 
     pub fn least(of: Scalar) -> Aggregate {
@@ -57,7 +67,9 @@ impl Aggregate {
     }
 
     pub(super) fn lower(&self, model: ValueModel) -> Accumulator {
-        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth).named(&self.column)
+        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth)
+            .named(&self.column)
+            .rejecting_numeric_text(self.text_error.clone())
     }
 
     /// The aggregate for a grouping set, which has the keys at these positions.

@@ -6,7 +6,6 @@ use std::sync::atomic::AtomicUsize;
 use super::fields::Unqualified;
 use super::terms::{Groups, Order};
 use super::window::Window;
-use crate::dialect::ambiguity::Ambiguity;
 use crate::dialect::scalar::{Conversion, Scalar};
 use crate::document::{CollectionName, ValueModel};
 use crate::query::logical::{self, JoinKind, RowKey, StarReads};
@@ -65,7 +64,6 @@ pub(in crate::dialect) struct Block {
     pub order: Vec<Order>,
     pub offset: usize,
     pub limit: Option<usize>,
-    pub ambiguities: Vec<(CollectionName, Ambiguity)>,
     pub unqualified: Vec<Unqualified>,
     pub subqueries: Subqueries,
     /// Whether it reads an enclosing row or a working table, and therefore runs many times.
@@ -207,7 +205,6 @@ impl Block {
             order: Vec::new(),
             offset: 0,
             limit: None,
-            ambiguities: Vec::new(),
             unqualified: Vec::new(),
             subqueries: Subqueries::default(),
             is_correlated: false,

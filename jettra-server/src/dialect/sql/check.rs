@@ -1,20 +1,17 @@
 //! The third pass: finds operands that give a plausible result instead of an error if they have the wrong type.
 //!
-//! A known type gives a warning at once. The use of a field is recorded, and is later compared with some documents.
+//! A known type is a finding at once. The [checks](crate::dialect::checks) compare the fields with the documents.
 
 use super::infer;
 use super::names::Resolver;
 use super::term::{AggregateCall, AggregateForm, Kind, Term};
+use crate::dialect::checks::{Finding, Role};
 use crate::dialect::data_type::DataType;
-use crate::dialect::diagnostics::{Role, Warning};
 use crate::dialect::scalar::{Function, Operator, Relation, Scalar, Test};
 use crate::dialect::select::Summary;
 use crate::document::ValueModel;
 use crate::error::Result;
 
-const NON_TEXT_LIKE: &str = "LIKE matches only text, and an operand is not text: use CAST(... AS TEXT)";
-const NON_ARRAY_ANY: &str =
-    "ANY matches only the elements of an array, and its operand is not one: use IN or ARRAY[...]";
 const NUMBER_BESIDE_INTERVAL: &str =
     "an interval is added to a number as days: convert seconds since 1970 with TO_TIMESTAMP";
 const ORDERED_ID: &str = "an id is text, so it is neither less nor greater than a number: use CAST(... AS INTEGER)";
@@ -24,19 +21,11 @@ pub(super) fn operands(term: &Term, model: ValueModel, names: &mut Resolver<'_>)
 
     let mut checker = Checker { model, names };
     match (&term.kind, &term.operands[..]) {
-        (Kind::Like { .. }, operands) => operands.iter().for_each(|operand| checker.like_operand(operand)),
-        (Kind::Test(test @ (Test::Compare(_) | Test::Between)), [first, others @ ..]) => {
-            let is_order = !matches!(test, Test::Compare(Relation::Equal | Relation::NotEqual));
+        (Kind::Test(Test::Compare(Relation::Equal | Relation::NotEqual)), _) => {}
+        (Kind::Test(Test::Compare(_) | Test::Between), [first, others @ ..]) => {
             for other in others {
-                checker.comparison(first, other, is_order);
-                checker.comparison(other, first, is_order);
-            }
-        }
-        (Kind::In, [value, first, others @ ..]) => {
-            // A list with several types already allows for either.
-            let mut known = others.iter().filter(|item| item.data_type != DataType::Null);
-            if known.all(|item| item.data_type == first.data_type && !item.reads_row()) {
-                checker.comparison(value, first, false);
+                checker.order(first, other);
+                checker.order(other, first);
             }
         }
         (Kind::Test(Test::AnyOf(_)), [_, array]) => checker.array_operand(array)?,
@@ -56,42 +45,32 @@ struct Checker<'n, 'a> {
 }
 
 impl Checker<'_, '_> {
-    /// Records the fields whose value the term may have.
-    fn record(&mut self, term: &Term, role: Role) {
+    /// Records the fields whose value a term beside an interval may have.
+    fn record(&mut self, term: &Term) {
         match &term.kind {
-            Kind::Value(scalar) => self.names.record_use(scalar, role, term.place),
+            Kind::Value(scalar) => self.names.record_use(scalar, Role::BesideInterval, term.place),
             Kind::Call(Function::Named(function))
                 if matches!(function.name, "COALESCE" | "IFNULL" | "NULLIF" | "GREATEST" | "LEAST") =>
             {
-                term.operands.iter().for_each(|operand| self.record(operand, role));
+                term.operands.iter().for_each(|operand| self.record(operand));
             }
             Kind::Call(Function::Case) => {
                 let results = term.operands.iter().skip(1).step_by(2).chain(term.operands.last());
-                results.for_each(|result| self.record(result, role));
+                results.for_each(|result| self.record(result));
             }
             Kind::Aggregate(AggregateCall {
                 form: AggregateForm::Value(Summary::Least | Summary::Greatest), ..
             }) => {
-                self.record(&term.operands[0], role);
+                self.record(&term.operands[0]);
             }
             _ => {}
         }
     }
 
-    fn comparison(&mut self, operand: &Term, other: &Term, is_order: bool) {
-        let is_text_id = operand.data_type == DataType::Id && self.model.is_json();
-        if is_order && is_text_id && other.data_type == DataType::Number {
-            self.names.warn(ORDERED_ID);
+    fn order(&mut self, operand: &Term, other: &Term) {
+        if operand.data_type == DataType::Id && self.model.is_json() && other.data_type == DataType::Number {
+            self.names.report(Finding::new("_id with number", ORDERED_ID));
         }
-
-        let role = match other.data_type {
-            _ if other.reads_row() || operand.as_value().is_none() => return,
-            DataType::Number => Role::ComparedWithNumber,
-            DataType::Date | DataType::Time if self.model.is_bson() => Role::ComparedWithDate,
-            DataType::Text | DataType::TimeText | DataType::Time => Role::ComparedWithText,
-            _ => return,
-        };
-        self.record(operand, role);
     }
 
     fn condition(&mut self, operand: &Term) {
@@ -104,12 +83,12 @@ impl Checker<'_, '_> {
             "an operand of AND, OR or NOT has the type {name}, so it is neither true nor false: write a whole comparison, \
              and separate the assignments of SET by commas"
         );
-        self.names.warn_further(Warning::about(format!("{name} with boolean"), text));
+        self.names.report(Finding::new(format!("{name} with boolean"), text));
     }
 
-    /// A write stores or compares NULL if a function cannot read its constants, as in `DATE('2026-1-31')`.
+    /// A statement stores or compares NULL if a function cannot read its constants, as in `DATE('2026-1-31')`.
     fn constant_call(&mut self, function: &Function, operands: &[Term]) {
-        let Some(name) = function.lenient_name().filter(|_| self.names.is_write()) else { return };
+        let Some(name) = function.lenient_name() else { return };
         let constant = |term: &Term| term.as_value().filter(|value| value.constant(self.model).is_some()).cloned();
         let Some(constants) = operands.iter().map(constant).collect() else { return };
 
@@ -118,35 +97,17 @@ impl Checker<'_, '_> {
         if !call.can_expand() && matches!(call.folded(self.model, None), Ok(Scalar::Literal(None))) {
             let text =
                 format!("{name} cannot read its constant, so it is NULL: it needs a time in ISO 8601, or an array");
-            self.names.warn_further(Warning::about(format!("{name} as NULL"), text));
+            self.names.report(Finding::new(format!("{name} as NULL"), text));
         }
     }
 
-    fn like_operand(&mut self, operand: &Term) {
-        let is_never_text = match operand.data_type {
-            DataType::Boolean | DataType::Number | DataType::Array(_) | DataType::Arithmetic | DataType::Days => true,
-            DataType::Date | DataType::Time => self.model.is_bson(),
-            _ => false,
-        };
-        if is_never_text {
-            self.names.warn(NON_TEXT_LIKE);
-        }
-        self.record(operand, Role::LikeOperand);
-    }
-
-    fn array_operand(&mut self, array: &Term) -> Result<()> {
+    fn array_operand(&self, array: &Term) -> Result<()> {
         let constant = array.as_value().and_then(|value| value.constant(self.model));
         let text = constant.filter(|_| array.data_type == DataType::Text).map(|constant| constant.text());
         if text.is_some_and(|text| text.starts_with('{') && text.ends_with('}')) {
             return Err(array
                 .place
                 .error("an array in text is not supported; write ARRAY[1, 2], or pass a JSON array"));
-        }
-
-        match array.data_type {
-            DataType::Unknown => self.record(array, Role::ArrayOperand),
-            DataType::Null | DataType::Array(_) => {}
-            _ => self.names.warn(NON_ARRAY_ANY),
         }
         Ok(())
     }
@@ -159,12 +120,12 @@ impl Checker<'_, '_> {
             match (&left, operator, &right) {
                 (_, Operator::Multiply | Operator::Divide | Operator::Remainder, _) => {}
                 (DataType::Number, _, DataType::Interval) | (DataType::Interval, _, DataType::Number) => {
-                    self.names.warn(NUMBER_BESIDE_INTERVAL);
+                    self.names.report(Finding::new("number with interval", NUMBER_BESIDE_INTERVAL));
                 }
                 (_, _, DataType::Interval) if position == 0 || left == DataType::Arithmetic => {
-                    self.record(first, Role::BesideInterval);
+                    self.record(first);
                 }
-                (DataType::Interval, _, _) => self.record(operand, Role::BesideInterval),
+                (DataType::Interval, _, _) => self.record(operand),
                 _ => {}
             }
             left = infer::of_operator(&left, *operator, &right);

@@ -8,7 +8,7 @@ use sqlparser::ast::{
 use super::context::Context;
 use super::input::Input;
 use super::names::Named;
-use crate::dialect::diagnostics::Role;
+use crate::dialect::checks::{Part, Role};
 use crate::dialect::operation::{Index, IndexChoice, Statement};
 use crate::document::index::pattern::{KeyPattern, KeyType};
 use crate::document::index::special::vector::{DIMENSIONS, SIMILARITY};
@@ -59,7 +59,7 @@ pub(super) fn create(create: &CreateIndex, context: &mut Context<'_>) -> Result<
     }
 
     context.names.scope_mut().sources.push(Named::stored(collection.clone()));
-    keys.iter().for_each(|key| context.names.record_own_field(&key.path, Role::Read));
+    keys.iter().for_each(|key| context.names.record_own_field(&key.path, Role::Read(Part::Other)));
 
     let mut index = Index { name, is_unique: *unique, ..Index::of(KeyPattern::of_parts(&keys)) };
     if is_vector {

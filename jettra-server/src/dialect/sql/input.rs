@@ -6,6 +6,7 @@ use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 
 use super::syntax::{self, Grammar};
 use crate::dialect::action::Environment;
+use crate::dialect::checks::Confirmations;
 use crate::dialect::scalar::{ConstantBudget, Scalar};
 use crate::dialect::text::SourcePosition;
 use crate::document::ValueModel;
@@ -24,6 +25,7 @@ pub(super) struct Input<'a> {
     way: Grammar,
     environment: Environment,
     constants: Option<&'a dyn ConstantBudget>,
+    confirmations: Option<&'a Confirmations>,
     /// The place of the last name or constant that was read. The syntax tree has none for other nodes.
     place: Cell<SourcePosition>,
 }
@@ -34,8 +36,9 @@ impl<'a> Input<'a> {
         way: Grammar,
         environment: Environment,
         constants: Option<&'a dyn ConstantBudget>,
+        confirmations: Option<&'a Confirmations>,
     ) -> Self {
-        Input { text, way, environment, constants, place: Cell::new(SourcePosition::START) }
+        Input { text, way, environment, constants, confirmations, place: Cell::new(SourcePosition::START) }
     }
 
     pub fn model(&self) -> ValueModel {
@@ -45,6 +48,11 @@ impl<'a> Input<'a> {
     /// The time of the statement, in milliseconds since 1970.
     pub fn now_ms(&self) -> u64 {
         self.environment.now_ms
+    }
+
+    /// The findings that the statement accepts; `None` if it is not checked.
+    pub fn confirmations(&self) -> Option<&'a Confirmations> {
+        self.confirmations
     }
 
     /// Whether both kinds of quotes mean text.

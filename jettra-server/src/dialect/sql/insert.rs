@@ -8,7 +8,6 @@ use super::input::Input;
 use super::modify::returning;
 use super::names::Named;
 use super::query::{Builder, unsupported_clauses};
-use crate::dialect::diagnostics::Role;
 use crate::dialect::insert::{Form, InsertSelect};
 use crate::dialect::operation::Statement;
 use crate::dialect::scalar::Scalar;
@@ -78,7 +77,7 @@ pub(super) fn bind(insert: &Insert, context: &mut Context<'_>) -> Result<Stateme
     let TableObject::TableName(name) = table else {
         return Err(input.unsupported("this form of INSERT", "name a collection"));
     };
-    let collection = context.names.target_collection(name)?;
+    let collection = context.names.collection(name)?;
     let (form, paths) = form(columns, input)?;
 
     let mut builder = Builder::new(context);
@@ -86,8 +85,7 @@ pub(super) fn bind(insert: &Insert, context: &mut Context<'_>) -> Result<Stateme
         Some(query) if has_query(insert) => {
             let select = Box::new(inserted_query(query, paths.len(), &mut builder)?);
             let form = (!paths.is_empty()).then_some(form);
-            let insert =
-                InsertSelect { collection: collection.clone(), select, is_replacing, form, guard: Default::default() };
+            let insert = InsertSelect { collection: collection.clone(), select, is_replacing, form };
             Statement::InsertSelect(Box::new(insert))
         }
         source => {
@@ -102,7 +100,7 @@ pub(super) fn bind(insert: &Insert, context: &mut Context<'_>) -> Result<Stateme
 
     let names = &mut builder.context().names;
     names.scope_mut().sources.push(Named::stored(collection));
-    paths.iter().for_each(|path| names.record_own_field(path, Role::Assigned));
+    paths.iter().for_each(|path| names.record_assignment(path, None));
     returning(statement, returned.as_deref(), &mut builder)
 }
 

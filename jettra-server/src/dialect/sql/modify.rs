@@ -6,9 +6,7 @@ use super::clause::Clause;
 use super::context::Context;
 use super::names::Named;
 use super::query::Builder;
-use super::term::Typed;
 use crate::dialect::change::Change;
-use crate::dialect::diagnostics::Role;
 use crate::dialect::operation::{Condition, Returning, Statement};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::scalar::superset::superset;
@@ -47,9 +45,8 @@ pub(super) fn update(update: &Update, context: &mut Context<'_>) -> Result<State
         return Err(input.error("remove IN: UPDATE c SET …"));
     }
 
-    let mut condition = condition("update", selection.as_ref(), &mut builder)?;
+    let condition = condition("update", selection.as_ref(), &mut builder)?;
     let change = change(assignments, &mut builder)?;
-    condition.ambiguities = builder.context().names.take_ambiguities();
     returning(Statement::modify(collection, condition, Some(change), true), returned.as_deref(), &mut builder)
 }
 
@@ -71,10 +68,8 @@ fn change(assignments: &[Assignment], builder: &mut Builder<'_, '_>) -> Result<C
         }
 
         let value = builder.walker(Clause::Set).assigned_value(value)?;
-        let Typed { scalar, data_type } = builder.finish(value)?;
-        let value = input.fold(scalar)?;
-        builder.context().names.record_assignment(&path, &value, &data_type);
-        builder.context().names.record_own_field(&path, Role::Assigned);
+        let value = input.fold(builder.finish(value)?.scalar)?;
+        builder.context().names.record_assignment(&path, Some(&value));
         all.push((path, value));
     }
     input.placed(Change::assigning(all, input.model()))
@@ -114,8 +109,7 @@ pub(super) fn delete(delete: &Delete, context: &mut Context<'_>) -> Result<State
 
     let mut builder = Builder::for_modification(context);
     let collection = target(table, &mut builder)?;
-    let mut condition = condition("delete", selection.as_ref(), &mut builder)?;
-    condition.ambiguities = builder.context().names.take_ambiguities();
+    let condition = condition("delete", selection.as_ref(), &mut builder)?;
     returning(Statement::modify(collection, condition, None, true), returned.as_deref(), &mut builder)
 }
 
@@ -157,7 +151,6 @@ pub(super) fn returning(
     let Some(items) = items else { return Ok(write) };
     let model = builder.context().input.model();
 
-    builder.context().names.begin_returning();
     let list = builder.list(items, Clause::Returning)?;
     let returning = Returning { output: list.output.map(|value| value.lower(model)), types: list.shape.types() };
     Ok(Statement::Returning(Box::new(write), returning))

@@ -12,9 +12,9 @@ use super::query::Builder;
 use super::syntax::{self, Grammar, Syntax};
 use super::{index, insert, modify};
 use crate::dialect::action::{Action, Catalog, Environment, Parsed};
-use crate::dialect::diagnostics::{AliasDecisions, Confirmations};
+use crate::dialect::checks::{AliasDecisions, Checker, Checks, Confirmations, Proofs};
 use crate::dialect::operation::Statement;
-use crate::dialect::select::{FieldFinder, Query, Rebind, Select};
+use crate::dialect::select::{FieldFinder, Rebind, Select};
 use crate::error::{Error, Result};
 
 /// A statement and its arguments. `parameters` are compact JSON.
@@ -38,8 +38,7 @@ pub(in crate::dialect) fn parse(
     catalog: Catalog<'_>,
 ) -> Result<Parsed> {
     let source = Source { text, parameters, way, environment };
-    let (mut bound, mut findings) = source.bind(catalog, None)?;
-    findings.references.confirmations = Confirmations::of_statement(text);
+    let (mut bound, findings) = source.bind(catalog, None)?;
     if let (Ok(statement), true) = (&mut bound, findings.is_provisional) {
         let text = QueryText {
             text: text.to_owned(),
@@ -47,6 +46,7 @@ pub(in crate::dialect) fn parse(
             way,
             environment,
             aliases: catalog.aliases.cloned(),
+            checker: catalog.checker.cloned(),
         };
         select_in(statement)?.text = Some(Arc::new(text));
     }
@@ -60,27 +60,38 @@ pub(in crate::dialect) fn parse(
         }
         bound => bound?.into(),
     };
-    Ok(Parsed { value, loses_types: false, references: findings.references })
+    Ok(Parsed { value, loses_types: false, checks: findings.checks })
 }
 
 impl Source<'_> {
     /// The outer error is one of syntax. The findings are valid after the inner one too.
     fn bind(self, catalog: Catalog<'_>, finder: Option<&FieldFinder<'_>>) -> Result<(Result<Statement>, Findings)> {
-        let Syntax { tree, warnings } = syntax::parse(self.text, self.way)?;
+        let Syntax { tree, findings: misread } = syntax::parse(self.text, self.way)?;
         let documents = match finder {
             Some(finder) => Documents::Available(finder),
             None if is_query(&tree) => Documents::Later,
             None => Documents::Unused,
         };
 
-        let input = &Input::new(self.text, self.way, self.environment, catalog.constants);
+        let checker = catalog.checker.filter(|checker| checker.is_strict);
+        let confirmations = checker.map(|_| Confirmations::of_statement(self.text));
+        let input = &Input::new(self.text, self.way, self.environment, catalog.constants, confirmations.as_ref());
         let names = Resolver::new(input, documents, catalog.aliases);
         let mut context = Context { input, counters: Counters::new(input, self.parameters), names };
-        warnings.into_iter().for_each(|warning| context.names.warn(warning));
+        misread.into_iter().for_each(|finding| context.names.report(finding));
 
         let statement = bind(&tree, self.way, &mut context);
-        let statement = statement.and_then(|statement| context.counters.check_parameters_used().map(|()| statement));
-        Ok((statement, context.names.into_findings()))
+        let mut statement =
+            statement.and_then(|statement| context.counters.check_parameters_used().map(|()| statement));
+        let mut findings = context.names.into_findings();
+
+        // A provisional binding is checked when it is final.
+        if let (Ok(statement), Some(checker), false) = (&mut statement, checker, findings.is_provisional) {
+            let references = std::mem::take(&mut findings.references);
+            let confirmations = confirmations.clone().unwrap_or_default();
+            findings.checks = Checks::attach(statement, references, confirmations, checker, self.environment.model);
+        }
+        Ok((statement, findings))
     }
 }
 
@@ -92,16 +103,21 @@ struct QueryText {
     way: Grammar,
     environment: Environment,
     aliases: Option<AliasDecisions>,
+    checker: Option<Checker>,
 }
 
 impl Rebind for QueryText {
-    fn bind(&self, finder: &FieldFinder<'_>) -> Result<Arc<Query>> {
+    fn bind(&self, finder: &FieldFinder<'_>) -> Result<Select> {
         let source =
             Source { text: &self.text, parameters: &self.parameters, way: self.way, environment: self.environment };
-        let catalog = Catalog { aliases: self.aliases.as_ref(), ..Catalog::default() };
+        let catalog = Catalog { aliases: self.aliases.as_ref(), checker: self.checker.as_ref(), ..Catalog::default() };
 
         let (statement, _) = source.bind(catalog, Some(finder))?;
-        select_in(&mut statement?).map(|select| select.query.clone())
+        select_in(&mut statement?).map(|select| select.clone())
+    }
+
+    fn proofs(&self) -> Option<&Proofs> {
+        self.checker.as_ref().map(|checker| &*checker.proofs)
     }
 }
 

@@ -10,6 +10,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
 use super::tokens::{join_digit_groups, words_after_numbers};
+use crate::dialect::checks::Finding;
 use crate::dialect::text::{SourcePosition, without_comments};
 use crate::error::{Error, Result};
 
@@ -86,7 +87,7 @@ pub(in crate::dialect) enum Grammar {
 pub(super) struct Syntax {
     pub tree: Statement,
     /// The words that the parser probably misreads.
-    pub warnings: Vec<String>,
+    pub findings: Vec<Finding>,
 }
 
 /// Parses one statement.
@@ -96,7 +97,7 @@ pub(super) struct Syntax {
 pub(super) fn parse(text: &str, way: Grammar) -> Result<Syntax> {
     let mut tokens = tokens(text)?;
     check(&tokens)?;
-    let warnings = words_after_numbers(&tokens);
+    let findings = words_after_numbers(&tokens);
     if way == Grammar::Find {
         turn_into_select(text, &mut tokens)?;
     }
@@ -109,7 +110,7 @@ pub(super) fn parse(text: &str, way: Grammar) -> Result<Syntax> {
             _ => error,
         }
     })?;
-    Ok(Syntax { tree, warnings })
+    Ok(Syntax { tree, findings })
 }
 
 fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {

@@ -3,6 +3,7 @@
 
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+use crate::dialect::checks::Finding;
 use crate::document::names::quote_truncated;
 
 /// The most tokens of one number, as in `1_000.000_1e-3`.
@@ -43,18 +44,19 @@ fn grouped_number(tokens: &[TokenWithSpan]) -> Option<String> {
     Some(groups.concat()).filter(|digits| has_groups && digits.parse::<f64>().is_ok())
 }
 
-/// The warnings about words that follow a number without a space, as in `10k`.
-pub(super) fn words_after_numbers(tokens: &[TokenWithSpan]) -> Vec<String> {
-    let warning = |pair: &[TokenWithSpan]| {
+/// The findings about words that follow a number without a space, as in `10k`.
+pub(super) fn words_after_numbers(tokens: &[TokenWithSpan]) -> Vec<Finding> {
+    let finding = |pair: &[TokenWithSpan]| {
         let word = word_after_number(pair)?;
-        Some(format!(
+        let text = format!(
             "{} is not part of the number {}, and is read as an alias: put AS before it",
             quote_truncated(word),
             pair[0].token
-        ))
+        );
+        Some(Finding::new(word, text))
     };
     let is_alias = |pair: &&[TokenWithSpan]| !matches!(&pair[1].token, Token::Word(word) if is_reserved(&word.value));
-    tokens.windows(2).filter(is_alias).filter_map(warning).collect()
+    tokens.windows(2).filter(is_alias).filter_map(finding).collect()
 }
 
 /// Whether a word continues a statement, as in `1AND`.

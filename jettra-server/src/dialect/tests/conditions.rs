@@ -112,8 +112,6 @@ fn quotes_are_read_as_they_were_meant() {
         assert_eq!(users(condition), want, "{condition}");
     }
     let memory = shop();
-    let bound = r#"SELECT _id AS "Bob" FROM users WHERE name = "Bob""#;
-    assert!(run(&memory, bound, &[]).unwrap_err().message().contains("Bob is a column alias"));
     assert!(
         run(&memory, r#"FIND IN users WHERE 'Bob' = name AND "x" = "x""#, &[]).unwrap().starts_with(r#"{"_id":"u2""#),
         "JQL has no names in quotes"

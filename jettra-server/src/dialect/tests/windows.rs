@@ -134,10 +134,4 @@ fn misplaced_and_invalid_windows_are_rejected() {
 
     let calls: Vec<_> = (0..33).map(|n| format!("RANK() OVER (ORDER BY a{n})")).collect();
     refuses(&format!("SELECT {} FROM c", calls.join(", ")), "more than 32 different windows");
-
-    for statement in
-        ["SELECT RANK() OVER () AS r FROM s WHERE r = 1", "SELECT RANK() OVER (ORDER BY r), -n AS r FROM s"]
-    {
-        assert!(run(&sales(), statement, &[]).unwrap_err().message().contains("r is a column alias"), "{statement}");
-    }
 }

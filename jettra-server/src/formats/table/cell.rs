@@ -3,10 +3,7 @@
 use serde::Serialize;
 
 use crate::document::date::Moment;
-
-/// Cells that stand for a missing or failed value. They do not affect the type of their column.
-const PLACEHOLDERS: [&str; 14] =
-    ["", "-", "--", "–", "?", "n/a", "n.a.", "na", "nan", "null", "none", "inf", "-inf", "\\n"];
+use crate::document::placeholder::is_placeholder;
 
 /// The decimal separator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -85,16 +82,6 @@ impl Shape {
     pub fn is_number(self) -> bool {
         self as usize <= Shape::AmbiguousComma as usize
     }
-}
-
-fn is_placeholder(cell: &str) -> bool {
-    // Spreadsheet errors are capitals after a hash sign in every language: #N/A, #DIV/0!, #WERT!, #NOM?.
-    let is_error = |name: &str| {
-        matches!(name, "N/A" | "NV")
-            || (name.ends_with(['!', '?'])
-                && name.bytes().all(|byte| matches!(byte, b'A'..=b'Z' | b'/' | b'0' | b'!' | b'?')))
-    };
-    PLACEHOLDERS.iter().any(|word| cell.eq_ignore_ascii_case(word)) || cell.strip_prefix('#').is_some_and(is_error)
 }
 
 fn is_amount(cell: &str) -> bool {

@@ -8,7 +8,6 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::cursors;
-use crate::dialect::diagnostics::Strictness;
 use crate::dialect::{DatabaseCommand, ResultColumn};
 use crate::document::DatabaseName;
 use crate::document::value::type_loss;
@@ -33,7 +32,7 @@ use crate::service::updates::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "strict?", "format?", "raw?", "steps?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
+    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "strict?", "format?", "raw?", "steps?", "tx?"], command, BodyKind::strict::<CommandRequest>()),
     route!(POST "/api/parse", Access::Role(READ), Read, ["db"], parse, BodyKind::strict::<ParseRequest>()),
 ];
 
@@ -41,7 +40,7 @@ async fn parse(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let ParseRequest { text, query } = request.json()?;
     let json = statements::parse_value(&app.service, &request.context, &db, &text, query).await?;
-    Ok(with_warning(Response::raw_json(json.value.into()), json.loses_types, &[]))
+    Ok(with_warning(Response::raw_json(json.value.into()), json.loses_types))
 }
 
 async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -58,15 +57,14 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
         return run_step(app, request, Text { db, text, parameters: params.0 }, options, token).boxed().await;
     }
 
-    let needs_owner =
-        options.strictness != Strictness::Off || options.wants_columns || matches!(options.layout, Layout::Csv { .. });
+    let needs_owner = options.skips_checks || options.wants_columns || matches!(options.layout, Layout::Csv { .. });
     if let Some(owner) = other_owner(app, request).filter(|_| needs_owner) {
         return on_owner(app, request, &owner, options).boxed().await;
     }
 
-    let (result, warnings, columns, effect) =
+    let (result, columns, effect) =
         match statements::run(&app.service, &request.context, db, text, params.0, options).await? {
-            Execution::Done { result, warnings, columns, effect } => (result, warnings, columns, effect),
+            Execution::Done { result, columns, effect } => (result, columns, effect),
             Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
         };
 
@@ -84,7 +82,7 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
         }
     }?;
     let response = effect.as_deref().into_iter().fold(response, Response::effect);
-    Ok(with_warning(with_media_type(response, options), result.loses_types, &warnings))
+    Ok(with_warning(with_media_type(response, options), result.loses_types))
 }
 
 fn options(request: &Request, batch: Option<usize>) -> Result<Options> {
@@ -106,13 +104,12 @@ fn options(request: &Request, batch: Option<usize>) -> Result<Options> {
         other => return Err(not_one_of("format", other, "json, csv")),
     };
 
-    let strictness = match query.get("strict") {
-        None | Some("false") => Strictness::Off,
-        Some("true") => Strictness::Basic,
-        Some("all") => Strictness::All,
-        Some(other) => return Err(not_one_of("strict", other, "true, false, all")),
+    let skips_checks = match query.get("strict") {
+        None | Some("true" | "all") => false,
+        Some("false") => true,
+        Some(other) => return Err(not_one_of("strict", other, "true, false")),
     };
-    Ok(Options { layout, strictness, wants_columns })
+    Ok(Options { layout, skips_checks, wants_columns })
 }
 
 /// The node of the request's transaction, unless it is this one.
@@ -176,7 +173,7 @@ async fn run_step(app: &App, request: &Request, text: Text, options: Options, to
     }
 
     let progress = match token {
-        "start" => steps::start(&app.service, &request.context, text, options.strictness).await?,
+        "start" => steps::start(&app.service, &request.context, text, options.skips_checks).await?,
         token => steps::run(&app.service, &request.context, text, token).await?,
     };
 
@@ -186,13 +183,12 @@ async fn run_step(app: &App, request: &Request, text: Text, options: Options, to
         body["next"] = next.into();
     }
     let response = index.into_iter().fold(Response::json(&body)?.effect(&effect), Response::index);
-    Ok(with_warning(response, progress.loses_types, &progress.warnings))
+    Ok(with_warning(response, progress.loses_types))
 }
 
 /// The warning is a header, because the body may be a document.
-fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
-    let warnings = loses_types.then_some(type_loss::WARNING).into_iter().chain(others.iter().map(String::as_str));
-    response.warning(warnings)
+fn with_warning(response: Response, loses_types: bool) -> Response {
+    response.warning(loses_types.then_some(type_loss::WARNING))
 }
 
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.

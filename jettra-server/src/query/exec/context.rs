@@ -13,6 +13,7 @@ use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{Collate, Collation, Filter, Sort};
 use crate::error::{Error, Result};
+use crate::query::Database;
 use crate::query::logical::{CommandTime, Plan, Report, Scan};
 use crate::query::memory::{Budget, Table};
 use crate::query::optimize::candidates::Planner;
@@ -139,6 +140,8 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
 pub struct Executor {
     pub collections: Arc<dyn Collections>,
     pub budget: Budget,
+    /// The database behind `collections`, unless those are only given.
+    pub(in crate::query) database: Option<Arc<Database>>,
     /// The collation of the running plan, which also applies to the other collections that it reads.
     pub(super) collation: Option<Collation>,
     /// Whether `$sort` leaves its ties in the order of its input, instead of ordering them by `_id`.
@@ -157,6 +160,7 @@ impl Executor {
         Executor {
             collections,
             budget,
+            database: None,
             collation: None,
             has_stable_sorts: false,
             parameters: Bytes::new(),
@@ -168,6 +172,10 @@ impl Executor {
     #[must_use]
     pub fn with_collation(&self, collation: Collation) -> Executor {
         Executor { collation: Some(collation), ..self.clone() }
+    }
+
+    pub fn database(&self) -> Option<&Arc<Database>> {
+        self.database.as_ref()
     }
 
     /// The collation of the running plan.
@@ -196,17 +204,12 @@ impl Executor {
         self.collections.scan(scan, &self.budget)
     }
 
-    /// Whether a document matches `filter`. With `sample`, only that many documents from the start are examined.
-    pub fn exists(&self, collection: &str, filter: &Filter, sample: Option<usize>) -> Result<bool> {
-        let scanned = if sample.is_some() { Filter::all(filter.model()) } else { filter.clone() };
+    /// Whether a document matches `filter`.
+    pub fn exists(&self, collection: &str, filter: &Filter) -> Result<bool> {
         let mut reads = PathSet::Nothing;
         reads.add_test(&filter.test);
 
-        for found in self.scan(&Scan { limit: sample.or(Some(1)), reads, ..Scan::new(collection, scanned) })? {
-            if filter.matches(&found?.body)? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        let scan = Scan { limit: Some(1), reads, ..Scan::new(collection, filter.clone()) };
+        Ok(self.scan(&scan)?.next().transpose()?.is_some())
     }
 }

@@ -39,6 +39,7 @@ pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
 }
 
 fn search(view: &View, collection: &CollectionName, modification: &Modification) -> Result<Vec<u8>> {
+    modification.condition.checks.verify(&view.executor)?;
     let condition = modification.prepared_condition(collection, &view.executor)?;
     query::explain(&view.database, &view.executor.budget, view.pin.rev(), |executor| {
         let mut matched = 0;

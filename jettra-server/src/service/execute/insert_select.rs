@@ -115,11 +115,6 @@ impl Insertion {
                 condition,
             });
         }
-
-        if !batch.writes.is_empty() {
-            self.statement.guard.check_sources(&view.database, &executor.budget)?;
-        }
-        self.statement.guard.types.survey().finish(&view.database, &executor.budget, !batch.writes.is_empty())?;
         Ok(batch)
     }
 

@@ -183,8 +183,6 @@ pub enum Operation {
         db: String,
         text: String,
         parameters: Vec<Box<RawValue>>,
-        /// Always true. Without it, a member of 0.7.0 returns no warnings.
-        accepts_warnings: bool,
     },
     Commit,
     Rollback,

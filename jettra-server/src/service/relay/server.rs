@@ -85,15 +85,15 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
                     .await?;
             encode(&collect(service, plan, collector).await?)
         }
-        Operation::Statement { db, text, parameters, .. } => {
+        Operation::Statement { db, text, parameters } => {
             let db = DatabaseName::parse(&db)?;
             let execution = statements::run(service, context, db, text, parameters, Default::default()).await?;
             // A database command is forwarded as a whole request instead.
-            let Execution::Done { result, warnings, effect, .. } = execution else {
+            let Execution::Done { result, effect, .. } = execution else {
                 return Err(Error::bad_request("send this statement to the node that began the transaction"));
             };
 
-            let mut response = RelayedStatement { warnings, effect, ..RelayedStatement::default() };
+            let mut response = RelayedStatement { effect, ..RelayedStatement::default() };
             match result.value {
                 StatementResult::Rows(rows) => response.rows = Some(collect(service, rows, collector).await?),
                 StatementResult::Value(value) => response.value = Some(collect(service, value, collector).await?),

@@ -18,8 +18,6 @@ pub struct RelayedStatement {
     pub count: Option<QueryResult<u64>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write: Option<WriteSummary>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<Box<Effect>>,
 }

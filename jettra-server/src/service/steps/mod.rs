@@ -22,12 +22,10 @@ use super::context::{Context, Namespace};
 use super::execute::WriteSummary;
 use super::frame::Need;
 use super::shared::Service;
-use super::sql_names::warnings::{self, NameCheck};
-use super::statements::{Source, guard_level, name_time_limit, with_settings};
+use super::statements::{Source, name_time_limit, with_settings};
 use super::updates::update_check;
 use super::updates::update_parts::{self, Parts};
 use super::updates::update_spec::{UpdateResult, UpdateSpec};
-use crate::dialect::diagnostics::Strictness;
 use crate::document::extended::id::{for_client, reads_as_json};
 use crate::document::names::quote_json_truncated;
 use crate::document::{DatabaseName, ValueModel};
@@ -47,19 +45,13 @@ pub struct Progress {
     pub summary: WriteSummary,
     /// The token of the next step; `None` after the last one.
     pub next: Option<String>,
-    /// Only [`start`] reports these two.
-    pub warnings: Vec<String>,
+    /// Only [`start`] reports this.
     pub loses_types: bool,
 }
 
 impl Progress {
     fn new(token: &Token, digest: &StatementDigest, index: u64) -> Progress {
-        Progress {
-            summary: summary(token, None, index),
-            next: Some(token.encode(digest)),
-            warnings: Vec::new(),
-            loses_types: false,
-        }
+        Progress { summary: summary(token, None, index), next: Some(token.encode(digest)), loses_types: false }
     }
 
     /// Adds the result of the token's step. `position` is the place of the next step, if one follows.
@@ -77,7 +69,6 @@ impl Progress {
         Progress {
             summary: summary(&token, part.upserted, part.index),
             next: token.after.is_some().then(|| token.encode(digest)),
-            warnings: Vec::new(),
             loses_types: false,
         }
     }
@@ -97,19 +88,18 @@ fn summary(token: &Token, upserted: Option<String>, index: u64) -> WriteSummary 
 ///
 /// # Errors
 /// `bad_request` if the statement cannot be split, and the errors of its checks.
-pub async fn start(service: &Service, context: &Context, text: Text, strictness: Strictness) -> Result<Progress> {
+pub async fn start(service: &Service, context: &Context, text: Text, skips_checks: bool) -> Result<Progress> {
     let context = &own_context(context)?;
     let now_ms = service.cluster.time_ms();
     let mut source = Source::new(text.db, text.text, text.parameters)?;
     source.now_ms = Some(now_ms);
+    source.skips_checks = skips_checks;
     service.read_catalog(context, Need::AnyIn(&source.db)).await?;
 
     let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(source.cost, context.call.left()).await?;
     let again = Divisible::of(source.resolve(service, context, model).await?.0.value)?.constants();
-    let (mut parsed, _constants) = source.resolve(service, context, model).await?;
-    let may_sample = warnings::may_sample(context, &source.db, &parsed.references);
-    let types = parsed.add_guard(guard_level(service, strictness), may_sample);
+    let (parsed, _constants) = source.resolve(service, context, model).await?;
 
     let statement = Divisible::of(parsed.value)?;
     statement.check_constants(&again)?;
@@ -131,20 +121,9 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
     };
 
     let context = &*with_settings(context, &source.db, settings);
-    let check = NameCheck {
-        service,
-        context,
-        db: &source.db,
-        model,
-        references: &parsed.references,
-        writes: true,
-        types: &types,
-        may_sample,
-        strictness,
-    };
     let spec = UpdateSpec::new(model, modification);
-    let checked = check.around(update_check::run(service, context, namespace, spec).boxed()).await;
-    let ((), warnings) = checked.map_err(|error| name_document(name_time_limit(error, settings.time_limit), model))?;
+    let checked = update_check::run(service, context, namespace, spec).boxed().await;
+    checked.map_err(|error| name_document(name_time_limit(error, settings.time_limit), model))?;
 
     // This creates the session, so that every step has a stored predecessor.
     let nothing = Op::Amend { matched: 0, writes: Vec::new(), search: None, returned: None };
@@ -153,7 +132,7 @@ pub async fn start(service: &Service, context: &Context, text: Text, strictness:
 
     token.sequence += 1;
     let progress = Progress::new(&token, &StatementDigest::of(&source), committed.index);
-    Ok(Progress { warnings, loses_types: parsed.loses_types, ..progress })
+    Ok(Progress { loses_types: parsed.loses_types, ..progress })
 }
 
 /// Runs the step of a token, or returns its result if it has run.
@@ -167,6 +146,8 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
     let digest = StatementDigest::of(&source);
     let mut token = Token::parse(token, &digest, update_parts::first_size(service)).map_err(not_resumable)?;
     source.now_ms = Some(token.now_ms);
+    // The checks have passed, and earlier steps may have changed their evidence.
+    source.skips_checks = true;
 
     let index = service.read_catalog(context, Need::AnyIn(&source.db)).await?.index;
     let model = service.local_model(context, &source.db).unwrap_or(ValueModel::Json);
@@ -188,9 +169,7 @@ pub async fn run(service: &Service, context: &Context, text: Text, token: &str) 
 
     let _permit = service.admit_parse(source.cost, context.call.left()).await?;
     let (parsed, _constants) = source.resolve(service, context, model).await?;
-    let Divisible { collection, mut modification, settings } = Divisible::of(parsed.value)?;
-    // The checks have passed, and earlier steps may have changed their evidence.
-    modification.condition.accept_names();
+    let Divisible { collection, modification, settings } = Divisible::of(parsed.value)?;
 
     let namespace = (source.db.clone(), collection);
     if collection_id(service, &namespace)? != token.collection {

@@ -37,9 +37,8 @@ impl ModifyBuilder<'_> {
         let modification = &spec.modification;
         let condition = &modification.condition;
 
-        let needs_reads = condition.has_subqueries() || (condition.has_ambiguities() && found.is_none());
         // New rules need their indexes first.
-        if needs_reads || col.as_str() == RULES {
+        if condition.has_subqueries() || col.as_str() == RULES {
             return None;
         }
 

@@ -9,8 +9,7 @@ use crate::error::{Cause, Result};
 use crate::service::activity::tracker::Tracked;
 use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::frame::Writing;
-use crate::service::sql_names::guard;
-use crate::service::{Context, Service};
+use crate::service::{Context, Service, checks};
 use crate::state::{Access, Modify, Op, Search, Write};
 
 /// Runs the update. `None` if `apply` cannot evaluate it, and nothing was written.
@@ -23,9 +22,8 @@ pub(in crate::service) async fn run(
 ) -> Result<Option<UpdateResult>> {
     let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
 
-    let write_guard = &spec.modification.condition.guard;
-    let needs_document = !write_guard.is_satisfied() || !write_guard.types.is_settled();
-    if needs_document && guard::may_reject(service, context, writing, write_guard, &command).boxed().await? {
+    let own_checks = &spec.modification.condition.checks;
+    if !own_checks.is_empty() && checks::may_reject(service, context, writing, own_checks, &command).boxed().await? {
         return Ok(None);
     }
 

@@ -123,13 +123,12 @@ impl UpdateSpec {
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let database = Arc::new(database);
         let executor = database.executor(budget.clone());
-        let mut guard = self.modification.condition.guard.clone();
-        let mut survey = self.modification.condition.guard.types.survey();
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         // The cap lets the reservation delay a statement, but not fail it. `RETURNING` reserves memory itself.
         let max_reserved = if self.returning.is_some() { 0 } else { budget.max_required_bytes() / 4 };
         let mut memory = budget.reservation(Consumer::Named("the update"));
         let editor = self.editor()?;
+        let mut inquiry = self.modification.condition.checks.begin(&executor)?;
         let condition = &*self.modification.prepared_condition(col, &executor)?;
         let sort = &self.modification.sort;
         let cursor_of = |found: &Found| Cursor::in_source(&*source, found, sort);
@@ -147,7 +146,7 @@ impl UpdateSpec {
             if !condition.holds(&found.body).map_err(blame)? {
                 continue;
             }
-            survey.observe_match(&found.body);
+            inquiry.observe(&found.body);
             let part_bytes = bytes.max(gathered.stored_bytes as usize);
             let is_full = part.is_some_and(|part| part.is_full(gathered.matched as usize, part_bytes));
             if let Some(last) = last.as_ref().filter(|_| is_full) {
@@ -179,7 +178,6 @@ impl UpdateSpec {
             if matches!(write.action, Action::Check { .. }) {
                 gathered.unchanged.push((write, found.body.len() as u64));
             } else {
-                guard.check_document(self.model.value(&found.body), &database, budget)?;
                 bytes += write.action.document().map_or(64, Bytes::len);
                 if bytes > max_bytes && !gathered.writes.is_empty() {
                     if let Some(last) = &last {
@@ -203,7 +201,7 @@ impl UpdateSpec {
             }
             last = part.is_some().then_some(found);
         }
-        survey.finish(&database, budget, !gathered.writes.is_empty())?;
+        inquiry.finish()?;
         if gathered.matched == 0
             && self.modification.is_upsert
             && let Some(editor) = &editor

@@ -1,12 +1,14 @@
 //! Reads the documents and index entries of a collection at a pinned revision.
 
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
-use jettra_client::wire::Retention;
+use jettra_client::wire::{Position, Retention};
 use parking_lot::Mutex;
 
+use super::changes::ChangesLimit;
 use super::documents::DocScan;
 use super::near::Near;
 use super::positions::PositionReader;
@@ -105,7 +107,7 @@ impl State {
     }
 
     /// The ids of the indexes of all collections. A collection's own id stands for its `_id` index.
-    pub fn index_ids(&self) -> std::collections::BTreeSet<u64> {
+    pub fn index_ids(&self) -> BTreeSet<u64> {
         let catalog = &self.view().core.catalog;
         catalog.all_indexes().map(|index| index.id).chain(catalog.collection_ids()).map(|id| id.0).collect()
     }
@@ -219,6 +221,39 @@ impl CollectionView {
     /// A fingerprint of the collection's documents and their revisions.
     pub fn mark(&self) -> String {
         self.collection.map(|collection| self.pin.view().stats.get(collection)).unwrap_or_default().mark()
+    }
+
+    /// The part of the [mark](Self::mark) that changes with every write.
+    pub fn digest(&self) -> u128 {
+        self.collection.map_or(0, |collection| self.pin.view().stats.get(collection).digest)
+    }
+
+    pub fn rev(&self) -> u64 {
+        self.pin.rev()
+    }
+
+    /// The collections and views of a database at this revision.
+    pub fn collection_names(&self, db: &DatabaseName) -> Vec<CollectionName> {
+        let database = self.pin.view().core.catalog.database(db.as_str());
+        database.map(|database| database.collections.keys().cloned().collect()).unwrap_or_default()
+    }
+
+    /// The ids that were written between its revision and an earlier or later one. `None` if the change log has none,
+    /// or has more than `records` changes of all collections in between.
+    pub fn written_since(&self, rev: u64, records: usize) -> Result<Option<BTreeSet<String>>, Error> {
+        const MAX_BYTES_PER_RECORD: usize = 256;
+
+        let Some(collection) = self.collection else { return Ok(None) };
+        let after = Position::after(rev.min(self.rev()));
+        let upto = rev.max(self.rev());
+        let limit = ChangesLimit { records, bytes: records * MAX_BYTES_PER_RECORD };
+
+        let mut ids = BTreeSet::new();
+        let reached = self.state.written_ids(collection, after, upto, limit, |id| {
+            ids.insert(id.to_owned());
+        });
+        let reached = reached.map_err(|halt| Error::internal(halt.to_string()))?;
+        Ok((reached == Some(Position::after(upto)) && !ids.is_empty()).then_some(ids))
     }
 
     /// Hints that this many documents will be read next, in id order.

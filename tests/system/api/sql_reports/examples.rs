@@ -94,14 +94,17 @@ async fn text_in_any_form_compares_with_a_date_by_its_time_and_uses_an_index() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn text_that_is_compared_with_a_date_in_a_bson_database_gets_a_warning() {
+async fn text_that_is_compared_with_a_date_in_a_bson_database_is_rejected() {
     let (node, _) = start().await;
     run_all(&node, "typed", &["INSERT INTO c (words, date) VALUES ('2020-01-01', DATE '2020-01-01')"]).await;
     for (operand, is_text) in [("words", true), ("CAST(words AS DATE)", false), ("c.date", false)] {
         let response =
             run(&node, "typed", &format!("SELECT 1 FROM c WHERE {operand} < NOW() - INTERVAL '1 day'")).await;
-        assert_eq!(lines(&response.ok()).is_empty(), is_text, "{operand}");
-        assert_eq!(response.header("x-jettra-warning").is_some(), is_text, "{operand}");
+        if is_text {
+            assert!(response.error("bad_request")["confirm"].is_array(), "{operand}");
+        } else {
+            assert_eq!(lines(&response.ok()).len(), 1, "{operand}");
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The parts of one `SELECT` that its expressions refer to by number. Equal calls share a number.
 
 use super::coerce;
+use crate::dialect::checks::skipped_text_error;
 use crate::dialect::data_type::DataType;
 use crate::dialect::scalar::{Conversion, Function, Scalar, Type};
 use crate::dialect::select::{self, Aggregate, Analytic, EXPANSION, Order, Subqueries, Summary, Window, WindowKeys};
@@ -140,10 +141,14 @@ fn aggregate(
     };
 
     let counts_truth = !matches!(of, Scalar::Field { .. });
+    let text_error = input.confirmations().and_then(|confirmed| skipped_text_error(summary, &of, confirmed));
     if let Some(condition) = filter {
         of = Scalar::Call(Function::Case, vec![condition.scalar, of, Scalar::Literal(None)]);
     }
-    Ok((Aggregate { summary, of, is_distinct: call.is_distinct, counts_truth, column: String::new() }, finish))
+    Ok((
+        Aggregate { summary, of, is_distinct: call.is_distinct, counts_truth, text_error, column: String::new() },
+        finish,
+    ))
 }
 
 fn input_conversion(summary: Summary, value: &Typed, is_distinct: bool, input: &Input<'_>) -> Option<Conversion> {

@@ -4,8 +4,7 @@ use sqlparser::ast::Ident;
 
 use super::resolver::Resolver;
 use super::scope::NamedColumn;
-use crate::dialect::ambiguity::Usage;
-use crate::dialect::diagnostics::{AliasCandidate, Role, equals_ignoring_case};
+use crate::dialect::checks::{AliasCandidate, Part, Role, equals_ignoring_case};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::term::Typed;
@@ -41,25 +40,23 @@ pub(in crate::dialect::sql) enum Meaning {
 impl Resolver<'_> {
     /// Resolves a name in an expression. `names` is not empty.
     pub fn name(&mut self, names: &[Ident], site: Site) -> Result<Meaning> {
-        if let [name] = names {
-            if let Some(column) =
+        if let [name] = names
+            && let Some(column) =
                 self.column(&name.value, site).or_else(|| self.column_in_other_case(&name.value, site))
-            {
-                self.record_alias(&name.value, column, site);
-                return Ok(Meaning::Column(column));
-            }
-
-            let is_operand = matches!(site.clause, Clause::Where | Clause::Window)
-                || (site.clause == Clause::List && site.is_nested);
-            if is_operand && self.is_alias(&name.value) {
-                self.add_ambiguity(name, Usage::Alias);
-            }
+        {
+            self.record_alias(&name.value, column, site);
+            return Ok(Meaning::Column(column));
         }
         if site.clause == Clause::Constant {
             return Err(self.needs_constant(names));
         }
 
         self.current_mut().doubts.quotes_names |= names.last().is_some_and(|name| name.quote_style == Some('"'));
+        self.part = match site.clause {
+            Clause::List | Clause::Set => Part::Values,
+            Clause::On | Clause::Where => Part::Condition,
+            _ => Part::Other,
+        };
         let field = self.field(names)?;
         if let ([name], Scalar::Field { .. }) = (names, &field.scalar) {
             self.record_similar_alias(&name.value, &field.scalar, site);
@@ -145,8 +142,14 @@ impl Resolver<'_> {
         (!is_exact && columns[similar].value.scalar.field_name() != Some(name)).then_some(similar)
     }
 
-    /// Records that a field was preferred to an alias in another case.
+    /// Records that a field was preferred to an alias.
     fn record_similar_alias(&mut self, name: &str, field: &Scalar, site: Site) {
+        let is_operand =
+            matches!(site.clause, Clause::Where | Clause::Window) || (site.clause == Clause::List && site.is_nested);
+        if is_operand && self.is_alias(name) {
+            self.record_use(field, Role::InvisibleAlias, self.input.place());
+        }
+
         let Some(column) = self.similar_alias(name) else { return };
         if site.is_order_item() {
             self.record_use(field, Role::HidesAlias, self.input.place());
@@ -157,8 +160,11 @@ impl Resolver<'_> {
 
     /// Records that an alias was preferred to a field.
     fn record_alias(&mut self, name: &str, column: usize, site: Site) {
-        let field = self.columns()[column].value.scalar.field_name();
-        if field.is_some_and(|field| equals_ignoring_case(field, name)) || site.is_order_item() {
+        let value = &self.columns()[column].value.scalar;
+        let is_same = value.field_name().is_some_and(|field| equals_ignoring_case(field, name));
+        // After `SUM(pay) AS pay`, the field has no single value.
+        let is_aggregate = value.has(&|part| matches!(part, Scalar::Whole(_)));
+        if is_same || is_aggregate || site.is_order_item() {
             return;
         }
 

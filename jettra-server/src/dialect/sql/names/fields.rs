@@ -14,7 +14,6 @@ use sqlparser::ast::Ident;
 use super::resolver::{Documents, Resolver};
 use super::scope::{Named, Scope};
 use crate::dialect::data_type::DataType;
-use crate::dialect::diagnostics::Role;
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{SAMPLE_DOCUMENTS, Source, Unqualified};
 use crate::dialect::sql::input::joined;
@@ -36,11 +35,9 @@ impl Resolver<'_> {
         };
 
         if level < self.level() {
-            let written = joined(names);
-            self.current_mut().doubts.ambiguities.retain(|known| known.word.text() != written);
             field.scalar = self.capture(level, field.scalar);
             if is_qualified {
-                self.record_outer_qualifier(&names[0], level);
+                self.record_outer_qualifier(names, level);
             }
         }
 
@@ -56,15 +53,6 @@ impl Resolver<'_> {
         match names {
             [first, _, ..] if self.scope().place_of(first).is_some() => self.input.path(&names[1..]),
             _ => self.check_qualifier(names).and_then(|()| self.input.path(names)),
-        }
-    }
-
-    /// Records a use of a field of the statement's own collection outside its expressions.
-    pub fn record_own_field(&mut self, path: &Path, role: Role) {
-        let field = Scalar::Field { place: 0, path: path.clone() };
-        self.record_use(&field, role, self.input.place());
-        if role == Role::Assigned && path.names().nth(1).is_some() {
-            self.record_use(&field, Role::AssignedPath, self.input.place());
         }
     }
 
@@ -228,6 +216,7 @@ impl Resolver<'_> {
         open.retain(|(_, source)| source.shape.is_open() && !is_element);
 
         let needs_documents = !open.is_empty();
+        let mut overlooked = Vec::new();
         for (place, source) in open {
             let has_field = match self.documents {
                 Documents::Available(finder) => finder
@@ -235,12 +224,16 @@ impl Resolver<'_> {
                 Documents::Later => owners.is_empty(),
                 Documents::Unused => return Err(self.needs_qualifier(names)),
             };
-            owners.extend(has_field.then_some((place, source)));
+            if has_field {
+                owners.push((place, source));
+            } else {
+                overlooked.extend(source.shape.collections.iter().cloned());
+            }
         }
 
         let field = match owners[..] {
-            [] => return Ok(None),
-            [(place, source)] => self.field_of(source, place, names)?,
+            [] => None,
+            [(place, source)] => Some(self.field_of(source, place, names)?),
             [(_, one), (_, other), ..] => {
                 let name = joined(names);
                 return Err(self.input.error(format!(
@@ -249,10 +242,12 @@ impl Resolver<'_> {
                 )));
             }
         };
+        self.record_overlooked(&names[0], overlooked);
+
+        let Some(field) = field else { return Ok(None) };
         if needs_documents {
             self.findings.is_provisional |= matches!(self.documents, Documents::Later);
             self.current_mut().doubts.guessed.insert(joined(names));
-            self.record_guess(&names[0], level);
             self.report_choice(level, names, &field);
         }
         Ok(Some(field))

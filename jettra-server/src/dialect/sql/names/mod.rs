@@ -2,7 +2,7 @@
 //!
 //! - `resolver`: its state, and the values that pass into nested queries; `scope`: the sources of one `SELECT`
 //! - `fields`: decides to which source a field belongs; `aliases`: whether a name means a column instead
-//! - `record`: records each use for the [diagnostics](crate::dialect::diagnostics)
+//! - `record`: records each use for the [checks](crate::dialect::checks)
 
 mod aliases;
 mod fields;

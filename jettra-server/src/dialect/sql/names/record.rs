@@ -3,20 +3,15 @@
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 
 use super::resolver::{Capture, Documents, Resolver};
-use super::scope::Scope;
-use crate::dialect::ambiguity::{Ambiguity, Usage};
-use crate::dialect::comparisons::Assignment;
-use crate::dialect::data_type::DataType;
-use crate::dialect::diagnostics::{FieldReference, Guess, Role, SourceField, Warning, is_misspelling};
+use super::scope::{Named, Scope};
+use crate::dialect::checks::{Beside, Finding, Role, Use, is_near};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 
-/// Ambiguous words that are checked for one query. Each check may scan the collection.
-const MAX_AMBIGUITIES: usize = 16;
-/// In a subquery, a first name of at most this length is more likely an alias than an embedded document.
+/// A first name of at most this length may be an alias rather than an embedded document.
 const MAX_ALIAS_LENGTH: usize = 3;
 
 /// Words that have a meaning of their own in other databases.
@@ -33,27 +28,30 @@ const FOREIGN_KEYWORDS: [&str; 9] = [
 ];
 
 impl Resolver<'_> {
-    /// Adds a warning that needs no documents.
-    pub fn warn(&mut self, warning: impl Into<String>) {
-        self.findings.references.warnings.insert(warning.into());
-    }
-
-    /// Like [`Self::warn`], for a check that `strict=true` does not enforce.
-    pub fn warn_further(&mut self, warning: Warning) {
-        self.findings.references.further_warnings.insert(warning);
+    /// Adds a finding that needs no documents.
+    pub fn report(&mut self, finding: Finding) {
+        self.findings.references.add_finding(finding);
     }
 
     pub fn is_write(&self) -> bool {
         matches!(self.documents, Documents::Unused)
     }
 
-    /// Records an assignment of `SET` for the check of comparisons.
-    pub fn record_assignment(&mut self, path: &Path, value: &Scalar, data_type: &DataType) {
-        self.findings.references.assignments.extend(Assignment::new(path, value, data_type, self.input.model()));
+    /// Records a target of `SET`, with its value, or one of `INSERT`.
+    pub fn record_assignment(&mut self, path: &Path, value: Option<&Scalar>) {
+        if let Some(value) = value {
+            self.findings.references.add_assignment(path, value);
+        }
+
+        self.record_own_field(path, Role::Assigned);
+        if path.names().len() > 1 && self.begins_source_name(path.prefix(1)) {
+            self.record_own_field(path, Role::LikelyQualifier);
+        }
     }
 
-    pub fn begin_returning(&mut self) {
-        self.is_returning = true;
+    /// Records a use of a field of the statement's own collection outside its expressions.
+    pub fn record_own_field(&mut self, path: &Path, role: Role) {
+        self.record_use(&Scalar::Field { place: 0, path: path.clone() }, role, self.input.place());
     }
 
     /// Records that the result of the statement has the fields of a `*`.
@@ -61,148 +59,131 @@ impl Resolver<'_> {
         self.star_reads.add_all();
     }
 
-    /// Records a use of a field of this query or of an enclosing one. Other values are ignored.
+    /// Records a use of a stored field. Other values are ignored.
     pub fn record_use(&mut self, value: &Scalar, role: Role, place: SourcePosition) {
+        if let Some(Beside { collections, path }) = self.stored_field(value) {
+            self.findings.references.add_use(Use { collections, path, role, place });
+        }
+    }
+
+    /// The collections and the path of a value, if it is a stored field of this query or of an enclosing one.
+    pub fn stored_field(&self, value: &Scalar) -> Option<Beside> {
+        self.input.confirmations()?;
         let (level, value) = match value {
-            Scalar::Outer { number } => match &self.captures[*number] {
-                Some(Capture { level, value }) => (*level, value),
-                None => return,
-            },
+            Scalar::Outer { number } => {
+                self.captures[*number].as_ref().map(|Capture { level, value }| (*level, value))?
+            }
             own => (self.level(), own),
         };
-        let Scalar::Field { place: source, path } = value else { return };
-        // Every document has an `_id`, and comparisons convert it.
-        if path.is_id() && !matches!(role, Role::LikeOperand | Role::HiddenByAlias) {
-            return;
-        }
+        let Scalar::Field { place, path } = value else { return None };
 
-        // The statement itself reports a guessed field that no source has. Its type is checked wherever it occurs.
-        let sources = &self.levels[level].scope.sources;
-        let candidates = match role {
-            _ if !self.current().doubts.guessed.contains(path.text()) => sources.get(*source..=*source),
-            _ if role.is_about_type() || role == Role::HiddenByAlias => Some(&sources[..]),
-            _ => None,
-        };
-
-        let is_write = self.is_write();
-        let references = &mut self.findings.references;
-        for shape in candidates.into_iter().flatten().map(|named| &named.shape) {
-            if !shape.is_open() || shape.columns.iter().any(|column| path.names().next() == Some(&column.key)) {
-                continue;
-            }
-            if let [collection] = &shape.collections[..] {
-                references.fields.insert(FieldReference { collection: collection.clone(), path: path.clone(), role });
-            }
-            if role == Role::Read && is_write {
-                let field = SourceField {
-                    collections: shape.collections.clone(),
-                    path: path.clone(),
-                    is_own: level == 0,
-                    is_returned: self.is_returning,
-                };
-                references.reads.entry(field).or_insert(place);
-            }
-        }
+        let shape = &self.levels[level].scope.sources.get(*place)?.shape;
+        let is_column = shape.columns.iter().any(|column| column.key == path.prefix(1));
+        (shape.is_open() && !is_column).then(|| Beside { collections: shape.collections.clone(), path: path.clone() })
     }
 
     /// Records that `names` were read as a field.
     pub(super) fn record_read(&mut self, names: &[Ident], field: &Scalar) {
         let place = self.input.place();
-        self.record_use(field, Role::Read, place);
+        self.record_use(field, Role::Read(self.part), place);
 
         let [name] = names else { return };
         let is_keyword = || FOREIGN_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(&name.value));
-        match name.quote_style {
-            Some('"') => self.record_use(field, Role::Quoted, place),
-            Some(_) => {}
-            None if self.scopes().any(|scope| scope.place_of(name).is_some()) => {
-                self.record_use(field, Role::SourceName, place);
-            }
-            None if is_keyword() => self.record_use(field, Role::Keyword, place),
-            None => {}
-        }
+        // A collection may well have a field of its own name.
+        let is_alias = |scope: &Scope| {
+            let source = scope.place_of(name).map(|place| &scope.sources[place]);
+            source.is_some_and(|source| source.collection().is_none_or(|own| own.as_str() != source.name))
+        };
+        let role = match name.quote_style {
+            Some('"') if !name.value.starts_with(|c: char| c.is_alphabetic() || c == '_') => Role::QuotedValue,
+            None if self.scopes().any(is_alias) => Role::SourceName,
+            None if is_keyword() => Role::Keyword,
+            _ => return,
+        };
+        self.record_use(field, role, place);
     }
 
     /// Records a path whose first name may be meant as a qualifier that the statement does not declare.
     pub(super) fn record_path(&mut self, names: &[Ident], field: &Scalar) {
-        let [first, rest @ ..] = names else { return };
-        if rest.is_empty() {
+        // One name in quotes may be a whole path.
+        let Some(written) = names.first().filter(|name| names.len() > 1 || name.value.contains('.')) else { return };
+        let first = written.value.split('.').next().unwrap_or_default();
+        let length = first.chars().count();
+
+        let resembles_source = self.source_names().any(|name| name == first || is_near(first, name));
+        let role = if resembles_source || (self.level() > 0 && length < MAX_ALIAS_LENGTH) {
+            Role::LikelyQualifier
+        } else if length <= MAX_ALIAS_LENGTH || self.begins_source_name(first) {
+            Role::PossibleQualifier
+        } else {
             return;
-        }
-
-        let first = &*first.value;
-        let resembles_source = self.scopes().flat_map(|scope| &scope.sources).any(|source| {
-            let collection = source.collection().map_or("", CollectionName::as_str);
-            [&*source.name, collection]
-                .iter()
-                .any(|name| name.eq_ignore_ascii_case(first) || is_misspelling(first, name))
-        });
-        let is_likely = resembles_source || (self.level() > 0 && first.chars().count() <= MAX_ALIAS_LENGTH);
-        self.record_use(
-            field,
-            if is_likely { Role::LikelyQualifier } else { Role::PossibleQualifier },
-            self.input.place(),
-        );
+        };
+        self.record_use(field, role, self.input.place());
     }
 
-    /// Records that a qualifier names a source at `level`, although the queries inside it may have such a field.
-    pub(super) fn record_outer_qualifier(&mut self, qualifier: &Ident, level: usize) {
-        let Ok(path) = Path::parse(&qualifier.value, self.input.model()) else { return };
-        let collections: Vec<_> = self.levels[level + 1..].iter().flat_map(|inner| inner.scope.collections()).collect();
-
-        for collection in collections {
-            let field = FieldReference { collection, path: path.clone(), role: Role::HiddenBySource };
-            self.findings.references.hidden.entry(field.clone()).or_insert(self.input.place());
-            self.findings.references.fields.insert(field);
+    /// Records that the first of `names` is a source at `level`, although the queries inside it may have such a path.
+    pub(super) fn record_outer_qualifier(&mut self, names: &[Ident], level: usize) {
+        if let Ok(path) = self.input.path(names) {
+            self.record_in_sources(level + 1, &path, &Role::HiddenBySource);
         }
     }
 
-    /// Records an unqualified field of a join, which the first documents of its sources decide.
-    pub(super) fn record_guess(&mut self, name: &Ident, level: usize) {
+    /// Records that the first documents of these sources of a join lack an unqualified field.
+    pub(super) fn record_overlooked(&mut self, name: &Ident, collections: Vec<CollectionName>) {
         let first = name.value.split('.').next().unwrap_or_default();
-        let Ok(path) = Path::parse(first, self.input.model()) else { return };
-
-        let scope = &self.levels[level].scope;
-        let guess = Guess { path, collections: scope.collections().collect(), is_column: scope.has_column(name) };
-        if level > 0 && !guess.is_column {
-            self.findings.references.nested_guesses.insert(guess.clone());
+        if let Ok(path) = Path::parse(first, self.input.model()) {
+            self.findings.references.add_use(Use {
+                collections,
+                path,
+                role: Role::Overlooked,
+                place: self.input.place(),
+            });
         }
-        self.findings.references.guesses.insert(guess);
     }
 
     /// Records a quoted word that was read as text, although it may be meant as a field of any visible collection.
-    pub fn record_text(&mut self, word: &str, role: Role) {
+    pub fn record_text(&mut self, word: &str, role: &Role) {
         let Ok(path) = Path::parse(word, self.input.model()) else { return };
         if self.input.is_jql() {
             return;
         }
 
-        if let (Some((qualifier, field)), Role::DoubleQuotedText) = (word.split_once('.'), role)
+        if let (Some((qualifier, field)), Role::DoubleQuotedText(_)) = (word.split_once('.'), role)
             && self.scopes().any(|scope| scope.place_of(&Ident::new(qualifier)).is_some())
         {
-            self.warn(format!(
+            let text = format!(
                 "{} is read as text: use single quotes, or write {qualifier}.{}",
                 quote_truncated(word),
                 quote_truncated(field)
-            ));
+            );
+            self.report(Finding::new(word, text));
         }
+        self.record_in_sources(0, &path, role);
+    }
 
-        let collections: Vec<_> = self.scopes().flat_map(Scope::collections).collect();
-        for collection in collections {
-            self.findings.references.fields.insert(FieldReference { collection, path: path.clone(), role });
+    /// Records the only argument of a function, if it is text.
+    pub fn record_lone_text(&mut self, argument: &Expr) {
+        self.record_if_text(argument, &Role::SingleQuotedText(None));
+    }
+
+    /// Records an expression that is usually a field, if it is text instead.
+    pub fn record_if_text(&mut self, expression: &Expr, role: &Role) {
+        let Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(word), .. }) = expression else { return };
+        self.record_text(word, role);
+
+        if self.is_write() && self.scope().has_column(&Ident::with_quote('"', word)) {
+            let name = quote_truncated(word);
+            let text = format!("{name} is read as text, but there is such a column: remove the single quotes");
+            self.report(Finding::new(word, text));
         }
     }
 
-    /// Records an expression of a write that is usually a field, if it is text instead.
-    pub fn record_lone_text(&mut self, expression: &Expr) {
-        if let Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(text), .. }) = expression
-            && matches!(self.documents, Documents::Unused)
-            && !self.is_returning
-        {
-            self.record_text(text, Role::LoneText);
-            if self.scope().has_column(&Ident::with_quote('"', text)) {
-                self.findings.references.texts_like_columns.insert(text.clone());
-            }
+    /// Records a use in each visible source, from the query at `level` inwards.
+    fn record_in_sources(&mut self, level: usize, path: &Path, role: &Role) {
+        let place = self.input.place();
+        for (_, source) in self.levels[level..].iter().flat_map(|level| level.scope.visible_sources()) {
+            let collections = source.shape.collections.clone();
+            self.findings.references.add_use(Use { collections, path: path.clone(), role: role.clone(), place });
         }
     }
 
@@ -210,22 +191,16 @@ impl Resolver<'_> {
         self.current().doubts.quotes_names
     }
 
-    /// Records a word that makes the statement fail if the documents contradict its reading.
-    pub fn add_ambiguity(&mut self, name: &Ident, usage: Usage) {
-        // In a join, an unquoted word that no source has is an error anyway.
-        let scope = self.scope();
-        let has_one_collection = scope.sources.len() == 1 && scope.collections().count() == 1;
-        if scope.has_column(name) || !(has_one_collection || usage == Usage::QuotedOperand) {
-            return;
-        }
+    fn begins_source_name(&self, word: &str) -> bool {
+        self.source_names().any(|name| name.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word)))
+    }
 
-        let Ok(word) = Path::parse(&name.value, self.input.model()) else { return };
-        let place = SourcePosition::of(name.span.start).unwrap_or(self.input.place());
-        let ambiguities = &mut self.current_mut().doubts.ambiguities;
-        let is_known = ambiguities.iter().any(|known| known.word == word && known.usage == usage);
-        if !is_known && ambiguities.len() < MAX_AMBIGUITIES {
-            ambiguities.push(Ambiguity { word, usage, place });
+    /// The aliases and the collections of all sources.
+    fn source_names(&self) -> impl Iterator<Item = &str> {
+        fn names(source: &Named) -> impl Iterator<Item = &str> {
+            source.collection().map(CollectionName::as_str).into_iter().chain([&*source.name])
         }
+        self.scopes().flat_map(|scope| &scope.sources).flat_map(names)
     }
 
     pub(super) fn scopes(&self) -> impl Iterator<Item = &Scope> {

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 
 use super::scope::{CommonTable, NamedColumn, Scope, position_of};
-use crate::dialect::ambiguity::Ambiguity;
-use crate::dialect::diagnostics::{AliasCandidate, AliasDecisions, References};
+use crate::dialect::checks::{AliasCandidate, AliasDecisions, Checks, Part, References};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Block, FieldFinder, Unqualified};
 use crate::dialect::sql::input::Input;
@@ -29,8 +28,8 @@ pub(in crate::dialect::sql) struct Resolver<'a> {
     pub(super) decisions: Option<&'a AliasDecisions>,
     pub(super) findings: Findings,
     pub(super) star_reads: Arc<StarReads>,
-    /// Whether the list of `RETURNING` has begun.
-    pub(super) is_returning: bool,
+    /// The part of the statement that has the latest name.
+    pub(super) part: Part,
 }
 
 /// The names of one `SELECT` or write.
@@ -51,7 +50,6 @@ pub(super) struct Level {
 /// The names that must be checked against the documents before a query runs.
 #[derive(Default)]
 pub(super) struct Doubts {
-    pub ambiguities: Vec<Ambiguity>,
     /// Whether a field was named in double quotes, which suggests that other double-quoted words are names too.
     pub quotes_names: bool,
     /// In a subquery of a write, the fields that are named without a collection.
@@ -80,6 +78,8 @@ pub(in crate::dialect::sql) enum Documents<'a> {
 #[derive(Default)]
 pub(in crate::dialect::sql) struct Findings {
     pub references: References,
+    /// The checks that follow from them, unless the statement runs those itself.
+    pub checks: Checks,
     /// Names that were bound as aliases until the documents decide.
     pub undecided: BTreeSet<AliasCandidate>,
     /// Whether a field was bound that the documents may bind differently.
@@ -97,7 +97,7 @@ impl<'a> Resolver<'a> {
             decisions,
             findings: Findings::default(),
             star_reads: Arc::default(),
-            is_returning: false,
+            part: Part::Other,
         }
     }
 
@@ -152,20 +152,6 @@ impl<'a> Resolver<'a> {
         let level = self.current_mut();
         block.unqualified = std::mem::take(&mut level.doubts.unqualified);
         block.is_correlated = !level.free.is_empty();
-
-        // In a chain of joins whose fields are all qualified, released versions read a double-quoted word as text.
-        let words = std::mem::take(&mut level.doubts.ambiguities);
-        let has_guesses = !level.doubts.guessed.is_empty();
-        if !words.is_empty() && (block.sources.len() == 1 || has_guesses || !block.has_written_order()) {
-            for collection in level.scope.collections() {
-                block.ambiguities.extend(words.iter().map(|word| (collection.clone(), word.clone())));
-            }
-        }
-    }
-
-    /// The doubtful words of an `UPDATE` or a `DELETE`.
-    pub fn take_ambiguities(&mut self) -> Vec<Ambiguity> {
-        std::mem::take(&mut self.current_mut().doubts.ambiguities)
     }
 
     /// The parameter for a value of the enclosing query at `level`.
@@ -221,19 +207,6 @@ impl<'a> Resolver<'a> {
         self.input.move_to_name(word);
         let collection = self.input.placed(CollectionName::parse(&word.value))?;
         self.findings.references.collections.insert(collection.clone());
-        Ok(collection)
-    }
-
-    /// A collection that the statement searches.
-    pub fn searched_collection(&mut self, name: &ObjectName) -> Result<CollectionName> {
-        self.findings.references.is_search = true;
-        self.collection(name)
-    }
-
-    /// The collection of an `INSERT`.
-    pub fn target_collection(&mut self, name: &ObjectName) -> Result<CollectionName> {
-        let collection = self.collection(name)?;
-        self.findings.references.target = Some(collection.clone());
         Ok(collection)
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use sqlparser::ast::{self, Expr, SetExpr, SetQuantifier, TableAlias, Values};
 
 use super::builder::{Bound, Builder, PartialSelect};
+use crate::dialect::checks::Checks;
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Block, Column, Output, Query, Select, SetOperator, Source};
 use crate::dialect::sql::clause::Clause;
@@ -51,7 +52,13 @@ impl Builder<'_, '_> {
         if shape.is_open() {
             self.context.names.record_open_result();
         }
-        Select { query: Arc::new(query), text: None, model: self.input.model(), types: shape.types() }
+        Select {
+            query: Arc::new(query),
+            text: None,
+            checks: Checks::default(),
+            model: self.input.model(),
+            types: shape.types(),
+        }
     }
 
     /// A query whose rows serve as documents.

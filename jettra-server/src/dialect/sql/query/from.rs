@@ -102,7 +102,7 @@ impl Builder<'_, '_> {
         {
             return Ok(named);
         }
-        Ok(Named::stored(self.context.names.searched_collection(name)?))
+        Ok(Named::stored(self.context.names.collection(name)?))
     }
 
     fn derived_table(&mut self, query: &Query, is_lateral: bool) -> Result<Named> {

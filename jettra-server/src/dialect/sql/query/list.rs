@@ -7,6 +7,7 @@ use sqlparser::ast::{
 };
 
 use super::builder::Builder;
+use crate::dialect::checks::{Finding, Role};
 use crate::dialect::data_type::DataType;
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Column, Output};
@@ -42,10 +43,6 @@ impl Builder<'_, '_> {
     pub fn list(&mut self, written: &[SelectItem], clause: Clause) -> Result<List> {
         let mut items = Items::default();
         for item in written {
-            if let SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. } = item {
-                self.context.names.record_lone_text(expr);
-            }
-
             match item {
                 SelectItem::Wildcard(options) => {
                     self.plain_star(options)?;
@@ -57,6 +54,7 @@ impl Builder<'_, '_> {
                     self.expand(place, &[], &mut items)?;
                 }
                 SelectItem::UnnamedExpr(expression) => {
+                    self.context.names.record_if_text(expression, &Role::Label);
                     let column = self.unnamed(expression, items.columns.len() + 1, clause)?;
                     self.add_column(column, &mut items)?;
                 }
@@ -79,7 +77,7 @@ impl Builder<'_, '_> {
         Ok(List { output, shape, stars: items.stars })
     }
 
-    /// Warns about an alias without `AS` that is an operator or a part of a constant in other databases.
+    /// Reports an alias without `AS` that is an operator or a part of a constant in other databases.
     fn check_alias(&mut self, alias: &Ident) {
         self.input.move_to_name(alias);
         let instead = match (alias.quote_style, &*alias.value.to_ascii_uppercase()) {
@@ -89,7 +87,8 @@ impl Builder<'_, '_> {
             _ => return,
         };
         if !self.input.follows_as(alias) {
-            self.context.names.warn(format!("{} is read as a column alias: {instead}", quote_truncated(&alias.value)));
+            let text = format!("{} is read as a column alias: {instead}", quote_truncated(&alias.value));
+            self.context.names.report(Finding::new(&alias.value, text));
         }
     }
 

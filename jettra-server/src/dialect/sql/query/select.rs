@@ -1,12 +1,12 @@
 //! One `SELECT` or `FIND`. Each clause is bound, or rejected by name.
 
 use sqlparser::ast::{
-    Distinct, Expr, GroupByExpr, Ident, LimitClause, NamedWindowDefinition, Offset, OrderBy, OrderByKind,
-    Select as Clauses, SelectFlavor, Value, ValueWithSpan,
+    Distinct, Expr, GroupByExpr, LimitClause, NamedWindowDefinition, Offset, OrderBy, OrderByKind, Select as Clauses,
+    SelectFlavor, Value, ValueWithSpan,
 };
 
 use super::builder::{Bound, Builder, PartialSelect};
-use crate::dialect::ambiguity::Usage;
+use crate::dialect::checks::Role;
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Block, Column, Order, Output};
 use crate::dialect::sql::clause::Clause;
@@ -62,9 +62,9 @@ impl Builder<'_, '_> {
     /// Records the keys of windows that may be meant as columns, which a window cannot see.
     fn record_window_aliases(&mut self) {
         let keys = self.collected.windows.iter().flat_map(|window| window.keys.iter());
-        for name in keys.filter_map(Scalar::field_name) {
-            if self.context.names.is_alias(name) {
-                self.context.names.add_ambiguity(&Ident::new(name), Usage::Alias);
+        for key in keys {
+            if key.field_name().is_some_and(|name| self.context.names.is_alias(name)) {
+                self.context.names.record_use(key, Role::InvisibleAlias, self.input.place());
             }
         }
     }

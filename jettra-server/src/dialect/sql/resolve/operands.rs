@@ -5,8 +5,7 @@
 use sqlparser::ast::{Expr, Ident, Value};
 
 use super::walker::Walker;
-use crate::dialect::ambiguity::Usage;
-use crate::dialect::diagnostics::Role;
+use crate::dialect::checks::{Beside, Role};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::sql::clause::Clause;
 use crate::dialect::sql::term::Term;
@@ -19,7 +18,7 @@ impl Walker<'_, '_> {
             let right = self.expression(right)?;
             if right.reads_row() {
                 // On the left, a double-quoted word is usually a name.
-                self.context.names.add_ambiguity(word, Usage::QuotedOperand);
+                return Ok(vec![self.quoted_text(word, None), right]);
             }
             return Ok(vec![self.compared_with(left, &right)?, right]);
         }
@@ -31,9 +30,16 @@ impl Walker<'_, '_> {
 
     /// A correlation or the condition of a join usually compares two fields.
     fn check_correlation(&mut self, operand: &Expr, other: &Term) {
-        if matches!(other.as_value(), Some(Scalar::Outer { .. })) || (self.clause == Clause::On && other.reads_row()) {
-            self.context.names.record_lone_text(operand);
+        let is_usually_field =
+            matches!(other.as_value(), Some(Scalar::Outer { .. })) || (self.clause == Clause::On && other.reads_row());
+        if is_usually_field && self.context.names.is_write() {
+            let role = Role::SingleQuotedText(self.stored_field(other));
+            self.context.names.record_if_text(operand, &role);
         }
+    }
+
+    fn stored_field(&self, term: &Term) -> Option<Beside> {
+        self.context.names.stored_field(term.as_value()?)
     }
 
     /// A value, followed by those that it is compared with.
@@ -52,7 +58,7 @@ impl Walker<'_, '_> {
             && let Value::SingleQuotedString(text) = &constant.value
             && !operands.iter().any(Term::reads_row)
         {
-            self.context.names.record_text(text, Role::SingleQuotedText);
+            self.context.names.record_text(text, &Role::SingleQuotedText(None));
         }
         Ok(operands)
     }
@@ -60,32 +66,33 @@ impl Walker<'_, '_> {
     /// An operand that is compared with `other`.
     pub(super) fn compared_with(&mut self, operand: &Expr, other: &Term) -> Result<Term> {
         if let Some(word) = self.quoted_word(operand).filter(|_| other.reads_row()) {
-            if self.context.names.quotes_names() {
-                self.context.names.add_ambiguity(word, Usage::QuotedOperand);
-            }
-            return Ok(self.quoted_text(word));
+            // After a name in double quotes, the word may be a name even if it is also a stored value.
+            let beside = self.stored_field(other).filter(|_| !self.context.names.quotes_names());
+            return Ok(self.quoted_text(word, beside));
         }
 
         self.check_correlation(operand, other);
-        if let (Some(Scalar::Field { path, .. }), Clause::Where) = (other.as_value(), self.clause)
-            && let Some(word) = unquoted_word(operand)
+        let term = self.expression(operand)?;
+        if self.clause == Clause::Where
+            && let Some(field) = bare_field(operand, &term)
+            && let Some(beside) = self.stored_field(other)
         {
-            self.context.names.add_ambiguity(word, Usage::BareOperand(path.clone()));
+            self.context.names.record_use(field, Role::BareOperand(beside), term.place);
         }
-        self.expression(operand)
+        Ok(term)
     }
 
     /// The value of an assignment in `SET`.
     pub fn assigned_value(&mut self, value: &Expr) -> Result<Term> {
         if let Some(word) = self.quoted_word(value) {
-            self.context.names.add_ambiguity(word, Usage::QuotedValue);
-            return Ok(self.quoted_text(word));
+            return Ok(self.quoted_text(word, None));
         }
 
-        if let Some(word) = unquoted_word(value) {
-            self.context.names.add_ambiguity(word, Usage::BareValue);
+        let term = self.expression(value)?;
+        if let Some(field) = bare_field(value, &term) {
+            self.context.names.record_use(field, Role::BareValue, term.place);
         }
-        self.expression(value)
+        Ok(term)
     }
 
     /// A value in the `VALUES` of an `INSERT`, where both kinds of quotes mean text.
@@ -96,8 +103,8 @@ impl Walker<'_, '_> {
         }
     }
 
-    fn quoted_text(&mut self, word: &Ident) -> Term {
-        self.context.names.record_text(&word.value, Role::DoubleQuotedText);
+    fn quoted_text(&mut self, word: &Ident, beside: Option<Beside>) -> Term {
+        self.context.names.record_text(&word.value, &Role::DoubleQuotedText(beside));
         self.literal(Scalar::text(&word.value))
     }
 
@@ -123,9 +130,10 @@ impl Walker<'_, '_> {
     }
 }
 
-fn unquoted_word(expression: &Expr) -> Option<&Ident> {
-    let Expr::Identifier(word) = without_brackets(expression) else { return None };
-    word.quote_style.is_none().then_some(word)
+/// The value of an expression that is a single word without quotes.
+fn bare_field<'t>(expression: &Expr, term: &'t Term) -> Option<&'t Scalar> {
+    term.as_value()
+        .filter(|_| matches!(without_brackets(expression), Expr::Identifier(word) if word.quote_style.is_none()))
 }
 
 pub(super) fn without_brackets(mut expression: &Expr) -> &Expr {

@@ -69,7 +69,7 @@ const RESPONSE: [(&str, &str, &str); 18] = [
     (
         "X-Jettra-Warning",
         "string",
-        "Names or operands that SQL probably misreads, typed values that become strings, or CSV columns that an import would not restore.",
+        "Typed values that become strings, or CSV columns that an import would not restore.",
     ),
     ("Content-Disposition", "string", "`attachment`, with a file name."),
     ("Content-Range", "string", "The returned byte range and the file size."),

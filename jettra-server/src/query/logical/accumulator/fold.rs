@@ -18,6 +18,11 @@ use crate::query::logical::distribution::Distribution;
 const DISTINCT_SET_BYTES: usize = 512;
 const DISTINCT_VALUE_BYTES: usize = 80;
 
+fn spells_number(text: &[u8]) -> bool {
+    // This excludes `inf` and `NaN`, which stand for a missing number.
+    text.iter().any(u8::is_ascii_digit) && str::from_utf8(text).is_ok_and(|text| text.trim().parse::<f64>().is_ok())
+}
+
 impl Accumulator {
     /// The sort key and the value that a row contributes.
     pub fn input<'a>(&'a self, row: &'a [Bytes]) -> Result<(Vec<u8>, Evaluated<'a>)> {
@@ -26,6 +31,9 @@ impl Accumulator {
         match value.as_deref() {
             Some(b"true") if self.counts_truth => value = Some(b"1".into()),
             Some(b"false") if self.counts_truth => value = Some(b"0".into()),
+            Some([b'"', text @ .., b'"']) if self.text_error.is_some() && spells_number(text) => {
+                self.text_error.clone().map_or(Ok(()), Err)?;
+            }
             // PostgreSQL ranks values of any type here, so skipping one would give a plausible but wrong result.
             Some(json)
                 if matches!(self.fractions, Fractions::Sql(Percentile { is_continuous: false, .. }))

@@ -140,6 +140,8 @@ pub struct Accumulator {
     /// Whether duplicates are ignored, as with SQL's `DISTINCT`.
     pub is_distinct: bool,
     counts_truth: bool,
+    /// The error for text that spells a number. Without one, it is skipped like any other text.
+    text_error: Option<Error>,
     pub is_empty_sum_null: bool,
     /// The column of a [`Summary::Single`], for its error.
     column: Box<str>,
@@ -317,6 +319,7 @@ impl Accumulator {
             sort,
             is_distinct: false,
             counts_truth: false,
+            text_error: None,
             is_empty_sum_null: false,
             column: Box::default(),
         })
@@ -349,6 +352,7 @@ impl Accumulator {
             sort,
             is_distinct,
             counts_truth,
+            text_error: None,
             is_empty_sum_null: true,
             column: "a column".into(),
         }
@@ -358,6 +362,12 @@ impl Accumulator {
     #[must_use]
     pub fn named(self, column: impl AsRef<str>) -> Accumulator {
         Accumulator { column: column.as_ref().into(), ..self }
+    }
+
+    /// Makes it fail for text that spells a number.
+    #[must_use]
+    pub fn rejecting_numeric_text(self, text_error: Option<Error>) -> Accumulator {
+        Accumulator { text_error, ..self }
     }
 
     /// The names that [`Accumulator::parse`] accepts.

@@ -106,8 +106,9 @@ pub fn queries() -> Vec<Operation> {
                 flag(
                     "strict",
                     true,
-                    "Fail with `bad_request`, before anything is written, if SQL has a warning: with `true` one of the \
-                     basic checks, which never change, and with `all` any that the statement does not confirm.",
+                    "Fail with `bad_request`, before anything is written, if the data contradicts an SQL statement. This is the \
+                     default, and `all` means the same. The details `warnings` and `confirm` list the findings and the comments \
+                     that accept them. `false` is for tools that cannot add a comment.",
                 )
                 .or_word("all"),
             )

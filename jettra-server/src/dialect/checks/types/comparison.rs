@@ -1,18 +1,17 @@
-//! One comparison of two traced operands, and its warning.
+//! One comparison of two traced operands, and the text of its finding.
 
 use super::kinds::{Kinds, Reading};
-use crate::dialect::diagnostics::{Probe, Warning};
 use crate::dialect::scalar::{Conversion, Function, Relation, Scalar};
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 use crate::document::{CollectionName, Value, ValueModel};
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Comparison {
-    pub demand: Demand,
+pub(in crate::dialect::checks) struct Comparison {
+    pub(super) demand: Demand,
     /// If only one is a constant, it is the second.
-    pub operands: [Operand; 2],
-    pub site: Site,
+    pub(super) operands: [Operand; 2],
+    pub(super) site: Site,
 }
 
 /// What a statement expects of two operands. Except for `Relation`, the second is an example of the expected type.
@@ -35,18 +34,17 @@ pub(super) enum Demand {
 /// The part of a statement that has a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Site {
-    /// The test with this number among those that `AND`, `OR` and `NOT` combine in the `WHERE` of a write.
-    Where(usize),
+    Condition,
+    /// A value of `SET`, which matters only if the write selects a document.
     Set,
-    /// A statement without a target: a query, or that of an `INSERT`.
-    Query,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Operand {
-    /// Its places are positions in `sources`.
+    /// Its fields have the place 0.
     pub scalar: Scalar,
-    pub sources: Vec<Source>,
+    /// `None` for a constant.
+    pub source: Option<Source>,
     /// Whether its text may equal a date or an ObjectId.
     pub converts_text: bool,
     /// Whether the elements of its value are compared.
@@ -78,9 +76,9 @@ impl Operand {
         if let (Scalar::Field { path, .. }, false) = (self.unconverted(), self.is_array) { Some(path) } else { None }
     }
 
-    /// The probe that finds its first value.
-    pub fn probe(&self) -> Option<Probe> {
-        Some(Probe::for_field(&self.sources.first()?.collection, self.field()?))
+    /// The first path in its expression; `None` for a constant.
+    pub fn first_field(&self) -> Option<&Path> {
+        first_field(&self.scalar)
     }
 
     /// Its text without values, or the type of a constant.
@@ -94,7 +92,7 @@ impl Operand {
     /// A constant by its type, or else its name with the types that it has had.
     fn describe(&self, kinds: Kinds, model: ValueModel) -> String {
         let label = self.label(model);
-        match (self.sources.first(), &*label) {
+        match (&self.source, &*label) {
             (Some(source), _) => format!("{} ({} in {})", quote_truncated(&label), kinds.plural(), source.collection),
             (None, "text") if kinds.is_time_text() => "the text of a time".to_owned(),
             (None, "text") => label,
@@ -105,31 +103,22 @@ impl Operand {
 }
 
 impl Comparison {
-    pub fn reading(&self, side: usize) -> Reading {
+    pub(super) fn reading(&self, side: usize) -> Reading {
         let is_order = matches!(self.demand, Demand::Relation(relation) if !is_equality(relation));
         let is_id = |operand: &Operand| matches!(operand.scalar, Scalar::Call(Function::Convert(Conversion::Id), _));
         let compares_ids = self.operands.iter().any(is_id);
         Reading { converts_text: self.operands[side].converts_text, is_order, compares_ids }
     }
 
-    pub fn sources(&self) -> impl Iterator<Item = &Source> {
-        self.operands.iter().flat_map(|operand| &operand.sources)
-    }
-
     /// Whether one of its operands has the same values as this one.
-    pub fn reads(&self, operand: &Operand) -> bool {
-        self.operands.iter().any(|own| own.scalar == operand.scalar && own.sources == operand.sources && !own.is_array)
+    pub(super) fn reads(&self, operand: &Operand) -> bool {
+        self.operands.iter().any(|own| own.scalar == operand.scalar && own.source == operand.source && !own.is_array)
     }
 
     /// Whether one document gives both operands their values.
-    pub fn reads_one_row(&self) -> bool {
-        let first = self.sources().next();
-        self.sources().all(|source| Some(source) == first)
-    }
-
-    /// Whether it reads nothing but the document that a write may change.
-    pub fn reads_only_target(&self) -> bool {
-        self.site != Site::Query && self.sources().all(|source| source.number == 0)
+    pub(super) fn reads_one_row(&self) -> bool {
+        let [one, other] = &self.operands;
+        other.source.is_none() || one.source == other.source
     }
 
     /// The words by which a statement confirms it.
@@ -143,13 +132,13 @@ impl Comparison {
         }
     }
 
-    /// The warning if its operands have had only these types.
-    pub fn mismatch(&self, kinds: [Kinds; 2], model: ValueModel) -> Warning {
+    /// The finding if its operands have had only these types.
+    pub(super) fn mismatch(&self, kinds: [Kinds; 2], model: ValueModel) -> String {
         let name = quote_truncated(&self.operands[0].label(model));
         let one = self.operands[0].describe(kinds[0], model);
         let other = self.operands[1].describe(kinds[1], model);
 
-        let text = match self.demand {
+        match self.demand {
             Demand::Relation(_) => format!(
                 "{one} is compared with {other}, and no two of these values are equal or ordered: use CAST, or a value of the same type"
             ),
@@ -168,20 +157,23 @@ impl Comparison {
             Demand::Assignment => {
                 format!("SET replaces the dates in {name} by text: write NOW(), DATE '...' or CAST(... AS TIMESTAMP)")
             }
-        };
-        Warning::about(self.subject(model), text)
+        }
     }
 
-    /// The warning if these two times have another order as text.
-    pub fn misorder(&self, [one, other]: &[String; 2], model: ValueModel) -> Warning {
-        let text = format!(
+    /// The finding if these two times have another order as text.
+    pub(super) fn misorder(&self, [one, other]: &[String; 2], model: ValueModel) -> String {
+        format!(
             "{} compares the times {} and {} as text, which gives another result than their order in time: use CAST(... AS TIMESTAMP)",
             quote_truncated(&self.operands[0].label(model)),
             quote_truncated(one),
             quote_truncated(other)
-        );
-        Warning::about(self.subject(model), text)
+        )
     }
+}
+
+/// Recursion is limited by the depth of expressions, which the binder checks.
+fn first_field(scalar: &Scalar) -> Option<&Path> {
+    if let Scalar::Field { path, .. } = scalar { Some(path) } else { scalar.operands().iter().find_map(first_field) }
 }
 
 /// The argument of a traced `ARRAY_AGG` or `STRING_AGG`, which is the first value of its only entry.

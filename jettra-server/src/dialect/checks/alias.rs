@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::spelling::is_stored;
+use super::evidence::is_stored;
+use super::proofs::Proofs;
 use crate::document::CollectionName;
 use crate::document::path::Path;
 use crate::error::Result;
@@ -22,13 +23,7 @@ pub struct AliasCandidate {
 
 impl AliasCandidate {
     /// Searches the collections for the field, without adding to a transaction's reads. Blocks.
-    pub fn means_alias(&self, database: &Arc<Database>, budget: &Budget) -> Result<bool> {
-        let executor = database.unobserved().executor(budget.clone());
-        for collection in &self.collections {
-            if is_stored(&self.name, collection, &executor, database.model())? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+    pub fn means_alias(&self, database: &Arc<Database>, budget: &Budget, proofs: &Proofs) -> Result<bool> {
+        Ok(!is_stored(&self.name, &self.collections, database, budget, proofs)?)
     }
 }

@@ -75,7 +75,7 @@ fn spelling(value: Value<'_>) -> String {
     }
 }
 
-/// Whether it is text such as `''` or `'none'`, which stands for the absence of a value of any type.
-pub(super) fn is_placeholder(value: Value<'_>) -> bool {
+/// Whether it is text such as `''` or `'none'`, which may stand for the absence of a value of any type.
+pub(super) fn may_be_placeholder(value: Value<'_>) -> bool {
     value.kind() == Kind::String && !spelling(value).contains(|c: char| c.is_ascii_digit())
 }

@@ -85,11 +85,6 @@ impl Kinds {
         self.0 & other.0 & !Kinds::UNREADABLE.0 != 0
     }
 
-    /// Whether both have values, and none can be compared.
-    pub fn conflicts_with(self, other: Kinds) -> bool {
-        !self.is_empty() && !other.is_empty() && !self.is_comparable(other)
-    }
-
     /// The name of the type of one value.
     pub fn name(self) -> &'static str {
         NAMES.iter().find(|(kinds, ..)| self.0 & kinds.0 != 0).map_or("value", |(_, name, _)| name)

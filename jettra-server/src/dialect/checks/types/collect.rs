@@ -1,76 +1,108 @@
 //! Lists the comparisons of a statement, at every depth and in every construct that compares values.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::assignment::Assignment;
-use super::comparison::{Comparison, Demand, Site};
-use super::decision;
+use super::comparison::{Demand, Site};
+use super::constants::{find_twins, may_be_placeholder, representatives};
 use super::origin::{Frame, Origins, Rows, Tracer, alternatives, example};
 use super::pairing::{Pairing, Side};
-use super::spelling::{find_twins, is_placeholder, representatives};
+use super::time_text::is_time_text;
+use super::{Comparisons, reads_only_numbers};
 use crate::dialect::scalar::{Conversion, Function, Relation, Scalar, SubqueryForm, Test};
-use crate::dialect::select::{
-    self, Aggregate, Analytic, Block, Combination, Derived, Query, SetOperator, Subqueries, Summary,
-};
+use crate::dialect::select::{self, Aggregate, Analytic, Block, Combination, Derived, Query, SetOperator, Subqueries};
+use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel};
 use crate::query::exec::with_stack;
 
-pub(super) struct Collector {
+struct Collector<'s> {
     tracer: Tracer,
-    pairing: Pairing,
+    pairing: Pairing<'s>,
     working_tables: BTreeMap<usize, Rows>,
     /// The tests that are not checked.
     twins: Vec<Scalar>,
 }
 
-impl Collector {
-    fn new(model: ValueModel) -> Collector {
+impl Comparisons {
+    pub(in crate::dialect::checks) fn of_query(query: &Query, model: ValueModel) -> Comparisons {
+        let mut collector = Collector::new(&[], model);
+        collector.query(query);
+        Comparisons { all: collector.pairing.comparisons, is_harmed_by_mismatch: false }
+    }
+
+    /// The comparisons of an `UPDATE` or a `DELETE`.
+    pub(in crate::dialect::checks) fn of_write(
+        collection: &CollectionName,
+        condition: &Scalar,
+        subqueries: &Subqueries,
+        assignments: &[(Path, Scalar)],
+        model: ValueModel,
+    ) -> Comparisons {
+        let mut collector = Collector::new(assignments, model);
+        let mut frame = Frame { sources: vec![collector.pairing.stored(collection)], ..Frame::default() };
+        let mut is_harmed_by_mismatch = false;
+
+        find_twins(condition, model, &mut collector.twins);
+        let mut pending = vec![(condition, false)];
+        while let Some((test, is_negated)) = pending.pop() {
+            if let Scalar::Test(connective @ (Test::And | Test::Or | Test::Not), operands) = test {
+                let is_negated = is_negated != (*connective == Test::Not);
+                pending.extend(operands.iter().rev().map(|operand| (operand, is_negated)));
+                continue;
+            }
+
+            let before = collector.pairing.comparisons.len();
+            collector.pairing.is_negated = is_negated;
+            collector.scalar(test, subqueries, &mut frame);
+            collector.condition(test, !std::ptr::eq(test, condition), &frame);
+            is_harmed_by_mismatch |= (is_negated || !rejects_mismatch(test)) && collector.has_compared_since(before);
+        }
+
+        let before = collector.pairing.comparisons.len();
+        collector.pairing.site = Site::Set;
+        collector.pairing.is_negated = false;
+        for (path, value) in assignments {
+            find_twins(value, model, &mut collector.twins);
+            collector.scalar(value, subqueries, &mut frame);
+            if model.is_bson() && may_be_time_text(value, model) {
+                let field = Side::stored(vec![Scalar::Field { place: 0, path: path.clone() }]);
+                collector.pairing.add(Demand::Assignment, &field, &Side::constant(Scalar::text("")));
+            }
+        }
+        is_harmed_by_mismatch |= collector.has_compared_since(before);
+        Comparisons { all: collector.pairing.comparisons, is_harmed_by_mismatch }
+    }
+}
+
+/// Whether a test is never true for a value that it cannot compare.
+fn rejects_mismatch(test: &Scalar) -> bool {
+    match test {
+        Scalar::Test(Test::Compare(relation) | Test::AnyOf(relation), _) => *relation != Relation::NotEqual,
+        Scalar::Test(Test::Between | Test::Like(_) | Test::In(_), _) | Scalar::Field { .. } => true,
+        _ => false,
+    }
+}
+
+/// Whether an assigned value may be text that spells a time. A default for a missing value replaces no date.
+fn may_be_time_text(value: &Scalar, model: ValueModel) -> bool {
+    let calls = |scalar: &Scalar, names: [&str; 2]| matches!(scalar, Scalar::Call(Function::Named(entry), _) if names.contains(&entry.name));
+    let is_text = |one: &Scalar| calls(one, ["DATE", "DATETIME"]) || one.constant(model).is_some_and(is_time_text);
+    !calls(value, ["COALESCE", "IFNULL"]) && alternatives(value).iter().any(is_text)
+}
+
+impl<'s> Collector<'s> {
+    fn new(assignments: &'s [(Path, Scalar)], model: ValueModel) -> Self {
         Collector {
             tracer: Tracer::new(model),
-            pairing: Pairing::new(model),
+            pairing: Pairing::new(assignments, model),
             working_tables: BTreeMap::new(),
             twins: Vec::new(),
         }
     }
 
-    /// `guessed` are the unqualified fields of its joins.
-    pub fn of_query(query: &Query, guessed: BTreeSet<String>, model: ValueModel) -> Vec<Comparison> {
-        let mut collector = Collector::new(model);
-        collector.tracer.guessed = guessed;
-        collector.query(query);
-        collector.pairing.comparisons
-    }
-
-    /// The comparisons of an `UPDATE` or a `DELETE`. `is_checked` selects the tests of its condition.
-    pub fn of_write(
-        collection: &CollectionName,
-        condition: &Scalar,
-        subqueries: &Subqueries,
-        assignments: &[Assignment],
-        is_checked: impl Fn(&decision::Leaf<'_>) -> bool,
-        model: ValueModel,
-    ) -> Vec<Comparison> {
-        let mut collector = Collector::new(model);
-        let mut frame = Frame { sources: vec![collector.pairing.stored(collection)], ..Frame::default() };
-
-        find_twins(condition, model, &mut collector.twins);
-        for (number, leaf) in decision::leaves(condition).iter().enumerate().filter(|(_, leaf)| is_checked(leaf)) {
-            collector.pairing.site = Site::Where(number);
-            collector.scalar(leaf.test, subqueries, &mut frame);
-            collector.condition(leaf.test, !std::ptr::eq(leaf.test, condition), &frame);
-        }
-
-        collector.pairing.site = Site::Set;
-        for Assignment { path, value, is_time_text } in assignments {
-            find_twins(value, model, &mut collector.twins);
-            collector.scalar(value, subqueries, &mut frame);
-            if *is_time_text {
-                let field = Side::stored(vec![Scalar::Field { place: 0, path: path.clone() }]);
-                collector.pairing.add(Demand::Assignment, &field, &Side::constant(Scalar::text("")));
-            }
-        }
-        collector.pairing.comparisons
+    /// Whether it has added a comparison of values to the first `count` ones.
+    fn has_compared_since(&self, count: usize) -> bool {
+        self.pairing.comparisons.iter().skip(count).any(|comparison| comparison.demand != Demand::Path)
     }
 
     /// The binder limits the depth and the size of the query, counting a table of `WITH` at each use.
@@ -171,16 +203,7 @@ impl Collector {
 
     /// `SUM` and its relatives skip a stored value that is not a number.
     fn aggregate(&mut self, aggregate: &Aggregate, frame: &Frame) {
-        let takes_any_type = matches!(
-            aggregate.summary,
-            Summary::Count
-                | Summary::Least
-                | Summary::Greatest
-                | Summary::Array
-                | Summary::Single
-                | Summary::Percentile(_)
-        );
-        if takes_any_type || aggregate.counts_truth {
+        if !reads_only_numbers(aggregate.summary) || aggregate.counts_truth {
             return;
         }
 
@@ -277,7 +300,7 @@ impl Collector {
             (Function::Switch, _, [branches @ .., _, subject]) => {
                 branches.iter().step_by(2).for_each(|value| self.compare(subject, Relation::Equal, value, frame));
             }
-            (_, "NULLIF", [one, other]) if !other.constant(self.tracer.model).is_some_and(is_placeholder) => {
+            (_, "NULLIF", [one, other]) if !other.constant(self.tracer.model).is_some_and(may_be_placeholder) => {
                 self.compare(one, Relation::Equal, other, frame);
             }
             (_, "GREATEST" | "LEAST", [first, others @ ..]) => {
@@ -287,7 +310,7 @@ impl Collector {
         }
     }
 
-    /// The binder has warned about a known type in `AND`, `OR` or `NOT`, which `is_connected` indicates.
+    /// The binder has reported a known type in `AND`, `OR` or `NOT`, which `is_connected` indicates.
     fn condition(&mut self, condition: &Scalar, is_connected: bool, frame: &Frame) {
         let is_value = matches!(condition, Scalar::Test(Test::Subquery(_, SubqueryForm::Value), _));
         if matches!(condition, Scalar::Test(..)) && !is_value {

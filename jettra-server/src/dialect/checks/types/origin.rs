@@ -3,7 +3,7 @@
 //! A traced expression reads only stored collections. Each of its places is a position in the list of all collections
 //! that the statement names. Conditions are ignored, so it may have values that the query would leave out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::dialect::scalar::{Conversion, Function, Scalar, SubqueryForm, Test};
 use crate::dialect::select::{Aggregate, Analytic, Block, Column, EXPANSION, Output, Summary};
@@ -48,14 +48,12 @@ pub(super) struct Tracer {
     pub model: ValueModel,
     /// The values of enclosing queries, by the numbers of their parameters.
     pub parameters: BTreeMap<usize, Origins>,
-    /// The unqualified fields of joins. Their places are provisional, but only one source has each.
-    pub guessed: BTreeSet<String>,
     traced_bytes: usize,
 }
 
 impl Tracer {
     pub fn new(model: ValueModel) -> Tracer {
-        Tracer { model, parameters: BTreeMap::new(), guessed: BTreeSet::new(), traced_bytes: 0 }
+        Tracer { model, parameters: BTreeMap::new(), traced_bytes: 0 }
     }
 
     /// Recursion is limited by the depth of expressions, which the binder checks.
@@ -67,9 +65,6 @@ impl Tracer {
         let mut origins = match scalar {
             Scalar::Literal(_) => vec![scalar.clone()],
             Scalar::Field { place: EXPANSION, path } => self.field(&frame.expansion, path),
-            Scalar::Field { path, .. } if path.names().next().is_some_and(|name| self.guessed.contains(name)) => {
-                self.field_of_any(&frame.sources, path)
-            }
             Scalar::Field { place, path } => {
                 frame.sources.get(*place).map_or(Origins::new(), |rows| self.field(rows, path))
             }

@@ -9,9 +9,8 @@ const DATE_BYTES: usize = "2026-01-31".len();
 const TIME_BYTES: std::ops::RangeInclusive<usize> = 8..=40;
 
 /// The values for which text order and time order may differ, given the forms of two times.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Risk {
-    #[default]
     None,
     /// One form is more precise, so only times that are equal in the other one.
     Ties,
@@ -34,10 +33,9 @@ pub(super) fn is_date(text: &str) -> bool {
     parse(text).is_some()
 }
 
-/// Whether it is text that spells a time in any notation.
-pub(in crate::dialect) fn has_time_order(value: Value<'_>) -> bool {
-    let is_time = |text: &str| NOTATIONS.iter().any(|notation| notation(text).is_some());
-    value.kind() == Kind::String && is_time(&value.text())
+/// Whether text spells a time in any notation.
+pub(super) fn is_time(text: &str) -> bool {
+    NOTATIONS.iter().any(|notation| notation(text).is_some())
 }
 
 /// Whether text that is not a valid time is still a bound for times, such as `2026-01`. A few digits may be either.
@@ -120,6 +118,12 @@ fn without_zone(text: &str) -> (&str, &str) {
     let text = text.trim_end_matches('Z');
     let sign = text.bytes().skip(DATE_BYTES).position(|byte| matches!(byte, b'+' | b'-'));
     text.split_at(sign.map_or(text.len(), |position| DATE_BYTES + position))
+}
+
+/// The parts of a time that its [`risk`] depends on.
+pub(super) fn form(text: &str) -> String {
+    let local = without_zone(text).0;
+    local.replace(|c: char| c.is_ascii_digit(), "0") + &text[local.len()..]
 }
 
 /// The risk of `a relation b`, if both are times.

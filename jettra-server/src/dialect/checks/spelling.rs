@@ -1,0 +1,151 @@
+//! Names that are nearly the same.
+
+use crate::document::Value;
+use crate::document::value::Kind;
+
+/// With fewer letters, names that are one edit apart are usually different words, such as `tag` and `tax`.
+const MIN_LETTERS: usize = 5;
+/// The depth to which a document is searched for a near path.
+const MAX_DEPTH: usize = 8;
+const ID: &str = "_id";
+
+pub(in crate::dialect) fn equals_ignoring_case(one: &str, other: &str) -> bool {
+    if one.is_ascii() && other.is_ascii() {
+        return one.eq_ignore_ascii_case(other);
+    }
+    one.chars().flat_map(char::to_uppercase).eq(other.chars().flat_map(char::to_uppercase))
+}
+
+/// Whether two different names or paths are equal apart from case, `_` and `.`, or apart from one typing error.
+pub(in crate::dialect) fn is_near(one: &str, other: &str) -> bool {
+    fn folded(name: &str) -> impl Iterator<Item = char> {
+        name.chars().filter(|c| !matches!(c, '_' | '.')).flat_map(char::to_lowercase)
+    }
+
+    if folded(one).eq(folded(other)) {
+        return one != other;
+    }
+    if one.len().abs_diff(other.len()) > size_of::<char>() || one.split('.').count() != other.split('.').count() {
+        return false;
+    }
+    let mut differing = one.split('.').zip(other.split('.')).filter(|(one, other)| !equals_ignoring_case(one, other));
+    differing.next().is_some_and(|(one, other)| is_typing_error(one, other)) && differing.next().is_none()
+}
+
+/// Whether either path may be written in place of the other.
+pub(super) fn may_be_confused(one: &str, other: &str) -> bool {
+    is_near(one, other) || is_end_of(one, other) || is_end_of(other, one)
+}
+
+fn is_end_of(end: &str, path: &str) -> bool {
+    path.strip_suffix(end).is_some_and(|start| start.ends_with('.'))
+}
+
+/// Names that differ in digits or in a final one-letter word are meant to differ, such as `line2` or `start_x`.
+fn is_typing_error(one: &str, other: &str) -> bool {
+    let (a, b) = without_common_ends(one, other);
+    if a.chars().chain(b.chars()).all(|c| c.is_ascii_digit()) {
+        return false;
+    }
+
+    let letters = |name: &str| name.chars().filter(|c| c.is_alphabetic()).count();
+    let longest = letters(one).max(letters(other));
+    match (a.chars().count(), b.chars().count()) {
+        (2, 2) => longest > 2 && a.chars().zip(b.chars().rev()).all(|(a, b)| is_same_letter(a, b)),
+        (1, 1) if stem(one).is_some() && stem(one) == stem(other) => false,
+        (0 | 1, 0 | 1) => longest >= MIN_LETTERS,
+        _ => false,
+    }
+}
+
+/// The name without its last word, if that is a single letter.
+fn stem(name: &str) -> Option<&str> {
+    let mut chars = name.chars();
+    let last = chars.next_back()?;
+    let stem = chars.as_str();
+    (stem.ends_with('_') || (last.is_uppercase() && stem.ends_with(char::is_lowercase))).then_some(stem)
+}
+
+fn is_same_letter(one: char, other: char) -> bool {
+    one == other || one.to_lowercase().eq(other.to_lowercase())
+}
+
+fn without_common_ends<'n>(one: &'n str, other: &'n str) -> (&'n str, &'n str) {
+    let mut one = one.chars();
+    let mut other = other.chars();
+    while one.clone().next().zip(other.clone().next()).is_some_and(|(a, b)| is_same_letter(a, b)) {
+        one.next();
+        other.next();
+    }
+    while one.clone().next_back().zip(other.clone().next_back()).is_some_and(|(a, b)| is_same_letter(a, b)) {
+        one.next_back();
+        other.next_back();
+    }
+    (one.as_str(), other.as_str())
+}
+
+/// The first path of a document that is [near](is_near) `written`, or that ends with it.
+pub(in crate::dialect) fn near_path(written: &str, document: Value<'_>) -> Option<String> {
+    let mut path = String::new();
+    if find_near(written, document, &mut path, 0) {
+        return Some(path);
+    }
+    // This comes last, because `ID` more likely stands for a stored `id`.
+    (is_near(written, ID) && document.member(ID).is_some()).then(|| ID.to_owned())
+}
+
+/// `path` leads to `parent`, and is extended to the result.
+fn find_near(written: &str, parent: Value<'_>, path: &mut String, depth: usize) -> bool {
+    let length = path.len();
+    let mut visit = |name: &str, child: Value<'_>| {
+        path.truncate(length);
+        if depth > 0 {
+            path.push('.');
+        }
+        path.push_str(name);
+        (path.as_str() != ID && is_near(written, path))
+            || is_end_of(written, path)
+            || find_near(written, child, path, depth + 1)
+    };
+
+    match parent.kind() {
+        _ if depth == MAX_DEPTH => false,
+        Kind::Object => parent.members().any(|(name, child)| visit(&name, child)),
+        // Only a position leads into an array, so `sku` does not stand for `items.0.sku`.
+        Kind::Array => {
+            let position = written.split('.').nth(depth).unwrap_or_default();
+            let element = position.parse().ok().and_then(|position| parent.elements().nth(position));
+            element.is_some_and(|element| visit(position, element))
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::document::ValueModel;
+
+    #[test]
+    fn typing_errors_are_near_and_siblings_are_not() {
+        let pairs = |text: &'static str| text.split(' ').map(|pair| pair.split_once('/').unwrap());
+        let near = "Name/name id/_id userId/user_id address_city/address.city login/logins cancelled_ta/cancelled_at \
+                    nmae/name user/users év/Év adress.city/address.city";
+        let far = "name/name tax/tag line2/line1 line/line2 min_x/min_y start_x/start_y optionA/optionB \
+                   created_by/created_at address.zip/address.tip items.1.sku/items.0.sku";
+
+        for (text, expected) in [(near, true), (far, false)] {
+            for (one, other) in pairs(text) {
+                assert_eq!([is_near(one, other), is_near(other, one)], [expected; 2], "{one} and {other}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_path_is_found_by_its_end_but_not_inside_an_array() {
+        let document = ValueModel::Json.value(br#"{"items":[{"sku":1}],"address":{"geo":{},"city":"Oslo"}}"#);
+        assert_eq!(near_path("city", document).as_deref(), Some("address.city"));
+        assert_eq!(near_path("items.0.SKU", document).as_deref(), Some("items.0.sku"));
+        assert_eq!(near_path("sku", document), None);
+    }
+}
