@@ -11,9 +11,10 @@ pub const RELEASE: &str = "0.7.0";
 
 /// The configuration keys that the release reports and this version lacks, with their flags. Each has an upgrade step in
 /// `CHANGELOG.md`.
-pub const REMOVED_KEYS: [(&str, &str); 3] = [
+pub const REMOVED_KEYS: [(&str, &str); 4] = [
     ("StrictStringConversions", "--strict-string-conversions"),
     ("SqlExactArithmetic", "--sql-exact-arithmetic"),
+    ("SqlCaseGuard", "--sql-case-guard"),
     ("MongoDeferUniqueChecks", "--mongo-defer-unique-checks"),
 ];
 

@@ -172,24 +172,21 @@ async fn a_statement_that_cannot_be_split_is_rejected_before_any_write() {
 async fn names_and_types_are_checked_in_all_matches_and_only_at_the_start() {
     let node = node_with_small_steps().await;
     for db in ["json", "bson"] {
-        // Only the last step would meet this document.
-        run_ok(&node, db, "db.c.insertOne({_id: 'z', n: 0, Paid: true, zip: 10115})").await;
-        for (strict, statement, reason) in [
-            ("false", "UPDATE c SET n = 1 WHERE paid IS NULL", "case-sensitive"),
-            ("true", "UPDATE c SET n = 1 WHERE nothing IS NULL", "strict mode"),
-            ("all", "UPDATE c SET n = 1 WHERE zip IS NULL OR zip <> TRUE", "strict mode"),
+        // No sample has this document, and only a later step would meet it.
+        run_ok(&node, db, "db.c.insertOne({_id: '0300x', n: 0, Paid: true, zip: 10115})").await;
+        for (statement, reason) in [
+            ("UPDATE c SET n = 1 WHERE paid IS NULL", "did you mean \"Paid\""),
+            ("UPDATE c SET n = 1 WHERE zip IS NULL OR zip <> TRUE", "zip with boolean"),
+            ("UPDATE c SET n = 1 WHERE serial <> TRUE", "serial with boolean"),
         ] {
-            let rejected = run(&node, &format!("{db}&steps=start&strict={strict}"), statement).await;
-            assert_error(&rejected, "bad_request", reason);
+            assert_error(&run(&node, &format!("{db}&steps=start"), statement).await, "bad_request", reason);
+            run(&node, &format!("{db}&steps=start&strict=false"), statement).await.ok();
         }
-        let warned = run(&node, &format!("{db}&steps=start"), "UPDATE c SET n = 1 WHERE serial <> TRUE").await;
-        assert!(warned.header("x-jettra-warning").unwrap().contains("serial"));
         assert_eq!(count_where(&node, db, "c WHERE n = 0").await, DOCUMENTS + 1);
 
         // The first step deletes the only document that has the field.
-        run_ok(&node, db, "db.c.insertOne({_id: '0', keep: null})").await;
-        let strictly = format!("{db}&strict=all");
-        assert_eq!(run_in_steps(&node, &strictly, "DELETE FROM c WHERE keep IS NULL").await["count"], DOCUMENTS + 2);
+        run_ok(&node, db, "db.c.insertOne({_id: '0', paid: null})").await;
+        assert_eq!(run_in_steps(&node, db, "DELETE FROM c WHERE paid IS NULL").await["count"], DOCUMENTS + 2);
     }
 }
 

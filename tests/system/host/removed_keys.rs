@@ -5,9 +5,10 @@ use serde_json::json;
 use crate::common::{process, program};
 
 /// The key, its variable, its flag, and a word of the remedy.
-const REMOVED: [(&str, &str, &str, &str); 3] = [
+const REMOVED: [(&str, &str, &str, &str); 4] = [
     ("StrictStringConversions", "JETTRA_STRICT_STRING_CONVERSIONS", "--strict-string-conversions", "format"),
     ("SqlExactArithmetic", "JETTRA_SQL_EXACT_ARITHMETIC", "--sql-exact-arithmetic", "Decimal128"),
+    ("SqlCaseGuard", "JETTRA_SQL_CASE_GUARD", "--sql-case-guard", "comment"),
     ("MongoDeferUniqueChecks", "JETTRA_MONGO_DEFER_UNIQUE_CHECKS", "--mongo-defer-unique-checks", "unused key"),
 ];
 

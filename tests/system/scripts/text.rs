@@ -22,7 +22,9 @@ pub async fn mongosh(node: &Node, db: &str, call: &Call, explains: bool) -> Outc
     }
 }
 
+/// The cases pin the meaning of SQL on deliberately mixed data, for comparison with entry points that have no checks.
 pub async fn sql(node: &Node, db: &str, statement: &str, explains: bool) -> Outcome {
+    let db = &format!("{db}&strict=false");
     let response = run(node, db, statement).await;
     let Ok(body) = response.success() else { return Outcome::http_error(&response) };
     let outcome = typed(&body).as_array().map_or_else(|| summary(&body), |rows| Outcome::rows(rows));

@@ -160,7 +160,7 @@ impl Race<'_> {
         let request = self.case.read.to(node, &self.names, "").header("authorization", &self.authorization);
         let answer = send(request).await.unwrap();
 
-        let text = answer.header("x-jettra-warning").unwrap_or_default() + &answer.body;
+        let text = &answer.body;
         let is_new = text.contains(&self.names.fill(self.case.sign));
         assert!(is_new || matches!(answer.status, 200 | 404), "{:?}: {}", self.case, answer.summary());
         if is_new {
@@ -168,7 +168,7 @@ impl Race<'_> {
         } else if was_visible {
             self.fail(&format!("{} returns the old result {text}", node.id));
         }
-        if answer.status == 401 {
+        if matches!(answer.status, 400 | 401) {
             return;
         }
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{DATABASES, load_large, start, warning};
+use super::{DATABASES, assert_rejected, load_large, start};
 use crate::requests::{begin, run};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -20,8 +20,9 @@ async fn an_alias_in_another_case_gives_the_rows_of_its_own_spelling() {
             "SELECT id FROM staff WHERE pay IN (SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1)",
         ] {
             let expected = run(&node, db, &statement.replace("total", "Total").replace("BY n", "BY N")).await.ok();
-            let response = run(&node, db, statement).await;
-            assert_eq!((response.ok(), warning(&response)), (expected, String::new()), "{statement}");
+            for target in [db, &format!("{db}&strict=false")] {
+                assert_eq!(run(&node, target, statement).await.ok(), expected, "{target}: {statement}");
+            }
         }
     }
 }
@@ -31,9 +32,9 @@ async fn one_document_with_the_field_keeps_its_meaning() {
     let node = start().await;
     for db in DATABASES {
         load_large(&node, db, "total").await;
-        let response = run(&node, db, "SELECT n AS Total FROM large ORDER BY total DESC LIMIT 1").await;
-        assert_eq!(response.ok(), json!([{ "Total": 500 }]));
-        assert!(warning(&response).contains("not as the alias"));
+        let highest = "SELECT n AS Total FROM large ORDER BY total DESC LIMIT 1";
+        assert_rejected(&node, db, highest, "not as the alias").await;
+        assert_eq!(run(&node, &format!("{db}&strict=false"), highest).await.ok(), json!([{ "Total": 500 }]));
 
         // As an alias, this name would be an error.
         let groups = run(&node, db, "SELECT COUNT(*) AS Team FROM staff GROUP BY team ORDER BY 1").await;
@@ -42,7 +43,7 @@ async fn one_document_with_the_field_keeps_its_meaning() {
 
         let within = format!("{db}&tx={}", begin(&node).await);
         run(&node, &within, "UPDATE staff SET total = 1 WHERE id = 3").await.ok();
-        let top = "SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1";
+        let top = "SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1 /* confirm total */";
         assert_eq!(run(&node, &within, top).await.ok()[0]["Total"], 20);
         assert_eq!(run(&node, db, top).await.ok()[0]["Total"], 30);
     }

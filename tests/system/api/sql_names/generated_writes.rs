@@ -1,4 +1,4 @@
-//! Random writes under `strict=all`: with one type changed, and correct ones on sparse and mixed data.
+//! Random writes: with one type changed, and correct ones on sparse and mixed data.
 
 use std::hash::{DefaultHasher, Hasher as _};
 use std::ops::Range;
@@ -174,9 +174,9 @@ impl Write {
     }
 
     /// Runs it in a transaction that is rolled back.
-    async fn rehearse(&self, node: &Node, db: &str, suffix: &str, level: &str) -> Answer {
+    async fn rehearse(&self, node: &Node, db: &str, suffix: &str, options: &str) -> Answer {
         let tx = begin(node).await;
-        let response = node.post(&format!("/api/command?db={db}&tx={tx}&strict={level}"), self.command(suffix)).await;
+        let response = node.post(&format!("/api/command?db={db}&tx={tx}{options}"), self.command(suffix)).await;
         node.post(&format!("/api/tx/rollback?txID={tx}"), json!({})).await.ok();
         response
     }
@@ -201,10 +201,10 @@ async fn check_changed_types(db: &'static str) {
     }
 
     let mut wrong = Vec::new();
-    let mut stopped_only_by_all = 0;
+    let mut stopped = 0;
     for _ in 0..WRITES {
         let mut write = generator.write();
-        let intended = write.rehearse(&node, db, "", "false").await.ok();
+        let intended = write.rehearse(&node, db, "", "").await.ok();
 
         let variant = generator.random.within(0..2);
         let mut suffix = String::new();
@@ -218,16 +218,16 @@ async fn check_changed_types(db: &'static str) {
 
         let is_harmless =
             |response: &Answer| response.status == 400 || [&intended, &json!([])].contains(&&response.ok());
-        if !is_harmless(&write.rehearse(&node, db, &suffix, "all").await) {
+        if !is_harmless(&write.rehearse(&node, db, &suffix, "").await) {
             wrong.push(write.command(&suffix).to_string());
-        } else if !is_harmless(&write.rehearse(&node, db, &suffix, "true").await) {
-            stopped_only_by_all += 1;
+        } else if !is_harmless(&write.rehearse(&node, db, &suffix, "&strict=false").await) {
+            stopped += 1;
         }
     }
 
-    println!("{db}: strict=true lets {stopped_only_by_all} of {WRITES} writes have a wrong effect");
+    println!("{db}: without the checks, {stopped} of {WRITES} writes have a wrong effect");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(stopped_only_by_all > WRITES / 10, "the changes are too harmless: {stopped_only_by_all}");
+    assert!(stopped > WRITES / 10, "the changes are too harmless: {stopped}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -263,34 +263,34 @@ async fn check_correct_writes(absent: f64, changed: f64) {
         store(&node, db, "", &documents).await;
 
         let mut succeeded = 0;
-        let mut warned = Vec::new();
+        let mut rejected = Vec::new();
         for _ in 0..WRITES {
             // Arithmetic fails on a value of another type.
             let write = generator.write();
-            let response = write.rehearse(&node, db, "", "false").await;
+            let response = write.rehearse(&node, db, "", "").await;
             succeeded += usize::from(response.status == 200);
-
-            let warning = response.header("x-jettra-warning").filter(|text| text.contains("/* confirm"));
-            warned.extend(warning.map(|text| format!("{}: {text}", write.command(""))));
+            if response.body.contains("/* confirm") {
+                rejected.push(format!("{}: {}", write.command(""), response.body));
+            }
         }
 
-        println!("{db}: {} of {succeeded} correct writes have a new warning", warned.len());
+        println!("{db}: {} of {WRITES} correct writes are rejected", rejected.len());
         assert!(succeeded > 2 * WRITES / 3, "{succeeded}");
-        assert!(100 * warned.len() < succeeded, "{}", warned.join("\n"));
+        assert!(100 * rejected.len() < succeeded, "{}", rejected.join("\n"));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn correct_writes_get_no_new_warning() {
+async fn correct_writes_are_accepted() {
     check_correct_writes(0.0, 0.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn correct_writes_on_sparse_data_get_no_new_warning() {
+async fn correct_writes_on_sparse_data_are_accepted() {
     check_correct_writes(0.85, 0.0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn correct_writes_on_mixed_data_get_no_new_warning() {
+async fn correct_writes_on_mixed_data_are_accepted() {
     check_correct_writes(0.2, 0.4).await;
 }

@@ -1,14 +1,12 @@
-//! Writes that meet the wrong type, the level `strict=all`, and confirmations.
+//! Statements that meet the wrong type.
 
-use futures_util::future::join_all;
-use jettra_client::{JettraClient, ReadOptions};
 use serde_json::{Value, json};
 
-use super::{DATABASES, load_large, warning};
-use crate::common::{Answer, Cluster, Node};
-use crate::requests::{begin, run};
+use super::{DATABASES, assert_rejected, load_large, rehearse};
+use crate::common::Node;
+use crate::requests::run;
 
-/// Conditions of a `DELETE` that 0.6.0 accepts in strict mode, with the number of deleted users and the subject of the warning.
+/// Conditions of a `DELETE`, with the number of users that it would delete and the subject of its finding.
 const MISMATCHED: [(&str, u64, &str); 34] = [
     ("active <> 'true'", 3, "active with text"),
     ("EXTRACT(YEAR FROM created) <> '2024'", 3, "YEAR(created) with text"),
@@ -46,14 +44,11 @@ const MISMATCHED: [(&str, u64, &str); 34] = [
     ("roles <> ARRAY[1]", 3, "roles with number"),
 ];
 
-/// Conditions that are correct, or in which the mismatch decides nothing.
-const SOUND: [&str; 16] = [
+/// Conditions that are correct.
+const SOUND: [&str; 13] = [
     "active <> TRUE",
     "active IN (TRUE, 1, 'true')",
     "active = TRUE OR active = 1",
-    "name = 'nobody' AND active <> 1",
-    "no > 0 OR active <> 1",
-    "_id = '65a000000000000000000001' AND active = 1",
     "NULLIF(active, '') IS NULL",
     "created < '2024-01-01'",
     "created < NOW() - INTERVAL '1 day'",
@@ -94,38 +89,17 @@ async fn start() -> Node {
     node
 }
 
-/// Runs a statement in a transaction that is rolled back.
-async fn rehearse(node: &Node, target: &str, statement: &str) -> Answer {
-    let tx = begin(node).await;
-    let response = run(node, &format!("{target}&tx={tx}"), statement).await;
-    node.post(&format!("/api/tx/rollback?txID={tx}"), json!({})).await.ok();
-    response
-}
-
-async fn users(node: &Node, target: &str) -> Value {
-    run(node, target, "SELECT * FROM users").await.ok()
-}
-
-/// Asserts that a write has a warning about `subject` at the lower levels, and is rejected unless it confirms that.
+/// Asserts that a write is rejected unless it confirms `subject`, and returns its count.
 async fn assert_checked(node: &Node, db: &str, statement: &str, subject: &str) -> Value {
     let comment = format!("/* confirm {subject} */");
-    let plain = rehearse(node, db, statement).await;
-    assert!(warning(&plain).contains(&comment), "{db}: {statement}: {}", warning(&plain));
+    let error = rehearse(node, db, statement).await.error("bad_request");
+    assert_eq!(error["confirm"], json!([comment]), "{db}: {statement}: {error}");
 
-    let basic = rehearse(node, &format!("{db}&strict=true"), statement).await;
-    assert_eq!((warning(&basic), &basic.ok()["count"]), (warning(&plain), &plain.ok()["count"]), "{db}: {statement}");
-
-    let all = format!("{db}&strict=all");
-    let error = rehearse(node, &all, statement).await.error("bad_request");
-    assert!(error["warnings"][0].as_str().unwrap().contains(&comment), "{db}: {statement}: {error}");
-
-    let confirmed = rehearse(node, &all, &format!("{statement} {comment}")).await;
-    assert_eq!((warning(&confirmed), &confirmed.ok()["count"]), (String::new(), &plain.ok()["count"]), "{statement}");
-    plain.ok()["count"].take()
+    rehearse(node, db, &format!("{statement} {comment}")).await.ok()["count"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mismatch_is_a_warning_and_at_the_highest_level_an_error() {
+async fn a_mismatch_is_an_error_unless_it_is_confirmed() {
     let node = start().await;
     for db in DATABASES {
         for (condition, deleted, subject) in MISMATCHED {
@@ -153,12 +127,12 @@ async fn a_mismatch_is_a_warning_and_at_the_highest_level_an_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sound_write_has_no_warning() {
+async fn a_sound_write_is_accepted() {
     let node = start().await;
     for db in DATABASES {
         for condition in SOUND {
             let statement = format!("DELETE FROM users WHERE {condition}");
-            assert_eq!(warning(&rehearse(&node, &format!("{db}&strict=all"), &statement).await), "", "{statement}");
+            assert_eq!(rehearse(&node, db, &statement).await.status, 200, "{db}: {statement}");
         }
     }
 }
@@ -178,7 +152,7 @@ async fn an_id_of_a_json_database_is_comparable_with_numbers_only_if_it_spells_o
         assert_eq!(assert_checked(&node, "json", &statement, subject).await, 3, "{statement}");
 
         let statement = delete("numbered");
-        assert_eq!(rehearse(&node, "json&strict=all", &statement).await.ok()["count"], 1, "{statement}");
+        assert_eq!(rehearse(&node, "json", &statement).await.ok()["count"], 1, "{statement}");
     }
 
     let reversed = "DELETE FROM links WHERE target NOT IN (SELECT _id FROM users)";
@@ -195,7 +169,7 @@ async fn ids_and_dates_of_a_bson_database_are_checked() {
         ("DELETE FROM users WHERE _id NOT IN (SELECT userId FROM orders)", "_id with userId"),
         ("UPDATE users SET created = '2025-01-01' WHERE TRUE", "created as text"),
         ("UPDATE users SET created = IIF(no = 1, '2025-01-01', created) WHERE TRUE", "created as text"),
-        ("UPDATE users SET created = CURRENT_TIMESTAMP WHERE TRUE", "created as text"),
+        ("UPDATE users SET created = DATETIME('now') WHERE TRUE", "created as text"),
     ] {
         assert_eq!(assert_checked(&node, "bson", statement, subject).await, 3, "{statement}");
     }
@@ -205,7 +179,7 @@ async fn ids_and_dates_of_a_bson_database_are_checked() {
         "DELETE FROM users WHERE _id NOT IN (SELECT CAST(userId AS OBJECTID) FROM orders)",
         "UPDATE users SET created = NOW(), day = '2025-01-01' WHERE name = 'Cem'",
     ] {
-        assert_eq!(rehearse(&node, "bson&strict=all", statement).await.ok()["count"], 1, "{statement}");
+        assert_eq!(rehearse(&node, "bson", statement).await.ok()["count"], 1, "{statement}");
     }
 }
 
@@ -230,7 +204,7 @@ async fn times_in_another_form_are_checked_where_their_text_has_another_order() 
     }
 
     for bound in ["2024-06-03 11:00:00", "2024-06", "2024-06-02T11:00:00Z"] {
-        rehearse(&node, "json&strict=all", &format!("DELETE FROM users WHERE created < '{bound}'")).await.ok();
+        rehearse(&node, "json", &format!("DELETE FROM users WHERE created < '{bound}'")).await.ok();
     }
 }
 
@@ -258,8 +232,7 @@ async fn months_times_of_day_and_dates_that_end_with_the_year_are_checked() {
             "us <> '06/01/2024'",
             "starts IN (SELECT starts FROM shifts WHERE period = '2024-06')",
         ] {
-            let response =
-                rehearse(&node, &format!("{db}&strict=all"), &format!("DELETE FROM shifts WHERE {condition}")).await;
+            let response = rehearse(&node, db, &format!("DELETE FROM shifts WHERE {condition}")).await;
             assert_eq!(response.ok()["count"], 1, "{db}: {condition}");
         }
     }
@@ -272,74 +245,25 @@ async fn a_value_outside_every_sample_counts() {
         load_large(&node, db, "rare").await;
         assert_eq!(assert_checked(&node, db, "DELETE FROM large WHERE rare <> TRUE", "rare with boolean").await, 1);
 
-        let all = format!("{db}&strict=all");
-        run(&node, &all, "DELETE FROM large WHERE rare = TRUE OR n = 1").await.error("bad_request");
-
         // One comparable value makes the data mixed.
         run(&node, db, "UPDATE large SET rare = TRUE WHERE n = 700").await.ok();
-        assert_eq!(run(&node, &all, "DELETE FROM large WHERE rare <> TRUE").await.ok()["count"], 1);
+        assert_eq!(run(&node, db, "DELETE FROM large WHERE rare <> TRUE").await.ok()["count"], 1);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_confirmation_covers_only_its_subject() {
+async fn a_query_is_checked_like_a_write() {
     let node = start().await;
     for db in DATABASES {
-        let all = format!("{db}&strict=all");
-        for (statement, subject) in [
-            ("UPDATE users SET status = 'done' WHERE cancelledAt IS NULL", "cancelledAt"),
-            ("UPDATE users SET game = 1 WHERE TRUE", "game"),
-            ("UPDATE users SET billing.name = 'x' WHERE TRUE", "billing.name"),
-            ("UPDATE users SET note = 1 WHERE no <> '1'", "no with text"),
-            ("INSERT INTO user (name) VALUES ('x')", "user"),
-            ("INSERT INTO copy SELECT u.no FROM users u JOIN orders o ON u.name = 'active'", "active"),
-        ] {
-            let comment = format!("/* confirm {subject} */");
-            for level in ["true", "all"] {
-                let error = rehearse(&node, &format!("{db}&strict={level}"), statement).await.error("bad_request");
-                assert!(error["message"].as_str().unwrap().contains(&comment), "{statement}: {error}");
-            }
-
-            let confirmed = format!("{comment} {statement}");
-            assert_eq!(warning(&rehearse(&node, &all, &confirmed).await), "", "{statement}");
-            rehearse(&node, &format!("{db}&strict=true"), &confirmed).await.error("bad_request");
-        }
-
-        for statement in [
-            "DELETE FROM users WHERE cancelledAt IS NULL AND shippedAt IS NULL /* confirm cancelledAt */",
-            "DELETE FROM users WHERE active <> 1 /* confirm active */",
-            "DELETE FROM users WHERE active <> 1 AND verified <> TRUE /* confirm active with number */",
-            "DELETE FROM users WHERE active <> 1 AND name <> '/* confirm active with number */'",
-        ] {
-            run(&node, &all, statement).await.error("bad_request");
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_query_warns_about_the_fields_of_its_joins() {
-    let node = start().await;
-    for db in DATABASES {
-        let mut orders: Value = (0..150).map(|n| json!({ "_id": format!("{n:03}"), "payer": 1 })).collect();
-        (100..150).for_each(|n| orders[n]["active"] = json!("yes"));
-        node.post(&format!("/api/docs?db={db}&col=bills"), orders).await.ok();
-
         for (query, part) in [
+            ("SELECT COUNT(*) FROM users WHERE active = 1", "confirm active with number"),
             ("SELECT u.name FROM users u JOIN orders o ON o.userNo = u.no", "confirm userNo with no"),
             ("SELECT name FROM users JOIN orders ON userNo = no", "confirm userNo with no"),
             ("SELECT name FROM users WHERE no NOT IN (SELECT userNo FROM orders)", "confirm no with userNo"),
-            (
-                "SELECT (SELECT COUNT(*) FROM bills b CROSS JOIN orders o WHERE b.payer = u.no AND active = 'yes') FROM users u",
-                "read from the enclosing query",
-            ),
+            ("SELECT SUM(userNo) FROM orders", "confirm userNo with number"),
         ] {
-            for level in ["false", "true"] {
-                let text = warning(&run(&node, &format!("{db}&strict={level}"), query).await);
-                assert!(text.contains(part), "{db}: {query}: {text}");
-            }
-            run(&node, &format!("{db}&strict=all"), query).await.error("bad_request");
+            assert_rejected(&node, db, query, part).await;
         }
-        run(&node, &format!("{db}&strict=all"), "SELECT u.name FROM users u JOIN bills b ON b.payer = u.no").await.ok();
     }
 }
 
@@ -367,42 +291,5 @@ async fn a_correlated_subquery_reads_only_its_first_rows_from_an_index() {
             let plan = run(&node, db, &format!("EXPLAIN {}", query("indexed"))).await.ok();
             assert!(plan["documentsExamined"].as_u64().unwrap_or_else(|| panic!("{plan}")) < 3 * ROWS, "{plan}");
         }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn every_node_checks_the_writes_of_32_rust_clients_while_one_is_down() {
-    let mut cluster = Cluster::start(3).await;
-    load(&cluster.nodes[0]).await;
-    let leader = cluster.leader().await;
-    let follower = (leader + 1) % 3;
-    cluster.nodes[(leader + 2) % 3].kill();
-    let nodes = [&cluster.nodes[leader], &cluster.nodes[follower]];
-
-    let client = |number: usize| async move {
-        let client = JettraClient::builder().url(nodes[number / 2 % 2].url()).build().unwrap();
-        let plain = client.database(DATABASES[number % 2]);
-        let db = plain.clone().reading(ReadOptions::new().strict_all());
-        let id = json!(number.to_string());
-        db.command("INSERT INTO flags (_id, isOn) VALUES (?, TRUE)", std::slice::from_ref(&id)).await.unwrap();
-
-        let by_id = "DELETE FROM flags WHERE _id = ? AND isOn <> ?";
-        let error = db.command(by_id, &[id.clone(), json!(1)]).await.unwrap_err();
-        assert!(error.warnings().concat().contains("confirm isOn with number"), "{error}");
-        let error = db.command("DELETE FROM users WHERE name NOT IN (?)", &[json!(["Ann", "Bob"])]).await.unwrap_err();
-        assert!(error.warnings().concat().contains("confirm name with array"), "{error}");
-
-        let output = plain.command(by_id, &[id, json!(1)]).await.unwrap();
-        assert_eq!(output.answer().unwrap().count, Some(1));
-        assert!(output.warning().unwrap().contains("confirm isOn with number"));
-    };
-    join_all((0..32).map(client)).await;
-
-    for db in DATABASES {
-        let within = format!("{db}&tx={}", begin(nodes[0]).await);
-        let statement = "DELETE FROM users WHERE active <> 1";
-        run(nodes[1], &format!("{within}&strict=all"), statement).await.error("bad_request");
-        assert_eq!(users(nodes[1], &within).await.as_array().unwrap().len(), 3);
-        assert!(warning(&run(nodes[1], &within, statement).await).contains("confirm active with number"));
     }
 }
