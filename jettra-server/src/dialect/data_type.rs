@@ -20,10 +20,9 @@ pub(super) enum DataType {
     IdOrOther,
     /// A sum or a difference of fields, which may be numbers or times.
     Arithmetic,
-    /// Text that spells a time, such as the result of `DATE(…)`. Released versions compare it as text.
-    TimeText,
-    /// A date of a `bson` database that was not computed. Text that it cannot be compared with is not an error.
+    /// A constant of BSON's type date, such as `ISODate(…)`. It is compared with stored values as it is.
     Date,
+    /// A date, or text that spells a time. `DATE(…)` gives text in a `bson` database too.
     Time,
     /// The difference of two times, which is a number of days.
     Days,
@@ -78,15 +77,8 @@ impl DataType {
             (Interval, Number | Days) | (Number | Days, Interval) => Interval,
             (Time, Date) | (Date, Time) => Time,
             (Text, one) | (one, Text) if one.is_temporal() => TemporalOrOther,
-            (TemporalOrOther, _) | (_, TemporalOrOther) => TemporalOrOther,
+            (TemporalOrOther, _) | (_, TemporalOrOther) | (Date, Text) | (Text, Date) => TemporalOrOther,
             (one, other) if one.is_temporal() || other.is_temporal() => Temporal,
-            (TimeText, Text) | (Text, TimeText) => Text,
-            // The other value may be a date, which the text must then be compared as.
-            (TimeText, Unknown | Date) | (Unknown | Date, TimeText) | (Date, Text) | (Text, Date)
-                if model.is_bson() =>
-            {
-                TemporalOrOther
-            }
             (Id, Text) | (Text, Id) if model.is_json() => Id,
             (Id | IdOrOther, _) | (_, Id | IdOrOther) if model.is_json() => IdOrOther,
             (Number, Arithmetic) | (Arithmetic, Number) => Arithmetic,
@@ -104,18 +96,15 @@ impl DataType {
     }
 
     /// The conversion after which values of this type sort correctly.
-    pub fn sort_key(&self, model: ValueModel) -> Option<Conversion> {
-        let has_many_forms = match self {
-            DataType::Interval | DataType::Temporal | DataType::TemporalOrOther => true,
-            DataType::Time => model.is_json(),
-            _ => false,
-        };
+    pub fn sort_key(&self) -> Option<Conversion> {
+        let has_many_forms =
+            matches!(self, DataType::Time | DataType::Interval | DataType::Temporal | DataType::TemporalOrOther);
         has_many_forms.then_some(Conversion::ChronologicalKey)
     }
 
     /// The conversion after which equal values of this type are duplicates.
-    pub fn equality_key(&self, model: ValueModel) -> Option<Conversion> {
-        if *self == DataType::IdOrOther { Some(Conversion::Id) } else { self.sort_key(model) }
+    pub fn equality_key(&self) -> Option<Conversion> {
+        if *self == DataType::IdOrOther { Some(Conversion::Id) } else { self.sort_key() }
     }
 
     /// Its name for clients.
@@ -126,7 +115,7 @@ impl DataType {
             DataType::Text => "text",
             DataType::Array(_) => "array",
             DataType::Id => "id",
-            DataType::TimeText | DataType::Date | DataType::Time => "date",
+            DataType::Date | DataType::Time => "date",
             DataType::Interval => "interval",
             DataType::Unknown
             | DataType::Null

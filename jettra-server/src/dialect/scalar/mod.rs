@@ -223,6 +223,15 @@ impl Scalar {
         if let Scalar::Field { path, .. } = self { Some(path.text()) } else { None }
     }
 
+    /// The field, if it is one that is converted for a chronological comparison.
+    pub fn time_field(&self) -> Option<&Scalar> {
+        let Scalar::Call(Function::Convert(Conversion::Chronological | Conversion::ChronologicalKey), operands) = self
+        else {
+            return None;
+        };
+        operands.first().filter(|operand| matches!(operand, Scalar::Field { .. }))
+    }
+
     #[must_use]
     pub fn converted(self, conversion: impl Into<Option<Conversion>>) -> Scalar {
         match conversion.into() {

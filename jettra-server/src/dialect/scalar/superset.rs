@@ -5,9 +5,9 @@
 //! and the elements of the final value. A document that satisfies an SQL comparison therefore also matches `$eq`, `$in` or
 //! the range operators. That does not hold for their negations, or for `IS NULL` on a path through an array.
 
-use super::{Constants, Conversion, Function, Relation, Scalar, Test};
+use super::{Constants, Relation, Scalar, Test};
 use crate::document::expression::sql::compare::typed_text;
-use crate::document::expression::sql::date_arithmetic::day_after;
+use crate::document::expression::sql::time_filter;
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test as FilterTest};
 use crate::document::json::push_string;
 use crate::document::path::Path;
@@ -69,6 +69,10 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
     let Scalar::Test(test, operands) = condition else {
         return here(field(condition)?, Condition::Equal(Operand::new(model.value(b"true"))));
     };
+    if operands.iter().any(|operand| time_at(operand, at).is_some()) {
+        return chronological(test, operands, at, model);
+    }
+
     match (test, &operands[..]) {
         (Test::And, operands) => conjunction(operands.iter().filter_map(|operand| self::test(operand, at, model))),
         (Test::Or, operands) => {
@@ -81,17 +85,6 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
                 }
             }
             Some(FilterTest::Any(branches))
-        }
-        (Test::Compare(relation), [Scalar::Call(Function::Convert(Conversion::Chronological), time), bound]) => {
-            days_around(field(time.first()?)?, *relation, bound.constant(model)?)
-        }
-        (Test::Compare(relation), [bound, Scalar::Call(Function::Convert(Conversion::Chronological), time)]) => {
-            days_around(field(time.first()?)?, relation.commuted(), bound.constant(model)?)
-        }
-        (Test::Between, [Scalar::Call(Function::Convert(Conversion::Chronological), time), low, high]) => {
-            let path = field(time.first()?)?;
-            let bounds = [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)].into_iter();
-            conjunction(bounds.filter_map(|(relation, bound)| days_around(path, relation, bound.constant(model)?)))
         }
         (Test::Compare(relation), [a, b]) => match (field(a), b.constant(model)) {
             (Some(path), Some(constant)) => Some(comparison(path, *relation, constant)),
@@ -144,23 +137,44 @@ fn comparison(path: &Path, relation: Relation, constant: Value<'_>) -> FilterTes
     }
 }
 
-/// The range of the text that may have a relation to a time. The text begins with its local date, which is at most a day
-/// from its date in UTC.
-fn days_around(path: &Path, relation: Relation, time: Value<'_>) -> Option<FilterTest> {
-    const FROM: (Relation, i64) = (Relation::GreaterOrEqual, -1);
-    const UNTIL: (Relation, i64) = (Relation::Less, 2);
+/// The path of `scalar`, if it is a field of the column `at` that is compared chronologically.
+fn time_at(scalar: &Scalar, at: usize) -> Option<&Path> {
+    path_at(scalar.time_field()?, at)
+}
 
-    let bounds: &[(Relation, i64)] = match relation {
-        _ if time.model().is_bson() => &[],
-        Relation::NotEqual => &[],
-        Relation::Equal => &[FROM, UNTIL],
-        Relation::Greater | Relation::GreaterOrEqual => &[FROM],
-        Relation::Less | Relation::LessOrEqual => &[UNTIL],
+/// A test that compares a field with times.
+fn chronological(test: &Test, operands: &[Scalar], at: usize, model: ValueModel) -> Option<FilterTest> {
+    let limited = |field: &Scalar, relation: Relation, time: &Scalar| {
+        let path = time_at(field, at)?;
+        let time = time.constant(model)?;
+        match relation {
+            Relation::Equal => time_filter::among(path, [time], model),
+            Relation::NotEqual => None,
+            Relation::Greater | Relation::GreaterOrEqual => time_filter::between(path, Some(time), None, model),
+            Relation::Less | Relation::LessOrEqual => time_filter::between(path, None, Some(time), model),
+        }
     };
-    conjunction(bounds.iter().filter_map(|&(relation, days)| {
-        let date = day_after(time, days)?;
-        Some(comparison(path, relation, time.model().value(&date)))
-    }))
+    let either_way = |a: &Scalar, relation: Relation, b: &Scalar| {
+        limited(a, relation, b).or_else(|| limited(b, relation.commuted(), a))
+    };
+
+    match (test, operands) {
+        (Test::Compare(relation), [a, b]) => either_way(a, *relation, b),
+        (Test::Between, [one, low, high]) => {
+            let limits = [either_way(one, Relation::GreaterOrEqual, low), either_way(one, Relation::LessOrEqual, high)];
+            conjunction(limits.into_iter().flatten())
+        }
+        (Test::In(constants), [one]) => {
+            time_filter::among(time_at(one, at)?, constants.values.iter().map(|value| model.value(value)), model)
+        }
+        (Test::AnyOf(Relation::Equal), [one, array]) => match array.constant(model) {
+            Some(list) if list.elements().nth(MAX_ELEMENTS).is_none() => {
+                time_filter::among(time_at(one, at)?, list.elements().filter(|element| !element.is_null()), model)
+            }
+            _ => limited(array, Relation::Equal, one),
+        },
+        _ => None,
+    }
 }
 
 fn conjunction(tests: impl Iterator<Item = FilterTest>) -> Option<FilterTest> {

@@ -73,7 +73,10 @@ fn bson_results_keep_their_types() {
         ("TIMESTAMP '2024-05-01 12:00+02:00'", r#"{"$date":"2024-05-01T10:00:00.000Z"}"#),
         ("CAST(CAST(_id AS TEXT) AS OBJECTID)", r#"{"$oid":"65a000000000000000000001"}"#),
         ("CONCAT(l, ' ', price, ' ', at)", r#""5 19.99 2024-05-01T10:00:00.000Z""#),
-        ("CURRENT_DATE", r#""1970-01-01""#),
+        ("CURRENT_DATE", r#"{"$date":"1970-01-01T00:00:00.000Z"}"#),
+        ("CURRENT_TIMESTAMP", r#"{"$date":"1970-01-01T00:00:00.000Z"}"#),
+        ("CAST(CURRENT_TIMESTAMP AS TEXT)", r#""1970-01-01 00:00:00""#),
+        ("'report-' || CURRENT_DATE", r#""report-1970-01-01""#),
         ("YEAR(at) + YEAR(_id)", "4048"),
         ("DATETIME(at, '+1.50 hours')", r#""2024-05-01 11:30:00""#),
         ("TIME(l, 'unixepoch')", r#""00:00:05""#),
@@ -114,14 +117,17 @@ fn true_bson_conditions_pass_their_filters() {
         "s BETWEEN '2024-05-01' AND '2024-05-02'",
         "at IN ('x', '2024-05-01T10:00:00Z') AND s IN ('2024-05-01')",
         "COALESCE(at, 1) IN ('2024-05-01 10:00') AND DATE(at) IN (DATE '2024-05-01')",
-        "DATE(at) NOT IN ('2024-05-01 00:00')",
+        "DATE(at) IN ('2024-05-01 00:00') AND CAST(DATE(at) AS TEXT) NOT IN ('2024-05-01 00:00')",
         "at < DATETIME(at, '+1 day') AND DATE(at) = DATE '2024-05-01'",
         "'2024-05-01' = ANY(days)",
         "_id = '65a000000000000000000001' AND _id > '65a000000000000000000000'",
         "CASE _id WHEN '65A000000000000000000001' THEN TRUE END",
         "NULLIF(at, '2024-05-01 10:00') IS NULL",
         "(at > '2020-13-01') IS UNKNOWN AND at <> 'x'",
-        "s <> DATE '2024-05-01'",
+        "s = DATE '2024-05-01' AND s > NOW() AND s IN (CURRENT_DATE, DATE('2024-05-01 10:00'))",
+        "DATE '2024-05-01' = ANY(days) AND at = ANY(ARRAY[DATETIME('2024-05-01T10:00Z'), NULL])",
+        "DATETIME('2024-05-01 05:00') BETWEEN s AND at",
+        "s <> ISODate('2024-05-01')",
         "NOT (nan < 1) AND NOT (nan > 1)",
     ] {
         check(sql, &[]);
@@ -134,6 +140,17 @@ fn a_text_range_becomes_one_bounded_range_for_each_type() {
     let strings = r#"{"at":{"$gte":"2024-01-01","$lte":"2025-01-01"}}"#;
     let dates = r#"{"at":{"$gte":{"$date":"2024-01-01T00:00:00.000Z"},"$lte":{"$date":"2025-01-01T00:00:00.000Z"}}}"#;
     for sql in ["at BETWEEN '2024-01-01' AND '2025-01-01'", "at >= '2024-01-01' AND at <= '2025-01-01'"] {
+        let filter = |model| text(&condition(sql, &[], model).filter().to_json());
+        assert_eq!(filter(Json), strings);
+        assert_eq!(filter(Bson), format!(r#"{{"$or":[{strings},{dates}]}}"#));
+    }
+}
+
+#[test]
+fn a_comparison_with_a_time_reads_the_days_around_it() {
+    let strings = r#"{"at":{"$gte":"1969-12-31","$lt":"1970-01-04"}}"#;
+    let dates = r#"{"at":{"$gte":{"$date":"1970-01-01T00:00:00.000Z"},"$lte":{"$date":"1970-01-02T00:00:00.000Z"}}}"#;
+    for sql in ["at BETWEEN NOW() AND CURRENT_DATE + 1", "at >= CURRENT_TIMESTAMP AND DATE('now', '+1 day') >= at"] {
         let filter = |model| text(&condition(sql, &[], model).filter().to_json());
         assert_eq!(filter(Json), strings);
         assert_eq!(filter(Bson), format!(r#"{{"$or":[{strings},{dates}]}}"#));
@@ -185,7 +202,7 @@ fn decoded_assignments_compute_from_the_old_document() {
 
 #[test]
 fn other_functions_stay_out_of_the_log() {
-    for assignments in ["a = LOWER(a)", "a = a + 1, b = b LIKE 'x%'", "a = 1 + CAST(a AS INTEGER)"] {
+    for assignments in ["a = LOWER(a)", "a = a + 1, b = b LIKE 'x%'", "a = 1 + CAST(a AS INTEGER)", "a = b < NOW()"] {
         let update = computed(assignments, Json);
         assert!(!update.is_replicable() && update.encode_computed().is_none(), "{assignments}");
     }

@@ -5,6 +5,7 @@ use super::layout::Layout;
 use super::planner::Planner;
 use super::searches::{self, Range, Search};
 use crate::dialect::scalar::{Conversion, Function, Scalar};
+use crate::document::path::Path;
 use crate::error::Result;
 use crate::query::logical::{JoinKey, JoinRange, JoinSearch};
 
@@ -15,10 +16,12 @@ pub(super) struct Sides<'l, 's> {
 
 impl Sides<'_, '_> {
     pub fn key(&mut self, equality: Equality<'_>, planner: &mut Planner<'_>) -> Result<JoinKey> {
+        let time = equality.foreign.time_field();
         let key = JoinKey {
             local: self.local.lower(equality.local.clone(), planner)?,
             foreign: self.foreign.lower(equality.foreign.clone(), planner)?,
-            field: equality.field().cloned(),
+            field: time.map_or_else(|| equality.field(), path_of).cloned(),
+            is_chronological: time.is_some(),
             is_local_id: matches!(equality.foreign, Scalar::Call(Function::Convert(Conversion::Id), _)),
             converts_text: planner.model.is_bson() && !equality.is_plain(),
         };
@@ -47,11 +50,17 @@ impl Sides<'_, '_> {
     fn range(&mut self, range: &Range<'_>, planner: &mut Planner<'_>) -> Result<JoinRange> {
         let mut limit =
             |limit: Option<&Scalar>| limit.map(|limit| self.local.lower(limit.clone(), planner)).transpose();
+        let time = range.foreign.time_field();
         Ok(JoinRange {
             lower: limit(range.lower)?,
             upper: limit(range.upper)?,
             foreign: self.foreign.lower(range.foreign.clone(), planner)?,
-            field: if let Scalar::Field { path, .. } = range.foreign { Some(path.clone()) } else { None },
+            field: path_of(time.unwrap_or(range.foreign)).cloned(),
+            is_chronological: time.is_some(),
         })
     }
+}
+
+fn path_of(scalar: &Scalar) -> Option<&Path> {
+    if let Scalar::Field { path, .. } = scalar { Some(path) } else { None }
 }

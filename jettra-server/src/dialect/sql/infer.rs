@@ -16,7 +16,7 @@ pub(super) fn annotate(term: &mut Term, model: ValueModel) {
         Kind::Value(_) => return,
         Kind::Test(_) | Kind::In | Kind::Like { .. } => DataType::Boolean,
         Kind::Call(function) => of_call(function, operands, model),
-        Kind::TypedConstant(to) => of_cast(*to, model),
+        Kind::TypedConstant(to) => of_cast(*to),
         Kind::Arithmetic(operators) => {
             let mut types = operands.iter().map(|operand| arithmetic_operand(operand, model));
             let start = types.next().unwrap_or_default();
@@ -62,7 +62,7 @@ fn of_extreme(operands: &[Term], model: ValueModel) -> DataType {
 
 fn of_call(function: &Function, operands: &[Term], model: ValueModel) -> DataType {
     match function {
-        Function::Cast { to, .. } => of_cast(*to, model),
+        Function::Cast { to, .. } => of_cast(*to),
         Function::Array => DataType::Array(Box::new(either(operands, model))),
         Function::Case => of_branches(operands, model),
         Function::Switch => of_branches(&operands[..operands.len() - 1], model).lenient(),
@@ -76,12 +76,11 @@ fn of_branches(operands: &[Term], model: ValueModel) -> DataType {
     either(operands.iter().skip(1).step_by(2).chain(operands.last()), model)
 }
 
-fn of_cast(to: Type, model: ValueModel) -> DataType {
+fn of_cast(to: Type) -> DataType {
     match to {
         Type::Text(_) => DataType::Text,
         Type::Whole | Type::Number | Type::Decimal { .. } | Type::Long | Type::Double => DataType::Number,
         Type::Boolean => DataType::Boolean,
-        Type::Date | Type::Timestamp if model.is_bson() => DataType::Date,
         Type::Date | Type::Timestamp => DataType::Time,
         Type::Interval => DataType::Interval,
         Type::ObjectId => DataType::Unknown,
@@ -98,10 +97,9 @@ fn of_function(name: &str, operands: &[Term], model: ValueModel) -> Option<DataT
         "STRING_TO_ARRAY" => DataType::Array(Box::new(DataType::Text)),
         "STARTS_WITH" | "REGEXP_LIKE" => DataType::Boolean,
 
-        "DATE_TRUNC" | "TIMEZONE" | "FROM_TIMEZONE" | "MAKE_DATE" | "TO_DATE" | "TO_TIMESTAMP" => DataType::Time,
+        "NOW" | "CURRENT_DATE" | "CURRENT_TIMESTAMP" | "DATE" | "DATETIME" | "DATE_TRUNC" | "TIMEZONE"
+        | "FROM_TIMEZONE" | "MAKE_DATE" | "TO_DATE" | "TO_TIMESTAMP" => DataType::Time,
         "AGE" => DataType::Interval,
-        "NOW" if model.is_bson() => DataType::Date,
-        "NOW" | "CURRENT_DATE" | "CURRENT_TIMESTAMP" | "DATE" | "DATETIME" => DataType::TimeText,
 
         "LOWER" | "LCASE" | "UPPER" | "UCASE" | "SUBSTRING" | "TRIM" | "LTRIM" | "RTRIM" | "BTRIM" | "CONCAT"
         | "CONCAT_WS" | "REPLACE" | "LEFT" | "RIGHT" | "LPAD" | "RPAD" | "REPEAT" | "REVERSE" | "INITCAP"
@@ -130,7 +128,7 @@ fn of_series(operands: &[Term]) -> DataType {
 /// The type in which arithmetic reads an operand.
 pub(super) fn arithmetic_operand(operand: &Term, model: ValueModel) -> DataType {
     match (&operand.data_type, operand.as_value().and_then(|value| value.constant(model))) {
-        (DataType::TimeText | DataType::Date, _) => DataType::Time,
+        (DataType::Date, _) => DataType::Time,
         (DataType::Text, Some(text)) if is_time(text) => DataType::Time,
         (DataType::Text, Some(text)) if is_interval_text(text) => DataType::Interval,
         (other, _) => other.clone(),

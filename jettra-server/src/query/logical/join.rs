@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use super::nested::{Extension, Invocation};
 use crate::document::expression::Expression;
 use crate::document::expression::sql::compare::typed_text;
+use crate::document::expression::sql::time_filter;
 use crate::document::filter::{Condition, Operand, Test, sorted};
 use crate::document::parsing::numeric_id;
 use crate::document::path::Path;
@@ -107,6 +108,8 @@ pub struct JoinKey {
     pub is_local_id: bool,
     /// Whether text may equal the date or the ObjectId that it spells.
     pub converts_text: bool,
+    /// Whether `field` is read as a time, which it may have in any form.
+    pub is_chronological: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -129,6 +132,8 @@ pub struct JoinRange {
     pub foreign: Expression,
     /// The stored field that `foreign` reads, if an index can find its values.
     pub field: Option<Path>,
+    /// Whether `field` is read as a time, which it may have in any form.
+    pub is_chronological: bool,
     pub lower: Option<Expression>,
     pub upper: Option<Expression>,
 }
@@ -158,10 +163,17 @@ impl JoinSearch {
 }
 
 impl JoinKey {
+    /// A value to ask whether an index can serve a join. As a string and a time, it suits every key and range.
+    pub(in crate::query) const EXAMPLE: &'static [u8] = b"\"2000-01-01\"";
+
     /// The filter that finds the candidates for some local values.
     pub(in crate::query) fn probe<'a>(&self, values: impl IntoIterator<Item = Value<'a>>) -> Filter {
         let model = self.local.model();
         let Some(field) = &self.field else { return Filter::all(model) };
+        if self.is_chronological {
+            let test = time_filter::among(field, values, model);
+            return test.map_or_else(|| Filter::all(model), |test| Filter::new(test, model));
+        }
 
         let mut operands = Vec::new();
         for value in values {

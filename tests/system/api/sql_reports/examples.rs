@@ -94,21 +94,6 @@ async fn text_in_any_form_compares_with_a_date_by_its_time_and_uses_an_index() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn text_that_is_compared_with_a_date_in_a_bson_database_is_rejected() {
-    let (node, _) = start().await;
-    run_all(&node, "typed", &["INSERT INTO c (words, date) VALUES ('2020-01-01', DATE '2020-01-01')"]).await;
-    for (operand, is_text) in [("words", true), ("CAST(words AS DATE)", false), ("c.date", false)] {
-        let response =
-            run(&node, "typed", &format!("SELECT 1 FROM c WHERE {operand} < NOW() - INTERVAL '1 day'")).await;
-        if is_text {
-            assert!(response.error("bad_request")["confirm"].is_array(), "{operand}");
-        } else {
-            assert_eq!(lines(&response.ok()).len(), 1, "{operand}");
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn an_update_adds_an_interval() {
     let (node, _) = start().await;
     for db in DATABASES {

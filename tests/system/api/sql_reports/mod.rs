@@ -4,6 +4,7 @@ mod examples;
 mod inserts;
 mod nesting;
 mod resources;
+mod times;
 
 use crate::common::Answer;
 

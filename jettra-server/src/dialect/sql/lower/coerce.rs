@@ -1,9 +1,10 @@
 //! The one rule that converts values which are compared with each other, whatever the syntax of the comparison.
 //!
-//! 1. If one value is a time or an interval, all are compared chronologically. A `json` database has times as text in
-//!    several forms, so `'2024-05-01'` would otherwise sort before `'2024-05-01 00:00'`.
+//! 1. If one value is a time or an interval, all are compared chronologically. Times are stored as text in several
+//!    forms, so `'2024-05-01 11:00'` would otherwise sort before `'2024-05-01T10:00'`, and have no order with a date.
 //! 2. In an equality with an id, a number stands for its text.
-//! 3. In a `bson` database, computed text may equal the date or the ObjectId that it spells. Stored text may not.
+//! 3. Otherwise, in a `bson` database, computed text may equal the date or the ObjectId that it spells. Stored text
+//!    may not.
 
 use crate::dialect::data_type::DataType;
 use crate::dialect::scalar::{Conversion, Function, Relation, Scalar, Type};
@@ -41,14 +42,11 @@ pub(super) fn conversions(operands: &[Typed], purpose: Purpose, model: ValueMode
         && !has(&[DataType::Unknown, DataType::Id])
         && texts().next().is_some()
         && texts().all(is_interval_text);
-    let compares_text_times = model.is_bson()
-        && operands.iter().any(is_derived_time_text)
-        && !operands.iter().any(is_stored_field)
-        && texts().all(is_time);
 
-    if operands.iter().any(|operand| operand.data_type.is_temporal()) || compares_lengths || compares_text_times {
-        // The dates of a `bson` database have one form, and an unconverted field can use an index.
-        return each(&|operand| (model.is_json() || !is_stored_field(operand)).then_some(Conversion::Chronological));
+    if operands.iter().any(|operand| operand.data_type.is_temporal()) || compares_lengths {
+        // In a `bson` database, a field that meets only intervals stays a number, which an index can find.
+        let converts_fields = model.is_json() || has(&[DataType::Time, DataType::Temporal]);
+        return each(&|operand| (converts_fields || !is_stored_field(operand)).then_some(Conversion::Chronological));
     }
     if has(&[DataType::TemporalOrOther]) && texts().all(|text| is_time(text) || is_interval_text(text)) {
         return each(&|_| Some(Conversion::ChronologicalKey));
@@ -59,9 +57,7 @@ pub(super) fn conversions(operands: &[Typed], purpose: Purpose, model: ValueMode
         && operands.split_first().is_some_and(|(first, others)| is_id(first) || others.iter().all(is_id));
     let may_have_typed_values = model.is_bson() && has(&[DataType::Unknown, DataType::Date, DataType::Id]);
     each(&|operand| match operand.data_type {
-        DataType::Text | DataType::TimeText if may_have_typed_values && operand.is_column() => {
-            Some(Conversion::Computed)
-        }
+        DataType::Text if may_have_typed_values && operand.is_column() => Some(Conversion::Computed),
         DataType::Id => None,
         _ => compares_ids.then_some(Conversion::Id),
     })
@@ -102,31 +98,26 @@ pub(in crate::dialect::sql) fn sort_key(value: Typed, model: ValueModel) -> Scal
 }
 
 pub(super) fn sort_conversion(value: &Typed, model: ValueModel) -> Option<Conversion> {
-    value.data_type.sort_key(model).filter(|_| !has_one_form(&value.scalar))
+    value.data_type.sort_key().filter(|_| !has_one_form(value, model))
 }
 
 /// The conversion after which equal values of an expression are duplicates.
 pub(in crate::dialect::sql) fn equality_conversion(value: &Typed, model: ValueModel) -> Option<Conversion> {
-    value.data_type.equality_key(model).filter(|_| !has_one_form(&value.scalar))
+    value.data_type.equality_key().filter(|_| !has_one_form(value, model))
 }
 
 /// Whether it is a constant, or a time that is always written in the same way.
-fn has_one_form(scalar: &Scalar) -> bool {
-    match scalar {
+fn has_one_form(value: &Typed, model: ValueModel) -> bool {
+    match &value.scalar {
         Scalar::Call(Function::Cast { to: Type::Date | Type::Timestamp, .. }, _) => true,
+        Scalar::Call(Function::DateArithmetic(_), _) if model.is_bson() && value.data_type == DataType::Time => true,
         Scalar::Call(Function::Named(function), _)
-            if matches!(function.name, "DATE_TRUNC" | "TIMEZONE" | "FROM_TIMEZONE") =>
+            if matches!(function.name, "DATE" | "DATETIME" | "DATE_TRUNC" | "TIMEZONE" | "FROM_TIMEZONE") =>
         {
             true
         }
-        _ => !scalar.reads_row(),
+        other => !other.reads_row(),
     }
-}
-
-/// Whether it is the text of a time that has passed through a column or another function.
-fn is_derived_time_text(operand: &Typed) -> bool {
-    let is_direct = matches!(&operand.scalar, Scalar::Call(Function::Named(function), _) if matches!(function.name, "DATE" | "DATETIME"));
-    operand.data_type == DataType::TimeText && operand.scalar.reads_row() && !is_direct
 }
 
 pub(super) fn is_id(operand: &Typed) -> bool {

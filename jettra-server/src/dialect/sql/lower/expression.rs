@@ -131,9 +131,13 @@ impl<'l, 'a> Lowering<'l, 'a> {
         match name {
             _ if function == Function::Switch => self.switch(operands),
             "NULLIF" => self.null_if(function, operands),
-            "GREATEST" | "LEAST" if data_type.sort_key(self.input.model()).is_some() => {
+            "GREATEST" | "LEAST" if data_type.sort_key().is_some() => {
                 let keyed = operands.into_iter().map(|operand| operand.scalar.converted(Conversion::Keyed));
                 Ok(Scalar::Call(function, keyed.collect()).converted(Conversion::Unkeyed))
+            }
+            _ if *data_type == DataType::Text => {
+                let operands = scalars(operands).into_iter().map(clock_as_text);
+                Ok(Scalar::Call(function, operands.collect::<Result<_>>()?))
             }
             _ => Ok(Scalar::Call(function, scalars(operands))),
         }
@@ -177,6 +181,19 @@ impl<'l, 'a> Lowering<'l, 'a> {
         // Arithmetic gives a literal all of its digits, which a number of days must not get.
         Ok(if *data_type == DataType::Interval && !value.reads_row() { cast(value) } else { value })
     }
+}
+
+/// `CURRENT_DATE` and `CURRENT_TIMESTAMP` have the same text in both value models, as in `'report-' || CURRENT_DATE`.
+fn clock_as_text(mut operand: Scalar) -> Result<Scalar> {
+    if let Scalar::Call(function, _) = &mut operand {
+        let name = if let Function::Named(entry) = &*function { entry.name } else { "" };
+        match name {
+            "CURRENT_DATE" => *function = Function::named("DATE")?,
+            "CURRENT_TIMESTAMP" => *function = Function::named("DATETIME")?,
+            _ => {}
+        }
+    }
+    Ok(operand)
 }
 
 fn extract(field: &str, source: Typed) -> Result<Scalar> {

@@ -71,7 +71,7 @@ impl Builder<'_, '_> {
 
     /// The key by which `DISTINCT` compares rows.
     fn row_key(&self, shape: &Shape) -> RowKey {
-        let conversions = shape.columns.iter().map(|column| column.data_type.equality_key(self.input.model()));
+        let conversions = shape.columns.iter().map(|column| column.data_type.equality_key());
         if shape.is_open() { RowKey::default() } else { RowKey::new(conversions.collect()) }
     }
 

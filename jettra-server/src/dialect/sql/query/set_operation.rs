@@ -60,7 +60,7 @@ impl Builder<'_, '_> {
         let mut conversions = Vec::new();
         for (column, other) in shape.columns.iter_mut().zip(&mut right.shape.columns) {
             let either = union_type(&column.data_type, &other.data_type, model);
-            conversions.push(either.equality_key(model));
+            conversions.push(either.equality_key());
             column.data_type = match operator {
                 SetOperator::Union => either,
                 // The rows are those of the left side.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::date_arithmetic::Time;
+use super::date_arithmetic::{Time, parse_time};
 use super::interval::Interval;
 use super::numbers::{as_decimal, decimal_literal, json_number, literal, rounded};
 use super::{Definition, Parameter, unprepared};
@@ -92,12 +92,11 @@ impl Type {
                 None => Err(refused("valid interval such as '1 year 2 months' or '90 minutes'")),
             },
             Type::Date | Type::Timestamp if model.is_json() => {
-                let moment = Moment::parse_stored(value.text().trim()).ok_or_else(|| refused("date"))?;
+                let moment = parse_time(value.text().trim()).ok_or_else(|| refused("date"))?;
                 Ok(if self == Type::Date { Time::day_of(moment).to_json(model) } else { moment.to_json(model) })
             }
             Type::Date | Type::Timestamp => {
-                let ms =
-                    bson_casts::date_ms(&value).or_else(|| Moment::parse_stored(value.text().trim()).map(Moment::ms));
+                let ms = bson_casts::date_ms(&value).or_else(|| parse_time(value.text().trim()).map(Moment::ms));
                 let ms =
                     ms.and_then(|ms| if self == Type::Date { ms.checked_sub(ms.rem_euclid(DAY)) } else { Some(ms) });
                 Ok(Typed::Date(ms.ok_or_else(|| refused("date"))?).to_json())

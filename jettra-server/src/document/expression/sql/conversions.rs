@@ -86,7 +86,12 @@ fn is_array(value: Value<'_>) -> bool {
     value.kind() == Kind::Array
 }
 
+/// `None` for a value that is neither a time nor an interval, and for a date, which has only one form.
 fn chronological(value: Value<'_>) -> Option<Vec<u8>> {
+    if value.kind() == Kind::Date {
+        return None;
+    }
+
     match Time::of(value) {
         Some(time) => Some(Time { is_date: false, ..time }.to_json(value.model())),
         // Rounding to milliseconds makes three times ten minutes equal to half an hour.

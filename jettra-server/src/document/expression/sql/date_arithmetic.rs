@@ -41,7 +41,7 @@ impl Time {
 
         let text = value.text();
         if text.len() != "YYYY-MM-DD".len() {
-            return Some(Time { moment: Moment::parse_stored(&text)?, is_date: false });
+            return Some(Time { moment: parse_time(&text)?, is_date: false });
         }
 
         // The general parser would allocate.
@@ -67,6 +67,20 @@ impl Time {
         let canonical = self.moment.canonical();
         let length = if self.is_date { "YYYY-MM-DD".len() } else { canonical.len() };
         [b"\"", &canonical[..length], b"\""].concat()
+    }
+}
+
+/// Reads ISO 8601, also with a space before its offset or before `UTC`. The text must begin with `YYYY-MM-DD`.
+pub(super) fn parse_time(text: &str) -> Option<Moment> {
+    if let Some(moment) = Moment::parse_stored(text) {
+        return Some(moment);
+    }
+
+    let (local, zone) = text.rsplit_once(' ').filter(|(local, _)| local.contains(':'))?;
+    match zone {
+        "UTC" => Moment::parse_stored(local),
+        offset if offset.starts_with(['+', '-']) => Moment::parse_stored(&format!("{local}{offset}")),
+        _ => None,
     }
 }
 
@@ -97,11 +111,6 @@ pub(crate) fn is_interval_text(value: Value<'_>) -> bool {
 
 fn has_times(args: &Operands<'_>) -> bool {
     (0..args.values.len()).any(|n| is_time(args.value(n)) || is_interval_text(args.value(n)))
-}
-
-/// The date so many days after the day of a time.
-pub(crate) fn day_after(time: Value<'_>, days: i64) -> Option<Vec<u8>> {
-    Some(Time::day_of(Time::of(time)?.moment.plus(days * DAY)?).to_json(time.model()))
 }
 
 /// `None` if the operator takes only numbers there.

@@ -9,7 +9,7 @@ use super::date_arithmetic::Time;
 use super::numbers::json_number;
 use super::operands::{Operands, Returned};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
-use crate::document::expression::arguments::{integer, number, text};
+use crate::document::expression::arguments::{integer, number, owned, text};
 use crate::document::expression::bson_casts;
 use crate::document::names::quote_truncated;
 use crate::document::number::decimal::{Decimal, Rounding};
@@ -31,6 +31,16 @@ pub(super) fn time(args: &Operands<'_>) -> Returned {
 
 pub(super) fn date_time(args: &Operands<'_>) -> Returned {
     formatted(args, "%F %T", 0)
+}
+
+/// The argument is the time of the statement.
+pub(super) fn current_date(args: &Operands<'_>) -> Returned {
+    Ok(read_moment(args, 0)?.map(|now| Time::day_of(now).to_json(args.model).into()))
+}
+
+/// The argument is the time of the statement.
+pub(super) fn current_timestamp(args: &Operands<'_>) -> Returned {
+    if args.model.is_bson() { owned(args.value(0).to_vec()) } else { date_time(args) }
 }
 
 pub(super) fn strftime(args: &Operands<'_>) -> Returned {

@@ -5,6 +5,7 @@
 //! - `logic`: three-valued logic and `CASE`; `compare`: comparisons; `like`: patterns
 //! - `numbers`: literals and arithmetic; `cast`: conversions; `exact`: both with exact decimals in a `bson` database
 //! - `interval`, `date_arithmetic`: operators on times; `conversions`: the forms in which values are compared
+//! - `time_filter`: the ranges of an index that hold the candidates of a comparison of times
 //! - `library`: the named functions, from `strings`, `mathematics`, `arrays`, `dates`, `calendar`, `templates` and `vectors`
 //! - `operands`: the arguments of a strict function
 //! - `replicated`: the subset that `apply` evaluates, with its form in the log and its cost
@@ -27,6 +28,7 @@ mod operands;
 mod replicated;
 mod strings;
 mod templates;
+pub(crate) mod time_filter;
 mod vectors;
 
 use std::borrow::Cow;

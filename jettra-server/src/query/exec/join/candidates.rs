@@ -41,8 +41,9 @@ pub fn is_indexed(collection: &ForeignCollection, keys: &[JoinKey], executor: &E
 
     // An index that finds a string under the collation finds every value.
     let model = collection.filter.model();
-    let probe =
-        keys.iter().rfold(collection.filter.clone(), |filter, key| key.probe([model.value(b"\"a\"")]).and(filter));
+    let probe = keys
+        .iter()
+        .rfold(collection.filter.clone(), |filter, key| key.probe([model.value(JoinKey::EXAMPLE)]).and(filter));
     Ok(executor.access(collection.name.as_str(), &probe, &Sort::by_id(model))?.is_narrowed)
 }
 

@@ -11,7 +11,7 @@ use super::candidates::{Candidates, Hash, MIN_LOOKUPS};
 use crate::document::{Filter, Sort};
 use crate::error::Result;
 use crate::query::exec::row::{Row, Rows};
-use crate::query::logical::{Foreign, ForeignCollection};
+use crate::query::logical::{Foreign, ForeignCollection, JoinKey};
 use crate::query::memory::Reservation;
 
 /// The memory of a collected row and of its hash, beyond its columns.
@@ -90,7 +90,7 @@ fn probe(
             }
         }
 
-        let example = key.probe([model.value(b"\"a\"")]);
+        let example = key.probe([model.value(JoinKey::EXAMPLE)]);
         let has_index =
             candidates.executor.access(collection.name.as_str(), &example, &Sort::by_id(model))?.is_narrowed;
         choices.push((has_index, values, key));

@@ -10,11 +10,14 @@ use bytes::Bytes;
 use super::candidates::{Candidates, accepted};
 use crate::document::expression::Expression;
 use crate::document::expression::sql::compare::typed_text;
+use crate::document::expression::sql::time_filter;
 use crate::document::filter::{Comparison, Condition, Operand, Test};
 use crate::document::{Collation, Filter, Sort, Value, ValueModel};
 use crate::error::Result;
 use crate::query::exec::context::Executor;
-use crate::query::logical::{ArraySide, Foreign, ForeignCollection, JoinKind, JoinMode, JoinRange, JoinSearch};
+use crate::query::logical::{
+    ArraySide, Foreign, ForeignCollection, JoinKey, JoinKind, JoinMode, JoinRange, JoinSearch,
+};
 use crate::query::memory::{KeyRange, RangeEntry, RangeTable};
 use crate::query::source::Items;
 
@@ -39,7 +42,7 @@ struct Limits {
 /// Whether an index finds the documents for these searches.
 pub fn is_indexed(collection: &ForeignCollection, searches: &[JoinSearch], executor: &Executor) -> Result<bool> {
     // An index that finds a string under the collation finds every value.
-    let text = |limit: bool| limit.then(|| b"\"a\"".to_vec());
+    let text = |limit: bool| limit.then(|| JoinKey::EXAMPLE.to_vec());
     let example = |search: &JoinSearch| match search {
         JoinSearch::Equal(..) => Probe::Values(text(true).into_iter().collect()),
         JoinSearch::Ranges(ranges) => {
@@ -185,6 +188,12 @@ fn filter(searches: &[JoinSearch], probes: &[(usize, Probe)], model: ValueModel)
 }
 
 fn range_test(range: &JoinRange, limits: &Limits, model: ValueModel) -> Option<Test> {
+    if range.is_chronological {
+        let lower = limits.lower.as_deref().map(|json| model.value(json));
+        let upper = limits.upper.as_deref().map(|json| model.value(json));
+        return time_filter::between(range.field.as_ref()?, lower, upper, model);
+    }
+
     let compare = |comparison, limit: &Option<Vec<u8>>| {
         Some(Condition::Compare(comparison, Operand::new(model.value(limit.as_ref()?))))
     };
