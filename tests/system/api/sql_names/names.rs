@@ -61,6 +61,8 @@ const CORRECT: &[&str] = &[
     "SELECT Email FROM staff WHERE kind = \"team\" OR Email = \"Bob\"",
     "SELECT pay FROM staff s JOIN teams t ON t.id = team WHERE EXISTS (SELECT 1 FROM teams u WHERE u.id = team)",
     "SELECT id FROM staff EXCEPT SELECT id FROM departments",
+    "SELECT pay, nick FROM staff s JOIN teams t ON t.id = team WHERE deleted_at IS NULL",
+    "SELECT total, address.city FROM orders JOIN customers USING (customer) WHERE paid",
     "DELETE FROM sessions WHERE expires < NOW()",
     "DELETE FROM staff WHERE pay = '' OR zip = 'n/a'",
     "DELETE FROM staff WHERE email = 'a' OR Email = 'a'",

@@ -3,7 +3,8 @@
 //! A qualifier names the source. Without one, the innermost `SELECT` that has the field wins:
 //!
 //! - A derived table has its columns.
-//! - In a join, a collection has the fields of its first documents. Exactly one source must have the field.
+//! - In a join, a collection has the fields of its first documents. Exactly one source must have the field, unless no
+//!   document has it.
 //! - A collection by itself has every field, unless none of its documents has it and an enclosing source does.
 //!
 //! The last two rules need the documents at the revision of the statement. Such a query is bound provisionally when it is
@@ -165,7 +166,7 @@ impl Resolver<'_> {
                 return Ok((level, field));
             }
         }
-        Err(self.not_found(innermost, names))
+        Ok((innermost, self.absent_field(innermost, names)?))
     }
 
     /// Whether a field belongs to the only source of a subquery rather than to an enclosing query.
@@ -273,7 +274,10 @@ impl Resolver<'_> {
         let sources: Vec<_> = self.scope().visible_sources().collect();
         let field = match sources[..] {
             [(place, source)] => self.field_of(source, place, names)?,
-            _ => self.among_sources(self.level(), names)?.ok_or_else(|| self.not_found(self.level(), names))?,
+            _ => match self.among_sources(self.level(), names)? {
+                Some(field) => field,
+                None => self.absent_field(self.level(), names)?,
+            },
         };
 
         self.record_read(&[], &field.scalar);
@@ -284,6 +288,30 @@ impl Resolver<'_> {
         if let (Documents::Available(finder), Scalar::Field { place, .. }) = (self.documents, &field.scalar) {
             finder.choices.borrow_mut().insert((joined(names), self.scope_at(level).sources[*place].name.clone()));
         }
+    }
+
+    /// A field that the sample of no source has. If no document has it, it is NULL in whichever source.
+    fn absent_field(&self, level: usize, names: &[Ident]) -> Result<Typed> {
+        let open = || self.scope_at(level).visible_sources().filter(|(_, source)| source.shape.is_open());
+        let (Documents::Available(finder), Some((place, first))) = (self.documents, open().next()) else {
+            return Err(self.not_found(level, names));
+        };
+
+        let path = self.input.path(names)?;
+        for (_, source) in open() {
+            let collections = &source.shape.collections;
+            // Beside documents, the first of several names is more likely a misspelt qualifier.
+            let mut is_doubtful = collections.is_empty()
+                || finder.is_stored(collections, &path)?
+                || (names.len() > 1 && finder.is_absent(collections, &path)?);
+            for collection in collections {
+                is_doubtful = is_doubtful || finder.spelling(collection, &path)?.is_some();
+            }
+            if is_doubtful {
+                return Err(self.not_found(level, names));
+            }
+        }
+        self.field_of(first, place, names)
     }
 
     fn not_found(&self, level: usize, names: &[Ident]) -> Error {
