@@ -397,9 +397,9 @@ async fn registering_what_is_no_node() {
 async fn a_standalone_node_has_no_cluster() {
     let node = node().await;
     assert_eq!(node.get("/api/cluster").await.ok()["enabled"], false);
-    let body = json!({ "url": "http://localhost:1", "node": "x" });
-    for call in ["register", "deregister", "pause", "promote", "transfer"] {
-        node.post(&format!("/api/cluster/{call}"), &body).await.error("conflict");
+    node.post("/api/cluster/register", json!({ "url": "http://localhost:1" })).await.error("conflict");
+    for call in ["deregister", "pause", "promote", "transfer"] {
+        node.post(&format!("/api/cluster/{call}"), json!({ "node": "x" })).await.error("conflict");
     }
     // A standalone node supports `stop`, but only for itself.
     node.post("/api/cluster/stop", &body).await.error("not_found");

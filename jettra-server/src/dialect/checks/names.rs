@@ -20,13 +20,24 @@ pub(super) fn collection(questions: &Questions, name: &CollectionName, evidence:
     let db = &questions.checker.db;
     let others = evidence.others_if_missing(db, name).filter(|_| !name.is_reserved())?;
 
-    let remedy = match others.iter().find(|other| !other.is_reserved() && is_near(name.as_str(), other.as_str())) {
+    // A write that names both moves documents from one to the other.
+    let is_other_end =
+        |other: &CollectionName| questions.has_sources && questions.references.collections.contains(other);
+    let is_meant = |other: &&CollectionName| {
+        is_near(name.as_str(), other.as_str()) && !other.is_reserved() && !is_other_end(other)
+    };
+    let meant = others.iter().find(is_meant);
+
+    let remedy = match meant {
         Some(meant) => format!("; did you mean {}?", quote_truncated(meant.as_str())),
         None if questions.required.contains(name) => ", and a subquery of a write reads it: create it".to_owned(),
         None => return None,
     };
     let text = format!("collection {} does not exist in {db}{remedy}", quote_truncated(name.as_str()));
-    Some(Finding::new(name.as_str(), text))
+
+    // An empty subquery does no harm unless the write changes something, as with `NOT IN`.
+    let needs_selection = meant.is_none() && questions.target.is_some();
+    Some(Finding { needs_selection, ..Finding::new(name.as_str(), text) })
 }
 
 pub(super) fn field<'q>(

@@ -8,6 +8,8 @@ const MIN_LETTERS: usize = 5;
 /// The depth to which a document is searched for a near path.
 const MAX_DEPTH: usize = 8;
 const ID: &str = "_id";
+/// The short last words of names that are no codes of a language or a unit.
+const COMMON_ENDINGS: [&str; 6] = ["at", "by", "id", "no", "on", "to"];
 
 pub(in crate::dialect) fn equals_ignoring_case(one: &str, other: &str) -> bool {
     if one.is_ascii() && other.is_ascii() {
@@ -41,7 +43,7 @@ fn is_end_of(end: &str, path: &str) -> bool {
     path.strip_suffix(end).is_some_and(|start| start.ends_with('.'))
 }
 
-/// Names that differ in digits or in a final one-letter word are meant to differ, such as `line2` or `start_x`.
+/// Names that differ in digits or in a final code are meant to differ, such as `line2`, `start_x` or `name_es`.
 fn is_typing_error(one: &str, other: &str) -> bool {
     let (a, b) = without_common_ends(one, other);
     if a.chars().chain(b.chars()).all(|c| c.is_ascii_digit()) {
@@ -52,18 +54,27 @@ fn is_typing_error(one: &str, other: &str) -> bool {
     let longest = letters(one).max(letters(other));
     match (a.chars().count(), b.chars().count()) {
         (2, 2) => longest > 2 && a.chars().zip(b.chars().rev()).all(|(a, b)| is_same_letter(a, b)),
-        (1, 1) if stem(one).is_some() && stem(one) == stem(other) => false,
+        (1, 1) if differ_in_code(one, other) => false,
         (0 | 1, 0 | 1) => longest >= MIN_LETTERS,
         _ => false,
     }
 }
 
-/// The name without its last word, if that is a single letter.
-fn stem(name: &str) -> Option<&str> {
-    let mut chars = name.chars();
-    let last = chars.next_back()?;
-    let stem = chars.as_str();
-    (stem.ends_with('_') || (last.is_uppercase() && stem.ends_with(char::is_lowercase))).then_some(stem)
+/// Whether only their last words differ, and those have one or two characters and are no common endings.
+fn differ_in_code(one: &str, other: &str) -> bool {
+    let is_code = |word: &str| word.len() <= 2 && !COMMON_ENDINGS.iter().any(|end| end.eq_ignore_ascii_case(word));
+    let (stem, word) = split_last_word(one);
+    let (other_stem, other_word) = split_last_word(other);
+    !stem.is_empty() && stem == other_stem && is_code(word) && is_code(other_word)
+}
+
+/// Splits a name in snake case or camel case before its last word.
+fn split_last_word(name: &str) -> (&str, &str) {
+    let begins_word = |(at, c): &(usize, char)| {
+        let before = &name[..*at];
+        before.ends_with('_') || (c.is_uppercase() && before.ends_with(char::is_lowercase))
+    };
+    name.split_at(name.char_indices().rfind(begins_word).map_or(0, |(at, _)| at))
 }
 
 fn is_same_letter(one: char, other: char) -> bool {
@@ -130,9 +141,10 @@ mod tests {
     fn typing_errors_are_near_and_siblings_are_not() {
         let pairs = |text: &'static str| text.split(' ').map(|pair| pair.split_once('/').unwrap());
         let near = "Name/name id/_id userId/user_id address_city/address.city login/logins cancelled_ta/cancelled_at \
-                    nmae/name user/users év/Év adress.city/address.city";
+                    nmae/name user/users év/Év adress.city/address.city created_ar/created_at userIf/userId";
         let far = "name/name tax/tag line2/line1 line/line2 min_x/min_y start_x/start_y optionA/optionB \
-                   created_by/created_at address.zip/address.tip items.1.sku/items.0.sku";
+                   created_by/created_at address.zip/address.tip items.1.sku/items.0.sku name_es/name_en \
+                   titleDe/titleDa readings_1d/readings_1h";
 
         for (text, expected) in [(near, true), (far, false)] {
             for (one, other) in pairs(text) {

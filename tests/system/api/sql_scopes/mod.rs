@@ -127,7 +127,9 @@ async fn sixty_four_collections_in_any_order_join_without_a_product() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_documents_decide_a_field_and_a_transaction_validates_them() {
-    const SELECT: &str = "SELECT kind AS n FROM child, parent WHERE child._id = '300' AND parent._id = '301'";
+    // The checks would reject it once a later child has the field.
+    const SELECT: &str =
+        "SELECT kind AS n FROM child, parent WHERE child._id = '300' AND parent._id = '301' /* confirm kind */";
 
     let (node, _) = start().await;
     for db in DATABASES {

@@ -39,7 +39,8 @@ pub(super) fn find_twins(scalar: &Scalar, model: ValueModel, twins: &mut Vec<Sca
     }
 }
 
-/// Some constants of each type in a list. One that the list also has in another type is left out.
+/// Some constants of each type in a list. One that the list also has in another type is left out, as is a word among
+/// values of another type: the author of `IN (5, 6, 'exempt')` expects mixed data.
 pub(super) fn representatives<'v>(list: impl Iterator<Item = Value<'v>>) -> Vec<Value<'v>> {
     let mut types: BTreeMap<Kind, Vec<Value<'v>>> = BTreeMap::new();
     list.filter(|value| !value.is_null()).for_each(|value| types.entry(type_of(value)).or_default().push(value));
@@ -50,6 +51,11 @@ pub(super) fn representatives<'v>(list: impl Iterator<Item = Value<'v>>) -> Vec<
         _ => BTreeSet::new(),
     };
     types.values_mut().for_each(|values| values.retain(|value| !derived.contains(value.bytes())));
+
+    let is_mixed = types.iter().any(|(kind, values)| *kind != Kind::String && !values.is_empty());
+    if is_mixed && let Some(texts) = types.get_mut(&Kind::String) {
+        texts.retain(|text| !may_be_placeholder(*text));
+    }
 
     let mut spellings: BTreeMap<String, BTreeSet<Kind>> = BTreeMap::new();
     for value in types.values().filter(|_| types.len() > 1).flatten() {

@@ -11,8 +11,9 @@ use crate::document::CollectionName;
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
 
-/// A first name of at most this length may be an alias rather than an embedded document.
-const MAX_ALIAS_LENGTH: usize = 3;
+/// A first name of at most this length may be an alias rather than an embedded document. Three letters often are a word,
+/// such as `fee` or `geo`.
+const MAX_ALIAS_LENGTH: usize = 2;
 
 /// Words that have a meaning of their own in other databases.
 const FOREIGN_KEYWORDS: [&str; 9] = [
@@ -111,9 +112,9 @@ impl Resolver<'_> {
         let length = first.chars().count();
 
         let resembles_source = self.source_names().any(|name| name == first || is_near(first, name));
-        let role = if resembles_source || (self.level() > 0 && length < MAX_ALIAS_LENGTH) {
+        let role = if resembles_source || (self.level() > 0 && length <= MAX_ALIAS_LENGTH) {
             Role::LikelyQualifier
-        } else if length <= MAX_ALIAS_LENGTH || self.begins_source_name(first) {
+        } else if length <= MAX_ALIAS_LENGTH || self.begins_source_name(first) || self.abbreviates_source(first) {
             Role::PossibleQualifier
         } else {
             return;
@@ -193,6 +194,15 @@ impl Resolver<'_> {
 
     fn begins_source_name(&self, word: &str) -> bool {
         self.source_names().any(|name| name.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word)))
+    }
+
+    /// Whether it consists of the first and two later letters of a source's name, as `usr` does for `users`.
+    fn abbreviates_source(&self, word: &str) -> bool {
+        let abbreviates = |name: &str| {
+            let mut letters = name.chars();
+            name.chars().next() == word.chars().next() && word.chars().all(|letter| letters.any(|own| own == letter))
+        };
+        word.len() == 3 && self.source_names().any(abbreviates)
     }
 
     /// The aliases and the collections of all sources.
