@@ -125,7 +125,7 @@ impl ReadOptions {
         self
     }
 
-    #[doc(hidden)]
+    /// The same as [`strict`](Self::strict).
     #[must_use]
     pub fn strict_all(self) -> Self {
         self.strict()
