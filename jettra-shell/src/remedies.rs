@@ -38,6 +38,7 @@ const PHRASES: &[(&str, &str)] = &[
         "run `login`, or start the shell with --user",
     ),
     ("send the token to revoke in the Authorization header", "run `login` first"),
+    ("updateOne, a statement of POST /api/command", "db.<col>.updateOne(filter, update)"),
     (" with oldPassword and newPassword", ""),
     (", or repeat it with the same Idempotency-Key", ""),
     ("allow more time with timeout=", "allow more time with --timeout"),

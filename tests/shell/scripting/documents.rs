@@ -14,9 +14,9 @@ async fn an_existing_id_an_operator_or_a_filter_changes_nothing() {
             ("insert c {_id: 'a', name: 'Bob'}", 6, "use: update <col> <id>"),
             ("insert c [{_id: 'b'}, {_id: 'a'}]", 6, "error: "),
             ("insert c [{_id: 'b'}, {_id: 'b'}]", 6, "error: "),
-            ("update c a {$set: {name: 'Eve'}}", 1, "db.c.updateOne"),
-            ("patch c a {name: 'Eve', $inc: {n: 1}}", 1, "db.c.updateOne"),
-            ("patch c a {'address.city': 'Bonn'}", 1, "db.c.updateOne"),
+            ("update c a {$set: {name: 'Eve'}}", 1, "db.<col>.updateOne"),
+            ("patch c a {name: 'Eve', $inc: {n: 1}}", 1, "db.<col>.updateOne"),
+            ("patch c a {'address.city': 'Bonn'}", 1, "nest the objects"),
             ("update c {name: 'Ann'} {name: 'Eve'}", 1, "db.c.updateOne"),
             ("update empty {name: 'Ann'} {name: 'Eve'}", 1, "db.empty.updateOne"),
             ("patch c {_id: 'a'} {name: 'Eve'}", 1, "db.c.updateOne"),
@@ -36,7 +36,7 @@ async fn an_existing_id_an_operator_or_a_filter_changes_nothing() {
 
     // These only resemble the mistakes.
     let script =
-        "insert c []; update c {3F25-04E0} {$schema: 's'}; patch c a {'example.com': 1}; patch c a {'example.com': 2}
+        "insert c []; update c {3F25-04E0} {$schema: 's', 'example.com': 1}; patch c {3F25-04E0} {'example.com': 2}
                   insert c {_id: '{n: 1}'}; update c '{n: 1}' {m: 1}; delete c '{n: 1}'; delete c '{n: 1}'; count c";
     assert_eq!(user.value("json", script).await, "2");
 

@@ -53,6 +53,7 @@ async fn scripts_run_in_the_given_order_and_errors_name_their_line() {
     user.run(&arguments).await.fails(1, "note: in change, line 4\n");
     assert_eq!(user.value("json", "count c").await, "0");
 
+    user.value("json", "insert c {_id: 'a'}").await;
     let ended = user.run(&["--format", "json", "-c", "use json", "-c", "count c\nget c b"]).await;
     let error: Value = serde_json::from_str(&ended.err).unwrap();
     assert_eq!(error["error"]["script"], json!({"file": "-c argument 2", "line": 2}));

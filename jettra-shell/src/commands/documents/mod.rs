@@ -11,7 +11,6 @@ pub mod import;
 mod import_from_url;
 mod import_pipe;
 pub mod insert;
-mod operators;
 pub mod patch;
 pub mod revert;
 pub mod show_version;

@@ -21,11 +21,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, document] = exactly(arguments, &COMMAND)?;
     let id = &super::id::resolve_in(shell, &COMMAND, collection, id).await?;
-    let patch = relaxed::json(document);
-    super::operators::reject_operators(&COMMAND, collection, &patch)?;
-    super::operators::reject_paths(shell, collection, id, &patch).await?;
-
-    let rev = shell.collection(collection)?.patch(id, patch).await?;
+    let rev = shell.collection(collection)?.patch(id, relaxed::json(document)).await?;
     let json = json!({"status": "ok", "rev": rev});
     Ok(Report::Confirmation(format!("Saved {} {}", super::id::shown(shell, id).await, written_at(rev)), json))
 }

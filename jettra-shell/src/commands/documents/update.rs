@@ -21,10 +21,7 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id, document] = exactly(arguments, &COMMAND)?;
     let id = &super::id::resolve_in(shell, &COMMAND, collection, id).await?;
-    let document = relaxed::json(document);
-    super::operators::reject_operators(&COMMAND, collection, &document)?;
-
-    let rev = shell.client.update(shell.database()?, collection, id, &*document).await?;
+    let rev = shell.client.update(shell.database()?, collection, id, &*relaxed::json(document)).await?;
     let json = json!({"status": "ok", "rev": rev});
     Ok(Report::Confirmation(format!("Saved {} {}", super::id::shown(shell, id).await, written_at(rev)), json))
 }
