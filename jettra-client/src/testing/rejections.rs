@@ -38,11 +38,19 @@ pub(super) fn of_document(store: &Store, call: &Call) -> Option<Reply> {
     }
 }
 
-/// Rejects a top-level update operator, unless a patch removes it.
+/// Rejects a top-level update operator. A patch may remove one, and has none in any of its objects.
 pub(super) fn of_operator(json: &str, is_patch: bool) -> Option<Reply> {
-    let mut stored = fields(json).into_iter().filter(|(_, value)| !is_patch || !value.is_null());
-    let (name, _) = stored.find(|(name, _)| UPDATE_OPERATORS.contains(&name.as_str()))?;
-    Some(bad_request(&format!("the update operator {name} would be stored as a field: apply it with updateOne")))
+    let mut pending: Vec<(String, Value)> = fields(json).into_iter().collect();
+    while let Some((name, value)) = pending.pop() {
+        if UPDATE_OPERATORS.contains(&name.as_str()) && !(is_patch && value.is_null()) {
+            let message = format!("the update operator {name} would be stored as a field: apply it with updateOne");
+            return Some(bad_request(&message));
+        }
+        if is_patch && let Value::Object(nested) = value {
+            pending.extend(nested);
+        }
+    }
+    None
 }
 
 /// Rejects a name with a dot in a patch, unless the document has that name or removing it cannot be meant as a path.

@@ -43,6 +43,7 @@ async fn replacements_and_patches_store_no_operators_or_paths() {
         }
         node.post(&format!("/api/tx/commit?txID={tx}"), "").await.ok();
 
+        assert_rejected(&node.patch(&path, json!({ "n": { "$inc": 1 } })).await, "$inc");
         assert_rejected(&node.put(&path, r#"{"\u0024set":{"n":1}}"#).await, "$set");
         assert_rejected(&run(&node, db, "db.c.replaceOne({_id: 'a'}, {$set: {n: 1}})").await, "updateOne");
         assert_eq!(node.get(&path).await.ok(), original);

@@ -402,5 +402,5 @@ async fn a_standalone_node_has_no_cluster() {
         node.post(&format!("/api/cluster/{call}"), json!({ "node": "x" })).await.error("conflict");
     }
     // A standalone node supports `stop`, but only for itself.
-    node.post("/api/cluster/stop", &body).await.error("not_found");
+    node.post("/api/cluster/stop", json!({ "node": "x" })).await.error("not_found");
 }

@@ -48,6 +48,27 @@ async fn omit_manual_moves(node: &Node, exchange: &mut Exchange) {
     }
 }
 
+/// Follows the upgrade step for SQL that the data contradicts: a statement that had a warning is rejected until it has the
+/// comments of its error. The findings have new texts.
+async fn confirm_findings(node: &Node, exchange: &mut Exchange) {
+    const WARNING: &str = "x-jettra-warning";
+    let Some(path) = exchange.request.strip_prefix("POST ").filter(|path| path.starts_with("/api/command")) else {
+        return;
+    };
+    if let Some(Value::Array(findings)) = exchange.response.pointer_mut("/error/warnings") {
+        findings.fill(json!("<string>"));
+    }
+    if !exchange.response_headers.iter().any(|name| name == WARNING) {
+        return;
+    }
+
+    let command = serde_json::from_str::<Value>(&exchange.body).unwrap()["command"].take();
+    let sql = command.as_str().unwrap();
+    let error = node.post(path, &exchange.body).await.error("bad_request");
+    exchange.body = json!({ "command": format!("{sql} {}", error["confirm"][0].as_str().unwrap()) }).to_string();
+    exchange.response_headers.retain(|name| name != WARNING);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_requests_of_0_7_0_get_compatible_responses() {
     let cluster = Cluster::start(1).await;
@@ -57,6 +78,7 @@ async fn the_requests_of_0_7_0_get_compatible_responses() {
     for line in recorded::lines("requests.ndjson") {
         let mut exchange: Exchange = serde_json::from_str(&variables.expand(&line)).unwrap();
         omit_manual_moves(node, &mut exchange).await;
+        confirm_findings(node, &mut exchange).await;
         recorded::omit_removed_keys(&mut exchange.response);
         let (method, path) = exchange.request.split_once(' ').unwrap();
         let request = node.request(method, path).body(exchange.body);

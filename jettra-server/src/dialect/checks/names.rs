@@ -8,6 +8,7 @@ use super::findings::Finding;
 use super::references::{Beside, Part, Role, Use};
 use super::spelling::{is_near, near_path};
 use crate::document::names::quote_truncated;
+use crate::document::placeholder::is_placeholder;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, Value};
 use crate::error::Result;
@@ -69,9 +70,16 @@ impl<'q> Question<'_, 'q> {
         let absence = || format!("no document in {} has a field {path}", collections());
 
         Ok(Some(match &field.role {
-            Role::Read(_) | Role::Assigned => {
-                let Some(stored) = self.near_miss()? else { return Ok(None) };
+            Role::Read(_) | Role::Assigned if path.is_id() || self.has(Reach::Sample)? => return Ok(None),
+            Role::Read(_) | Role::Assigned if let Some(stored) = self.near_miss()? => {
                 format!("{}; did you mean {}?", absence(), quote_truncated(&stored))
+            }
+            Role::Read(_) if let Some(parent) = self.scalar_parent()? => {
+                format!(
+                    "{} is not an object in any document of {}: name it alone",
+                    quote_truncated(parent),
+                    collections()
+                )
             }
             Role::DoubleQuotedText(beside) if self.is_field_in_quotes(beside.as_ref())? => format!(
                 "{} is ambiguous because {} has a field of that name: write '{path}' for the text, or `{path}` for the field",
@@ -170,14 +178,10 @@ impl<'q> Question<'_, 'q> {
             && !self.has(Reach::All)?)
     }
 
-    /// The stored path that a field which no document has is probably meant to be.
+    /// The stored path that a field which the sample lacks is probably meant to be, if no document has the field.
     fn near_miss(&mut self) -> Result<Option<String>> {
         let field = self.field;
         let written = field.path.text();
-        if field.path.is_id() || self.has(Reach::Sample)? {
-            return Ok(None);
-        }
-
         let found = self.find("near", Reach::Sample, move |document| near_path(written, document).is_some())?;
         let Some(stored) = found.and_then(|found| near_path(written, self.evidence.model().value(&found))) else {
             return Ok(None);
@@ -191,6 +195,30 @@ impl<'q> Question<'_, 'q> {
             && self.has_role(written, &Role::Read(Part::Values))
             && self.has_role(&stored, &Role::Assigned);
         Ok(Some(stored))
+    }
+
+    /// The path without its last name, if its values have no fields. A statement that also names it expects that.
+    fn scalar_parent(&mut self) -> Result<Option<&'q str>> {
+        let Use { collections, path, .. } = self.field;
+        let Some((parent, _)) = path.text().rsplit_once('.') else { return Ok(None) };
+        if self.questions.references.roles(collections, parent).next().is_some() {
+            return Ok(None);
+        }
+
+        let kind = move |document: Value<'_>| {
+            let value = parent.split('.').try_fold(document, Value::member)?;
+            // Such a value may stand for an object that does not exist yet.
+            let is_empty = value.kind() == Kind::String && is_placeholder(&value.text());
+            (!is_empty).then(|| value.kind())
+        };
+        let is_scalar =
+            move |document: Value<'_>| matches!(kind(document), Some(Kind::Number | Kind::String | Kind::Date));
+        let has_fields = move |document: Value<'_>| matches!(kind(document), Some(Kind::Object | Kind::Array));
+
+        let is_contradicted = self.find("scalar", Reach::Sample, is_scalar)?.is_some()
+            && self.find("fields", Reach::Sample, has_fields)?.is_none()
+            && self.find("fields", Reach::All, has_fields)?.is_none();
+        Ok(is_contradicted.then_some(parent))
     }
 
     fn has_role(&self, path: &str, role: &Role) -> bool {

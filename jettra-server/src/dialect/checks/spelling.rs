@@ -107,6 +107,20 @@ pub(in crate::dialect) fn near_path(written: &str, document: Value<'_>) -> Optio
 
 /// `path` leads to `parent`, and is extended to the result.
 fn find_near(written: &str, parent: Value<'_>, path: &mut String, depth: usize) -> bool {
+    let next = written.split('.').nth(depth).unwrap_or_default();
+    let position: Option<usize> = next.parse().ok();
+
+    // Only a path that names an array leads into its elements, so `sku` does not stand for `items.sku`.
+    if parent.kind() == Kind::Array && position.is_none() {
+        let length = path.len();
+        let mut objects = parent.elements().filter(|element| element.kind() == Kind::Object);
+        return written.strip_prefix(path.as_str()).is_some_and(|rest| rest.starts_with('.'))
+            && objects.any(|element| {
+                path.truncate(length);
+                find_near(written, element, path, depth)
+            });
+    }
+
     let length = path.len();
     let mut visit = |name: &str, child: Value<'_>| {
         path.truncate(length);
@@ -122,11 +136,9 @@ fn find_near(written: &str, parent: Value<'_>, path: &mut String, depth: usize) 
     match parent.kind() {
         _ if depth == MAX_DEPTH => false,
         Kind::Object => parent.members().any(|(name, child)| visit(&name, child)),
-        // Only a position leads into an array, so `sku` does not stand for `items.0.sku`.
         Kind::Array => {
-            let position = written.split('.').nth(depth).unwrap_or_default();
-            let element = position.parse().ok().and_then(|position| parent.elements().nth(position));
-            element.is_some_and(|element| visit(position, element))
+            let element = position.and_then(|position| parent.elements().nth(position));
+            element.is_some_and(|element| visit(next, element))
         }
         _ => false,
     }
@@ -158,6 +170,7 @@ mod tests {
         let document = ValueModel::Json.value(br#"{"items":[{"sku":1}],"address":{"geo":{},"city":"Oslo"}}"#);
         assert_eq!(near_path("city", document).as_deref(), Some("address.city"));
         assert_eq!(near_path("items.0.SKU", document).as_deref(), Some("items.0.sku"));
+        assert_eq!(near_path("items.SKU", document).as_deref(), Some("items.sku"));
         assert_eq!(near_path("sku", document), None);
     }
 }

@@ -12,7 +12,7 @@ use crate::document::json::{Fields, JsonError, unquote};
 use crate::document::model::ValueModel;
 use crate::document::names::{quote_for_model, quote_truncated};
 use crate::document::parsing::semantics::Semantics;
-use crate::document::value::{Value, private_keys};
+use crate::document::value::{Kind, Value, private_keys};
 use crate::error::{Error, Result};
 
 /// A merge patch that is known to be a valid JSON object.
@@ -48,10 +48,18 @@ impl MergePatch {
         Ok(MergePatch(patch))
     }
 
-    /// Rejects a top-level update operator. One with the value null only removes a stored field.
+    /// Rejects an update operator, also as in `{"n": {"$inc": 1}}`. One with the value null only removes a stored field.
     pub fn check_operators(&self) -> Result<()> {
-        let mut stored = ValueModel::Json.value(&self.0).members().filter(|(_, value)| !value.is_null());
-        stored.try_for_each(|(name, _)| reject_operator(&name, "the patch"))
+        let mut objects = vec![ValueModel::Json.value(&self.0)];
+        while let Some(object) = objects.pop() {
+            for (name, value) in object.members().filter(|(_, value)| !value.is_null()) {
+                reject_operator(&name, "the patch")?;
+                if value.kind() == Kind::Object {
+                    objects.push(value);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Whether the name of a top-level field has a dot.

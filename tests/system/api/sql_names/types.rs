@@ -7,7 +7,7 @@ use crate::common::Node;
 use crate::requests::run;
 
 /// Conditions of a `DELETE`, with the number of users that it would delete and the subject of its finding.
-const MISMATCHED: [(&str, u64, &str); 34] = [
+const MISMATCHED: [(&str, u64, &str); 35] = [
     ("active <> 'true'", 3, "active with text"),
     ("EXTRACT(YEAR FROM created) <> '2024'", 3, "YEAR(created) with text"),
     ("active <> 1", 3, "active with number"),
@@ -34,6 +34,7 @@ const MISMATCHED: [(&str, u64, &str); 34] = [
     ("no NOT IN (SELECT t.userNo FROM (SELECT * FROM users u CROSS JOIN orders o) t)", 3, "no with userNo"),
     ("NOT (no = ANY(COALESCE((SELECT ARRAY_AGG(userNo) FROM orders), ARRAY[])))", 3, "no with userNo"),
     ("name = 'Ann' OR 'Bob'", 1, "text with boolean"),
+    ("NOT EXISTS (SELECT 1 FROM UNNEST(users.phones) p WHERE p.nmber = '555')", 3, "phones.nmber"),
     ("phones.number IS NULL", 3, "phones.number"),
     ("DATE(name) IS NULL", 3, "DATE(name) as NULL"),
     ("CARDINALITY(name) IS NULL", 3, "CARDINALITY(name) as NULL"),

@@ -4,6 +4,7 @@ use super::kinds::{Kinds, Reading};
 use crate::dialect::scalar::{Conversion, Function, Relation, Scalar};
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
+use crate::document::value::Kind;
 use crate::document::{CollectionName, Value, ValueModel};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -138,7 +139,17 @@ impl Comparison {
         let one = self.operands[0].describe(kinds[0], model);
         let other = self.operands[1].describe(kinds[1], model);
 
+        let [first, second] = &self.operands;
+        let is_chronological = matches!(first.scalar, Scalar::Call(Function::Convert(Conversion::Chronological), _));
+        let is_text = second.constant(model).is_some_and(|value| value.kind() == Kind::String);
+
         match self.demand {
+            Demand::Relation(_) if is_chronological && first.source.is_some() && second.source.is_none() => format!(
+                "{name} is compared with a time or an interval, but none of its values is one: TO_TIMESTAMP converts seconds since 1970, and text with a template"
+            ),
+            Demand::Relation(_) if is_text && kinds[0].is_time_text() => {
+                format!("{one} is compared with text that is not a time: write it as in '2024-05-31'")
+            }
             Demand::Relation(_) => format!(
                 "{one} is compared with {other}, and no two of these values are equal or ordered: use CAST, or a value of the same type"
             ),

@@ -43,7 +43,9 @@ pub(super) fn is_time_prefix(text: &str) -> bool {
     // `2026-1` is meant as January, but is a prefix of October.
     let splits_month = text.len() == "2026-1".len();
     let has_layout = || text.bytes().zip(*b"0000-00-00").all(|(a, b)| is_alike(a, b));
-    let is_prefix = || !splits_month && has_layout() && !is_date(text);
+    // `2026-02-31` ends a month, but `2026-31-02` has its day first.
+    let has_month = || text.get("2026-".len().."2026-01".len()).is_none_or(|month| month <= "12");
+    let is_prefix = || !splits_month && has_layout() && has_month() && !is_date(text);
     (text.len() <= *TIME_BYTES.start() && text.bytes().all(|byte| byte.is_ascii_digit())) || is_prefix()
 }
 

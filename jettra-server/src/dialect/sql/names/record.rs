@@ -6,10 +6,12 @@ use super::resolver::{Capture, Documents, Resolver};
 use super::scope::{Named, Scope};
 use crate::dialect::checks::{Beside, Finding, Role, Use, is_near};
 use crate::dialect::scalar::Scalar;
+use crate::dialect::select::Source;
 use crate::dialect::text::SourcePosition;
 use crate::document::CollectionName;
 use crate::document::names::quote_truncated;
 use crate::document::path::Path;
+use crate::query::logical::ELEMENT;
 
 /// A first name of at most this length may be an alias rather than an embedded document. Three letters often are a word,
 /// such as `fee` or `geo`.
@@ -69,24 +71,47 @@ impl Resolver<'_> {
 
     /// The collections and the path of a value, if it is a stored field of this query or of an enclosing one.
     pub fn stored_field(&self, value: &Scalar) -> Option<Beside> {
+        self.stored_field_at(self.level(), value)
+    }
+
+    fn stored_field_at(&self, level: usize, value: &Scalar) -> Option<Beside> {
+        let (_, Named { shape, .. }, path) = self.source_of(level, value)?;
+        let is_column = shape.columns.iter().any(|column| column.key == path.prefix(1));
+        (shape.is_open() && !is_column).then(|| Beside { collections: shape.collections.clone(), path: path.clone() })
+    }
+
+    /// For a field of an element of `UNNEST`, the stored path that leads to it through the array. Recursion is limited by
+    /// the number of sources.
+    fn element_field(&self, level: usize, value: &Scalar) -> Option<Beside> {
+        let (level, source, path) = self.source_of(level, value)?;
+        let Source::Elements(array) = &source.source else { return None };
+        let names = path.text().strip_prefix(ELEMENT)?.strip_prefix('.')?;
+
+        let array = self.stored_field_at(level, array).or_else(|| self.element_field(level, array))?;
+        let path = Path::parse(&format!("{}.{names}", array.path.text()), self.input.model()).ok()?;
+        Some(Beside { path, ..array })
+    }
+
+    /// The level, the source and the path of a field that is read at `level`. `None` if nothing is checked.
+    fn source_of<'s>(&'s self, level: usize, value: &'s Scalar) -> Option<(usize, &'s Named, &'s Path)> {
         self.input.confirmations()?;
         let (level, value) = match value {
             Scalar::Outer { number } => {
                 self.captures[*number].as_ref().map(|Capture { level, value }| (*level, value))?
             }
-            own => (self.level(), own),
+            own => (level, own),
         };
         let Scalar::Field { place, path } = value else { return None };
-
-        let shape = &self.levels[level].scope.sources.get(*place)?.shape;
-        let is_column = shape.columns.iter().any(|column| column.key == path.prefix(1));
-        (shape.is_open() && !is_column).then(|| Beside { collections: shape.collections.clone(), path: path.clone() })
+        Some((level, self.levels[level].scope.sources.get(*place)?, path))
     }
 
     /// Records that `names` were read as a field.
     pub(super) fn record_read(&mut self, names: &[Ident], field: &Scalar) {
         let place = self.input.place();
         self.record_use(field, Role::Read(self.part), place);
+        if let Some(Beside { collections, path }) = self.element_field(self.level(), field) {
+            self.findings.references.add_use(Use { collections, path, role: Role::Read(self.part), place });
+        }
 
         let [name] = names else { return };
         let is_keyword = || FOREIGN_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(&name.value));

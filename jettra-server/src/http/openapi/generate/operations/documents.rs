@@ -32,7 +32,7 @@ pub fn documents() -> Vec<Operation> {
         operation("PATCH /api/doc", "patchDocument", "Change fields of a document")
             .describe(
                 "The body is a JSON merge patch (RFC 7396): `null` removes a field. The document must exist. A patch \
-                 cannot add a top-level field whose name is an update operator or contains a dot.",
+                 cannot add an update operator, or a top-level name that contains a dot.",
             )
             .body::<Document>(json!({"born": 1815, "nickname": null}))
             .returns::<StatusAnswer>(json!({"status": "ok", "rev": 814}))
