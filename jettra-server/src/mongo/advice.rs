@@ -7,6 +7,7 @@ const REMEDIES: &[(&str, &str)] = &[
     (", or repeat it with the same Idempotency-Key", ", unless the driver retries it"),
     ("this Idempotency-Key ", "this transaction number "),
     ("allow more time with timeout=", "allow more time with maxTimeMS"),
+    (", a statement of POST /api/command", ""),
     ("(see GET /api/explain)", "(see explain)"),
     ("GET /api/dbs lists", "listDatabases lists"),
     ("GET /api/dbs/*/cols lists", "listCollections lists"),
