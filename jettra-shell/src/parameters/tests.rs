@@ -168,7 +168,7 @@ fn an_undefined_name_is_an_error_without_any_parameter() {
             "{statement}: {result:?}"
         );
     }
-    assert!(!bound("login eva $ecret").unwrap_err().contains("ecret"));
+    assert!(!bound("login eva $wordfish").unwrap_err().contains("wordfish"));
 
     for statement in
         ["update c '$id' {}", "find c {a: {$gt: '$b'}}", "help $set", "login eva pa$word", "SELECT '$a', o.$id FROM c"]

@@ -153,8 +153,8 @@ mod tests {
     fn typing_errors_are_near_and_siblings_are_not() {
         let pairs = |text: &'static str| text.split(' ').map(|pair| pair.split_once('/').unwrap());
         let near = "Name/name id/_id userId/user_id address_city/address.city login/logins cancelled_ta/cancelled_at \
-                    nmae/name user/users év/Év adress.city/address.city created_ar/created_at userIf/userId";
-        let far = "name/name tax/tag line2/line1 line/line2 min_x/min_y start_x/start_y optionA/optionB \
+                    stauts/status user/users év/Év adrdess.city/address.city created_ar/created_at userIf/userId";
+        let far = "name/name tax/tag line2/line1 line/line2 min_x/min_y start_x/start_y choiceA/choiceB \
                    created_by/created_at address.zip/address.tip items.1.sku/items.0.sku name_es/name_en \
                    titleDe/titleDa readings_1d/readings_1h";
 

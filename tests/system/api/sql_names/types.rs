@@ -34,7 +34,7 @@ const MISMATCHED: [(&str, u64, &str); 35] = [
     ("no NOT IN (SELECT t.userNo FROM (SELECT * FROM users u CROSS JOIN orders o) t)", 3, "no with userNo"),
     ("NOT (no = ANY(COALESCE((SELECT ARRAY_AGG(userNo) FROM orders), ARRAY[])))", 3, "no with userNo"),
     ("name = 'Ann' OR 'Bob'", 1, "text with boolean"),
-    ("NOT EXISTS (SELECT 1 FROM UNNEST(users.phones) p WHERE p.nmber = '555')", 3, "phones.nmber"),
+    ("NOT EXISTS (SELECT 1 FROM UNNEST(users.phones) p WHERE p.numbeq = '555')", 3, "phones.numbeq"),
     ("phones.number IS NULL", 3, "phones.number"),
     ("DATE(name) IS NULL", 3, "DATE(name) as NULL"),
     ("CARDINALITY(name) IS NULL", 3, "CARDINALITY(name) as NULL"),
