@@ -253,8 +253,9 @@ impl Machine {
     pub async fn serves(&self, path: &str, limit: Duration) -> Result<Duration, String> {
         let began = Instant::now();
         loop {
-            match self.get(path, Duration::from_secs(5)).await.and_then(|answer| answer.success()) {
-                Ok(_) => return Ok(began.elapsed()),
+            let answer = self.get(path, Duration::from_secs(5)).await;
+            match answer.and_then(|answer| if answer.status == 200 { Ok(()) } else { Err(answer.summary()) }) {
+                Ok(()) => return Ok(began.elapsed()),
                 Err(error) if began.elapsed() > limit => return Err(error),
                 Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
             }

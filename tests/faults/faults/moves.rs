@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::kill::everyone;
-use super::{Aim, Fault, FaultTask, millis, start};
+use super::{Aim, Fault, FaultTask, millis, seconds, start};
 use crate::world::Claim;
 
 pub struct Moves;
@@ -25,6 +25,8 @@ impl Fault for Moves {
         let machines = everyone(aim)?;
         let (world, entry, mut seed) = (aim.world.clone(), aim.entry.clone(), aim.seed.clone());
         Some(Box::pin(async move {
+            // A majority is not enough to change all URLs: the members wait until every voter runs and is reachable.
+            let _moving = world.availability.suspend();
             for machine in &machines {
                 let mut node = machine.node.lock().await;
                 node.kill();
@@ -43,6 +45,12 @@ impl Fault for Moves {
                 start(machine, entry).await;
             });
             futures_util::future::join_all(back).await;
+
+            for machine in &machines {
+                let ready = machine.serves("/readyz", seconds(120)).await;
+                ready.map_err(|error| format!("{} is not ready at its new URL: {error}", machine.name))?;
+            }
+            entry.note("all are ready");
             Ok(())
         }))
     }
