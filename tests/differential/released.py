@@ -6,7 +6,8 @@ types, errors by their code, and after each write the collection. This build ret
 release in one. Needs pymongo. The release is built from git history, unless JETTRA_SERVER_<COMMIT> names its binary.
 
 One step in CHANGELOG.md applies: this build rejects SQL that the data contradicts. With `strict=false`, such a
-statement must have the release's outcome.
+statement must have the release's outcome. A write that the release rejected for an absent field may run, if it changes
+nothing.
 """
 
 from __future__ import annotations
@@ -72,6 +73,8 @@ def run_round(kind: str, round_: Round, clients: list[Client], count: int) -> co
         old, new = (round_.run(client, statement) for client in clients)
         if old == new and new.has_findings:
             verdicts["same with strict=false"] += 1
+        elif old.message.startswith("no document in") and not new.code and old.stored == new.stored:
+            verdicts["runs without an effect"] += 1
         elif old == new:
             verdicts["same error" if old.code else "same result"] += 1
         else:
