@@ -215,7 +215,7 @@ impl SplitBrainGuard {
 
     /// Records a claim on this node while it belongs to no cluster.
     ///
-    /// This is no alarm: a registration is committed before the node hears of it, so a member can call first. A node that a
+    /// It is not a warning: a registration is committed before the node hears of it, so a member can call first. A node that a
     /// claim keeps from creating a cluster says so itself.
     pub fn note_claim_on_empty_node(&self, claim: Claim) {
         if self.on_empty_node.send_replace(Some(claim.clone())).is_none() {
