@@ -167,7 +167,11 @@ async fn write_until_phase_end(cx: &Injection, machines: &[Machine]) {
 /// Replaces the victim's disk and starts it as the manual says: with `Peers`, which make `Bootstrap` harmless.
 async fn start_empty(cx: &Injection) {
     cx.victim.disk().wipe();
-    cx.victim.set("Bootstrap", cx.victim.config().voter && cx.rng.percent(50));
+    let bootstraps = cx.victim.config().voter && cx.rng.percent(50);
+    cx.victim.set("Bootstrap", bootstraps);
+    if bootstraps {
+        cx.victim.unset("BootstrapExpect");
+    }
     cx.victim.start().await;
 }
 

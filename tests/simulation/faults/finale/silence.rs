@@ -60,6 +60,7 @@ pub async fn emptied_bootstrapper(cx: &Injection) -> Option<()> {
 
     operator::update_peers(world);
     victim.set("Bootstrap", true);
+    victim.unset("BootstrapExpect");
     victim.disk().wipe();
     victim.start().await;
     forbid_service(cx, std::slice::from_ref(&victim), cx.rng.millis(5_000..=30_000)).await;
