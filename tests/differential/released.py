@@ -71,9 +71,10 @@ def run_round(kind: str, round_: Round, clients: list[Client], count: int) -> co
         statement = round_.statement()
 
         old, new = (round_.run(client, statement) for client in clients)
+        selects_nothing = new.result.startswith('{"count": 0')
         if old == new and new.has_findings:
             verdicts["same with strict=false"] += 1
-        elif old.message.startswith("no document in") and not new.code and old.stored == new.stored:
+        elif old.message.startswith("no document in") and selects_nothing and old.stored == new.stored:
             verdicts["runs without an effect"] += 1
         elif old == new:
             verdicts["same error" if old.code else "same result"] += 1
