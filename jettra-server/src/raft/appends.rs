@@ -61,7 +61,9 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
             }
 
             // A response would renew the leader's lease, which must not happen while this node votes for another.
-            if !consensus.contact().heard(leader) {
+            // A delayed request of an earlier term gets no lease, and must not replace the contact with the current leader.
+            let is_deposed = consensus.is_deposed(request.vote.leader_id().term);
+            if !is_deposed && !consensus.contact().heard(leader) {
                 return Ok(());
             }
 

@@ -125,7 +125,7 @@ impl Consensus {
     }
 
     /// Only the leaders from an entry's commit on must have that entry.
-    fn is_deposed(&self, term: u64) -> bool {
+    pub(super) fn is_deposed(&self, term: u64) -> bool {
         let own_term = self.raft().metrics().borrow_watched().current_term;
         let stored_term = self.log().vote().map_or(0, |vote| vote.leader_id().term);
         let committed_term = self.log().committed().map_or(0, |id| entry_id(id).term);

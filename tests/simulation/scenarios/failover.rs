@@ -1,6 +1,11 @@
 //! Writes continue exactly while a majority runs.
 
+use std::time::Duration;
+
+use tokio::time::sleep;
+
 use super::harness::{Cluster, Writers, simulate};
+use crate::network::LinkFault;
 
 #[test]
 fn a_frozen_leader_is_replaced_and_comes_back_as_a_follower() {
@@ -40,5 +45,31 @@ fn writes_stop_without_a_majority_and_resume_with_one() {
         cluster.nodes[survivor].post("/api/doc?db=proof&col=writes", r#"{"_id":"together"}"#).await.ok();
         let read = cluster.nodes[others[0]].get("/api/doc?db=proof&col=writes&id=together").await;
         assert_eq!(read.ok()["_id"], "together");
+    });
+}
+
+#[test]
+fn a_delayed_heartbeat_of_a_former_leader_leaves_a_follower_ready() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 5).await;
+        let former = cluster.leader().await;
+        let others = cluster.followers().await;
+        let host = |position: usize| cluster.nodes[position].machine.name();
+        cluster.settled().await;
+
+        let held: Vec<_> =
+            others.iter().map(|other| world.network().inject(host(former), host(*other), LinkFault::Held)).collect();
+        let successor = cluster.leader_other_than(former).await;
+        let follower = *others.iter().find(|other| **other != successor).unwrap();
+        cluster.nodes[follower].write("first").await;
+
+        // Without the successor's next heartbeat, the former leader's requests are the last ones that arrive.
+        world.network().inject(host(successor), host(follower), LinkFault::Held);
+        held.into_iter().for_each(|fault| world.network().heal(fault));
+        sleep(Duration::from_millis(100)).await;
+
+        let view = cluster.nodes[follower].get("/api/cluster").await.ok();
+        assert_eq!(view["leaderId"], cluster.nodes[successor].id);
+        assert_eq!(cluster.nodes[follower].get("/readyz").await.status, 200);
     });
 }
