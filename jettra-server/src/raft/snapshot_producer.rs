@@ -40,6 +40,7 @@ impl Producer {
             (producer, rest) = match blocking.spawn(move || producer.fill(rest)).await {
                 Ok(Ok(Some(paused))) => paused,
                 Ok(Ok(None)) => return,
+                Ok(Err(cause @ Halt::Outdated)) => return tracing::info!(%cause, "abandoning a snapshot"),
                 Ok(Err(error)) => return tracing::error!(%error, "reading the snapshot's view failed"),
                 Err(error) => return tracing::error!(%error, "encoding the snapshot failed"),
             };

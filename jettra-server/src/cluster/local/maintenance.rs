@@ -96,7 +96,12 @@ impl Maintenance {
             if let Err(why) = self.store_watermarks(&consensus).await {
                 return self.local.lifecycle.fail(why);
             }
+
+            // A stop that began during those fsyncs may have ended Raft, which is no fault.
             let status = consensus.raft_status();
+            if *stop.borrow() != Stop::Running {
+                return;
+            }
             if let Some(fault) = status.halted.clone().or_else(|| consensus.log().fault()) {
                 return self.halt(&consensus, &fault).await;
             }
