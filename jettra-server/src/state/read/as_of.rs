@@ -29,7 +29,7 @@ pub struct AsOf {
 }
 
 impl State {
-    /// The start of the recovery window; `None` below [`crate::replay::HISTORY`].
+    /// The start of the recovery window; `None` until an old directory is upgraded.
     pub fn oldest_restorable(&self) -> Option<RestorePoint> {
         self.view().meta.window.as_ref().map(|window| window.floor)
     }

@@ -15,7 +15,7 @@ pub struct ShortenedWindow {
 }
 
 impl State {
-    /// The extent and the limits of the recovery window; `None` below [`crate::replay::HISTORY`].
+    /// The extent and the limits of the recovery window; `None` until an old directory is upgraded.
     pub fn recovery_window(&self) -> Option<RecoveryWindow> {
         let view = self.view();
         view.meta.window.as_ref().map(|window| RecoveryWindow {
