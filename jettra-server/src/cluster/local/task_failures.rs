@@ -87,6 +87,11 @@ impl TaskFailures {
         self.0.lock().remove(task.name);
     }
 
+    /// Forgets the failures of the tasks that need a leader. Their work may have passed to the new one.
+    pub fn clear_for_new_leader(&self) {
+        Task::ALL.iter().filter(|task| task.needs_leader).for_each(|task| self.clear(task));
+    }
+
     /// The tasks that keep failing. `now_ms` is the wall clock.
     pub fn current(&self, now_ms: u64) -> Vec<FailingTask> {
         let mut streaks = self.0.lock();
@@ -134,6 +139,19 @@ mod tests {
         // Each of these lapses before the next.
         fail_every(&failures, &Task::EVENT_LOG, 600, 5).await;
         assert_eq!(failures.current(60_000), []);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_leader_ends_only_the_failures_of_writes() {
+        let failures = TaskFailures::default();
+        for task in [&Task::EVENT_LOG, &Task::AUTOPILOT, &Task::BACKUP_EXPIRY] {
+            fail_every(&failures, task, 5, 3).await;
+        }
+        assert_eq!(failures.current(60_000).len(), 3);
+
+        failures.clear_for_new_leader();
+        let remaining: Vec<_> = failures.current(60_000).into_iter().map(|failing| failing.task).collect();
+        assert_eq!(remaining, ["backup_expiry"]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -18,6 +18,8 @@ pub struct Task {
     /// Its failure is forgotten after this long without another, because the work may have passed to another node.
     /// `None` if the task itself reports that it has no work left.
     pub lapse: Option<Duration>,
+    /// Whether it writes to the log, so that its failures say nothing once a leader has returned or changed.
+    pub needs_leader: bool,
 }
 
 #[derive(Debug)]
@@ -30,15 +32,24 @@ pub struct TaskNotice {
 
 impl Task {
     const fn new(name: &'static str, work: &'static str, at_risk: &'static str, next: &'static str) -> Task {
-        Task { name, notice: Some(TaskNotice { work, at_risk, next }), lapse: Some(USUAL_LAPSE) }
+        Task { name, notice: Some(TaskNotice { work, at_risk, next }), lapse: Some(USUAL_LAPSE), needs_leader: false }
+    }
+
+    /// A task that only writes to the log.
+    const fn write(name: &'static str, work: &'static str, at_risk: &'static str) -> Task {
+        Task::new(name, work, at_risk, CHECK_LEADER).needing_leader()
     }
 
     const fn with_alarm(name: &'static str) -> Task {
-        Task { name, notice: None, lapse: None }
+        Task { name, notice: None, lapse: None, needs_leader: false }
     }
 
     const fn lapsing(self, lapse: Option<Duration>) -> Task {
         Task { lapse, ..self }
+    }
+
+    const fn needing_leader(self) -> Task {
+        Task { needs_leader: true, ..self }
     }
 
     pub const BACKUP: Task = Task::with_alarm("backup");
@@ -82,35 +93,27 @@ impl Task {
         "a copy of this cluster that writes to the same archive is not reported",
         "restore the node's access to the destination of the backups",
     );
-    pub const RESTORE_CLEANUP: Task = Task::new(
-        "restore_cleanup",
-        "drop the remains of a failed restore",
-        "they keep their disk space",
-        CHECK_LEADER,
-    );
+    pub const RESTORE_CLEANUP: Task =
+        Task::write("restore_cleanup", "drop the remains of a failed restore", "they keep their disk space");
     pub const FILE_CLEANUP: Task = Task::new(
         "file_cleanup",
         "remove erased data from its files, or to report that",
         "the cleanup after an erasure stays pending",
         "check the permissions of the data directory, and that the node can reach the leader",
     );
-    pub const INDEX_BUILD: Task =
-        Task::new("index_build", "build indexes", "queries cannot use the new indexes", CHECK_LEADER);
-    pub const EXPIRY: Task =
-        Task::new("expiry", "delete expired documents", "documents outlive their TTL", CHECK_LEADER);
+    pub const INDEX_BUILD: Task = Task::write("index_build", "build indexes", "queries cannot use the new indexes");
+    pub const EXPIRY: Task = Task::write("expiry", "delete expired documents", "documents outlive their TTL");
     pub const RECOVERY_WINDOW: Task =
-        Task::new("recovery_window", "advance the recovery window", "history outlives its retention", CHECK_LEADER);
-    pub const DIGEST_CHECK: Task = Task::new(
+        Task::write("recovery_window", "advance the recovery window", "history outlives its retention");
+    pub const DIGEST_CHECK: Task = Task::write(
         "digest_check",
         "start a comparison of the members' data",
         "a member whose data differs is not detected",
-        CHECK_LEADER,
     );
-    pub const QUARANTINE: Task = Task::new(
+    pub const QUARANTINE: Task = Task::write(
         "quarantine",
         "change the quarantine of a member",
         "a member may serve data that differs, or stay in quarantine after its repair",
-        CHECK_LEADER,
     )
     .lapsing(Some(Duration::from_secs(15 * 60)));
     pub const REFETCH: Task = Task::new(
@@ -124,28 +127,30 @@ impl Task {
         "raise the feature level",
         "the corrections and features of this release that need its level are unavailable",
         "cluster upgrade raises it, or names the obstacle",
-    );
+    )
+    .needing_leader();
     pub const AUTOPILOT: Task = Task::new(
         "autopilot",
         "complete a step of the autopilot",
         "dead voters are not replaced, and leadership does not follow the priorities",
         "cluster autopilot shows the step, and cluster events its attempts",
-    );
+    )
+    .needing_leader();
     pub const MEMBERSHIP: Task = Task::new(
         "membership",
         "finish a change of the membership",
         "a new or moved member does not vote",
         "check that the leader can reach that member, or remove it with cluster deregister",
-    );
+    )
+    .needing_leader();
     pub const MEMBER_ROLES: Task =
-        Task::new("member_roles", "update the members' roles", "_clusternodes is outdated", CHECK_LEADER);
+        Task::write("member_roles", "update the members' roles", "_clusternodes is outdated");
     pub const MEMBER_ZONE: Task =
-        Task::new("member_zone", "record its zone", "the autopilot plans with an outdated zone", CHECK_LEADER);
-    pub const MEMBER_CAPACITY: Task = Task::new(
+        Task::write("member_zone", "record its zone", "the autopilot plans with an outdated zone");
+    pub const MEMBER_CAPACITY: Task = Task::write(
         "member_capacity",
         "record its capacity for large writes",
         "large atomic writes may be rejected while this node is down",
-        CHECK_LEADER,
     );
     pub const MEMBER_ADDRESSES: Task = Task::new(
         "member_addresses",
@@ -160,23 +165,19 @@ impl Task {
         "check the permissions of the data directory, and that the node can reach the leader",
     );
     pub const EVENT_LOG: Task =
-        Task::new("event_log", "write cluster events", "events and alarms are only in the node's log", CHECK_LEADER);
-    pub const AUDIT_LOG: Task =
-        Task::new("audit_log", "replicate audit entries", "they are only in the node's log", CHECK_LEADER);
-    pub const ADMIN_PASSWORD: Task = Task::new(
+        Task::write("event_log", "write cluster events", "events and alarms are only in the node's log");
+    pub const AUDIT_LOG: Task = Task::write("audit_log", "replicate audit entries", "they are only in the node's log");
+    pub const ADMIN_PASSWORD: Task = Task::write(
         "admin_password",
         "store AdminPassword",
         "the cluster has no administrator password, and the node is not ready",
-        CHECK_LEADER,
     );
-    pub const PASSWORD_EXPIRY: Task = Task::new(
+    pub const PASSWORD_EXPIRY: Task = Task::write(
         "password_expiry",
         "discard expired passwords",
         "they no longer log in, but their transactions and streams continue",
-        CHECK_LEADER,
     );
-    pub const SCRAM_SETUP: Task =
-        Task::new("scram_setup", "turn on scramVerifiers", "MongoDB drivers cannot log in", CHECK_LEADER);
+    pub const SCRAM_SETUP: Task = Task::write("scram_setup", "turn on scramVerifiers", "MongoDB drivers cannot log in");
 
     pub const ALL: &[Task] = &[
         Task::BACKUP,

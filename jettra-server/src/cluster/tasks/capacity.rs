@@ -40,9 +40,12 @@ impl PeriodicTask for CapacityRecorder {
         let Some(own) = members.iter().find(|doc| doc.raft_id == consensus.id()) else { return };
         let capacity = cx.local.options().memory.entry_capacity();
         self.is_stored = own.entry_capacity == Some(capacity);
+        if self.is_stored {
+            return cx.local.failures.clear(&Task::MEMBER_CAPACITY);
+        }
 
         // No other node writes without the only member.
-        if self.is_stored || members.len() == 1 || consensus.raft_status().live_leader.is_none() {
+        if members.len() == 1 || consensus.raft_status().live_leader.is_none() {
             return;
         }
         match cx.local.failures.track(&Task::MEMBER_CAPACITY, report(cx, &own.id, capacity).await) {

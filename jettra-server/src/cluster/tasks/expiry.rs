@@ -44,6 +44,7 @@ impl PeriodicTask for Expiry {
         let state = consensus.state();
         // A store that fails stops the node.
         if !matches!(cx.blocking().spawn(move || state.has_overdue(due_ms)).await, Ok(Ok(true))) {
+            cx.local.failures.clear(&Task::EXPIRY);
             return self.reset();
         }
 

@@ -46,8 +46,12 @@ impl PeriodicTask for FileCleanup {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let state = consensus.state();
+        if state.cleanups().due_rev() == 0 {
+            return cx.local.failures.clear(&Task::FILE_CLEANUP);
+        }
+
         let is_current = state.applied().index >= Some(self.reported_at);
-        if state.cleanups().due_rev() == 0 || !is_current || !state.has_member(consensus.id()) {
+        if !is_current || !state.has_member(consensus.id()) {
             return;
         }
 

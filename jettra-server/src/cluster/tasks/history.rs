@@ -50,7 +50,7 @@ impl PeriodicTask for WindowKeeper {
         } else if is_due(consensus.state(), cx.clock.time_ms()) {
             HistoryOp::Advance
         } else {
-            return;
+            return cx.local.failures.clear(&Task::RECOVERY_WINDOW);
         };
         let submitted = cx.writer.commit_or_recall(&Call::internal(TIMEOUT), &Command::new(Op::History(op))).await;
         if let Err(error) = cx.local.failures.track(&Task::RECOVERY_WINDOW, submitted) {

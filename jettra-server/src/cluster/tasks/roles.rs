@@ -29,6 +29,8 @@ pub(super) struct Roles {
     begun: Option<Instant>,
     /// The term in which this node was last found to be the leader.
     leads_in: Option<u64>,
+    /// The term of the live leader at the last run, if there was one.
+    live_term: Option<u64>,
     since: Since,
 }
 
@@ -43,6 +45,12 @@ impl PeriodicTask for Roles {
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.begun.get_or_insert_with(Instant::now);
         let raft_status = consensus.raft_status();
+        let live_term = raft_status.live_leader.map(|_| raft_status.term);
+        if live_term.is_some() && live_term != self.live_term {
+            cx.local.failures.clear_for_new_leader();
+        }
+        self.live_term = live_term;
+
         let state = consensus.state();
         let docs = state.members();
         cx.local.peers.note_registered(docs.iter().map(|doc| (doc.raft_id, doc.url.clone())));
