@@ -206,7 +206,7 @@ step_mongodb_applications() {
 # The feature changes dependencies that the server shares, so only the shell's targets are selected.
 step_migrate_tests() {
     cargo build --workspace --locked
-    cargo test --workspace --locked --features jettra-shell/migrate --bin jettra-shell --test migrate
+    without_manual cargo test --workspace --locked --features jettra-shell/migrate --bin jettra-shell --test migrate --
 }
 
 # Uses the shipped programs, and so shares its build with `artifacts`.
