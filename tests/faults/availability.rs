@@ -4,7 +4,7 @@
 //! never from what the nodes report. Probes write through every node. The clock starts at the last acknowledged probe or
 //! at the last change of conditions, whichever is later, because each change may cost an election.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -75,6 +75,8 @@ struct State {
     listening: Vec<u32>,
     exclusions: Vec<usize>,
     suspensions: usize,
+    /// The nodes that need a snapshot, and when each should have installed it.
+    installs: BTreeMap<usize, Instant>,
     /// Time added to the bound of the current outage because the machine is busy.
     allowance: Duration,
     /// The last error of a probe on each node.
@@ -117,6 +119,7 @@ impl Availability {
             listening: vec![0; machines.len()],
             exclusions: Vec::new(),
             suspensions: 0,
+            installs: BTreeMap::new(),
             allowance: Duration::ZERO,
             errors: vec![String::new(); machines.len()],
             outages: Outages::default(),
@@ -133,6 +136,11 @@ impl Availability {
     pub fn exclude(self: &Arc<Self>, place: usize) -> Exemption {
         self.state.lock().unwrap().exclusions.push(place);
         Exemption { availability: self.clone(), place: Some(place) }
+    }
+
+    /// Allows the node at `place` time to install a snapshot, if a majority needs it.
+    pub fn expect_snapshot(&self, place: usize) {
+        self.state.lock().unwrap().installs.insert(place, Instant::now() + self.environment.install_time());
     }
 
     /// Expects no writes at all.
@@ -216,7 +224,12 @@ impl Availability {
     fn limit(&self, state: &State) -> Duration {
         let slow_member = self.environment.slow_member(self.machines.len());
         let needs_slow_member = !state.conditions.has_majority(slow_member);
-        self.bound + state.allowance + if needs_slow_member { self.environment.transfer_time() } else { Duration::ZERO }
+        let transfer = if needs_slow_member { self.environment.transfer_time() } else { Duration::ZERO };
+
+        let began = state.written.unwrap_or(state.changed);
+        let needed = state.installs.iter().filter(|(place, _)| !state.conditions.has_majority(Some(**place)));
+        let install = needed.map(|(_, end)| end.saturating_duration_since(began)).max().unwrap_or_default();
+        self.bound + state.allowance + transfer + install
     }
 
     /// Judges the time that has passed without a write, and returns it if a majority existed.

@@ -77,6 +77,11 @@ impl Environment {
         if self == Self::SlowReplica { Duration::from_secs(90) } else { Duration::ZERO }
     }
 
+    /// Extra time for a node to start and to install a snapshot, which takes about 60 consecutive fsyncs.
+    pub fn install_time(self) -> Duration {
+        if self == Self::SlowDisks { Duration::from_secs(30) } else { Duration::ZERO }
+    }
+
     /// Small, so that a follower that was away needs a snapshot; but a slow member must be able to lag within the log.
     fn log_retain_bytes(self) -> u64 {
         if self == Self::SlowReplica { 10 * MIB } else { MIB }
