@@ -77,6 +77,11 @@ impl Environment {
         if self == Self::SlowReplica { Duration::from_secs(90) } else { Duration::ZERO }
     }
 
+    /// Extra time for the slow member to fetch the whole state, whose recovery window holds the 64 MiB of a flood.
+    pub fn fetch_time(self) -> Duration {
+        if self == Self::SlowReplica { Duration::from_secs(240) } else { Duration::ZERO }
+    }
+
     /// Extra time for a node to start and to install a snapshot, which takes about 60 consecutive fsyncs.
     pub fn install_time(self) -> Duration {
         if self == Self::SlowDisks { Duration::from_secs(30) } else { Duration::ZERO }

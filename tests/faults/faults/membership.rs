@@ -15,7 +15,7 @@ use crate::world::{Claim, World};
 const PATIENCE: Duration = seconds(60);
 
 pub fn patience(world: &World) -> Duration {
-    PATIENCE.mul_f64(world.starvation.factor()) + world.environment.transfer_time()
+    PATIENCE.mul_f64(world.starvation.factor()) + world.environment.fetch_time()
 }
 
 pub fn all() -> Vec<Box<dyn Fault>> {

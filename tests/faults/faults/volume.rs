@@ -187,7 +187,7 @@ impl Fault for Lag {
                 if !loader.write().await? {
                     return Err("storage_full, although the disk has room".to_owned());
                 }
-                // The log grows and the state does not, so a snapshot stays small.
+                // The log grows, and the live data does not.
                 if loader.documents == 8 {
                     loader.drop_all().await?;
                     // A busy machine writes slowly, and the link has to be slower still.
