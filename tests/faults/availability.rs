@@ -75,8 +75,10 @@ struct State {
     listening: Vec<u32>,
     exclusions: Vec<usize>,
     suspensions: usize,
-    /// The nodes that need a snapshot, and when each should have installed it.
+    /// The nodes that have begun to receive a snapshot, and when each should have installed it.
     installs: BTreeMap<usize, Instant>,
+    /// How far each node's log was searched for that.
+    log_positions: Vec<u64>,
     /// Time added to the bound of the current outage because the machine is busy.
     allowance: Duration,
     /// The last error of a probe on each node.
@@ -120,6 +122,7 @@ impl Availability {
             exclusions: Vec::new(),
             suspensions: 0,
             installs: BTreeMap::new(),
+            log_positions: vec![0; machines.len()],
             allowance: Duration::ZERO,
             errors: vec![String::new(); machines.len()],
             outages: Outages::default(),
@@ -136,11 +139,6 @@ impl Availability {
     pub fn exclude(self: &Arc<Self>, place: usize) -> Exemption {
         self.state.lock().unwrap().exclusions.push(place);
         Exemption { availability: self.clone(), place: Some(place) }
-    }
-
-    /// Allows the node at `place` time to install a snapshot, if a majority needs it.
-    pub fn expect_snapshot(&self, place: usize) {
-        self.state.lock().unwrap().installs.insert(place, Instant::now() + self.environment.install_time());
     }
 
     /// Expects no writes at all.
@@ -211,12 +209,24 @@ impl Availability {
             suspended: state.suspensions > 0,
         };
         state.allowance = state.allowance.max(self.starvation.allowance());
+        self.find_installs(state);
         if conditions != state.conditions {
             self.end_outage(state, "conditions changed");
             (state.conditions, state.changed, state.written) = (conditions, Instant::now(), None);
         } else if state.failure.is_none() && state.waited().is_some_and(|waited| waited > self.limit(state) + OVERTIME)
         {
             self.end_outage(state, "the run gave up");
+        }
+    }
+
+    /// Almost any fault can leave a node so far behind that it needs a snapshot, so only its log tells.
+    fn find_installs(&self, state: &mut State) {
+        let Some(install_time) = self.environment.install_time() else { return };
+        for machine in &self.machines {
+            let from = std::mem::replace(&mut state.log_positions[machine.place], machine.log_length());
+            if machine.log_since(from).contains("receiving a snapshot") {
+                state.installs.insert(machine.place, Instant::now() + install_time);
+            }
         }
     }
 
@@ -227,9 +237,10 @@ impl Availability {
         let transfer = if needs_slow_member { self.environment.transfer_time() } else { Duration::ZERO };
 
         let began = state.written.unwrap_or(state.changed);
-        let needed = state.installs.iter().filter(|(place, _)| !state.conditions.has_majority(Some(**place)));
-        let install = needed.map(|(_, end)| end.saturating_duration_since(began)).max().unwrap_or_default();
-        self.bound + state.allowance + transfer + install
+        let needs_install =
+            |(place, end): (&usize, &Instant)| *end > began && !state.conditions.has_majority(Some(*place));
+        let install = self.environment.install_time().filter(|_| state.installs.iter().any(needs_install));
+        self.bound + state.allowance + transfer + install.unwrap_or_default()
     }
 
     /// Judges the time that has passed without a write, and returns it if a majority existed.

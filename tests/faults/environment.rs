@@ -82,9 +82,9 @@ impl Environment {
         if self == Self::SlowReplica { Duration::from_secs(240) } else { Duration::ZERO }
     }
 
-    /// Extra time for a node to start and to install a snapshot, which takes about 60 consecutive fsyncs.
-    pub fn install_time(self) -> Duration {
-        if self == Self::SlowDisks { Duration::from_secs(30) } else { Duration::ZERO }
+    /// Extra time for a node to install a snapshot, which takes up to 50 consecutive fsyncs.
+    pub fn install_time(self) -> Option<Duration> {
+        (self == Self::SlowDisks).then_some(Duration::from_secs(25))
     }
 
     /// Small, so that a follower that was away needs a snapshot; but a slow member must be able to lag within the log.

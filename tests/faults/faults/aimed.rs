@@ -62,7 +62,6 @@ impl Fault for Snapshot {
             let purged = write_until_purged(&world, &leader, last).await;
             let from = victim.log_length();
             if purged {
-                world.availability.expect_snapshot(follower.place);
                 follower.node.lock().await.launch();
             } else {
                 entry.note("nothing was purged in time");
@@ -70,7 +69,6 @@ impl Fault for Snapshot {
             if purged && begins(&victim, from, step).await {
                 tokio::time::sleep(later).await;
                 victim.node.lock().await.kill();
-                world.availability.expect_snapshot(follower.place);
                 entry.note(format!("{} is killed, {} ms after {step:?} has begun", victim.name, later.as_millis()));
                 world.rest(seed.between(Duration::ZERO, seconds(1))).await;
             }
