@@ -97,7 +97,7 @@ impl Maintenance {
                 return self.local.lifecycle.fail(why);
             }
 
-            // A stop that began during those fsyncs may have ended Raft, which is no fault.
+            // A shutdown during those fsyncs may have stopped Raft. That is not an error.
             let status = consensus.raft_status();
             if *stop.borrow() != Stop::Running {
                 return;
